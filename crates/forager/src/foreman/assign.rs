@@ -89,14 +89,17 @@ impl Foreman {
     }
 
     /// Calls the tools of the attempts whose start is in the journal now. If writing it took so long that the lease is over,
-    /// the attempt waits for another one.
+    /// the attempt waits for another one, and the leader hears that it does: this turn may have told it that it runs.
     pub(super) fn launch(&mut self) {
+        let mut held_back = false;
         for attempt in std::mem::take(&mut self.starts) {
             let Some(running) = self.parts.holdings.running_mut(&attempt) else { continue };
             let Some((assign, mark)) = running.assign.clone().map(|assign| (assign, running.mark)) else { continue };
             if self.needs_lease(&assign) {
                 self.parts.holdings.finish(&attempt);
                 self.parts.holdings.hold(Arc::unwrap_or_clone(assign));
+                self.accepted.retain(|accepted| *accepted != attempt);
+                held_back = true;
                 continue;
             }
             let tool =
@@ -108,6 +111,9 @@ impl Foreman {
             let run = executor::start(tool, Job { assign, mark }, &parts.around, parts.happenings.clone());
             parts.holdings.launched(&attempt, run);
             self.accepted.push(attempt);
+        }
+        if held_back && let Some(leader) = self.parts.sessions.leader() {
+            self.greet(leader);
         }
     }
 

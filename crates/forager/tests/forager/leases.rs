@@ -1,12 +1,19 @@
 //! Guarded attempts run only under a lease; irrevocable ones begin only under one.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use antfarm_env::{Env, Environment, Net, SystemEnvironment, Task, TcpNetwork};
+use antfarm_forager::Forager;
 use antfarm_model::{EffectClass, Epoch, Incarnation};
-use antfarm_protocol::{Accept, Assign, Cancel, ForagerMessage, HeartbeatAck, Welcome};
+use antfarm_protocol::{Accept, Assign, Cancel, ForagerMessage, HeartbeatAck, QueenMessage, Welcome};
+use antfarm_storage::SystemDisk;
+use tokio::time::timeout;
 
 use crate::queen::{
-    Ground, Queen, Session, assign, attempt, cancel, interrupted, is_alive, pid_in, start, succeeded, until,
+    Ground, PATIENCE, Queen, Session, assign, attempt, cancel, host, interrupted, is_alive, pid_in, start, succeeded,
+    until,
 };
 
 /// The answer to a heartbeat, without a lease.
@@ -184,4 +191,55 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     assert_eq!((forager.status().unstarted, ground.ledger().len()), (1, 0));
     grant(&mut session, 900).await;
     assert!(matches!(session.hear().await, ForagerMessage::Accept(_)));
+}
+
+/// A machine that, once it is tired, is suspended for a second when a number is drawn: as for the mark of a start.
+struct Sleepy {
+    system: SystemEnvironment,
+    is_tired: Arc<AtomicBool>,
+    has_slept: AtomicBool,
+}
+
+impl Environment for Sleepy {
+    fn monotonic(&self) -> Duration {
+        self.system.monotonic()
+    }
+
+    fn boot_time(&self) -> Duration {
+        self.system.boot_time() + Duration::from_secs(self.has_slept.load(Ordering::SeqCst).into())
+    }
+
+    fn wall_ms(&self) -> u64 {
+        self.system.wall_ms()
+    }
+
+    fn random(&self) -> u64 {
+        self.has_slept.store(self.is_tired.load(Ordering::SeqCst), Ordering::SeqCst);
+        self.system.random()
+    }
+
+    fn spawn(&self, task: Task) {
+        self.system.spawn(task);
+    }
+}
+
+#[tokio::test]
+async fn a_new_leader_hears_that_what_was_said_to_run_lost_its_lease_before_it_began() {
+    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
+    let is_tired = Arc::new(AtomicBool::new(false));
+    let env =
+        Env::new(Sleepy { system: SystemEnvironment::current(), is_tired: is_tired.clone(), has_slept: false.into() });
+    let started = Forager::start(env, Arc::new(SystemDisk), Net::new(TcpNetwork), host(), ground.config(&[&queen]));
+    let _forager = started.await.expect("it starts");
+    let (mut session, _) = queen.lead(3).await;
+    session.hears_nothing().await;
+    is_tired.store(true, Ordering::SeqCst);
+    let assign = QueenMessage::from(ground.append(10, 0));
+    let leading = Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() };
+    session.say([assign.clone(), assign, leading.into()]).await;
+    assert_eq!(session.hello().await.running, [attempt(10)]);
+    // Only what she sends again begins, and she sends nothing that she believes to run.
+    let hello = timeout(PATIENCE, session.hello()).await.expect("it corrects itself");
+    assert_eq!((hello.running, hello.unstarted), (vec![], vec![attempt(10)]));
+    assert!(ground.ledger().is_empty());
 }

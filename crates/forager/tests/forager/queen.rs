@@ -28,7 +28,7 @@ use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 const FRAME_BYTES: usize = 4 << 20;
 
 /// Longer than anything takes that works.
-const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 /// Where foragers of a test live.
 pub(crate) struct Ground {

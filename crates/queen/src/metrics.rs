@@ -21,6 +21,9 @@ use family::Family;
 use histogram::Histogram;
 use text::Page;
 
+/// Nobody ever leads in this epoch: it is that of a queen before any election.
+const NO_OFFICE: Epoch = Epoch(0);
+
 /// A cheap handle to the counters of one queen.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Metrics(Arc<Counters>);
@@ -53,12 +56,12 @@ impl Metrics {
 
     /// This queen took office, or resigned.
     pub(crate) fn in_office(&self, epoch: Option<Epoch>) {
-        self.0.office.store(epoch.map_or(0, |epoch| epoch.0), Ordering::Relaxed);
+        self.0.office.store(epoch.unwrap_or(NO_OFFICE).0, Ordering::Relaxed);
     }
 
     /// Whether this queen holds the office of that epoch: one that has voted for another leader may not know it yet.
     fn leads(&self, epoch: Epoch) -> bool {
-        self.0.office.load(Ordering::Relaxed) == epoch.0
+        epoch != NO_OFFICE && self.0.office.load(Ordering::Relaxed) == epoch.0
     }
 
     /// Attempts were opened.
@@ -202,6 +205,7 @@ mod tests {
     #[test]
     fn an_office_of_another_epoch_is_not_shown_as_leading() {
         let metrics = Metrics::default();
+        assert!(!metrics.leads(Epoch(0)), "it waits for the others, or to be added");
         assert!(!metrics.leads(Epoch(8)));
         metrics.in_office(Some(Epoch(8)));
         assert!(metrics.leads(Epoch(8)));

@@ -132,7 +132,9 @@ impl<R: AsyncRuntime> Core for RaftCore<R> {
     }
 
     fn status(&self) -> ReplicaStatus {
-        ReplicaStatus { snapshots: self.snapshots.timed(), stalls: self.stalls.timed(), ..self.metrics.status() }
+        let status = self.metrics.status();
+        let leader = status.leader.filter(|leader| *leader != self.config.member || self.seems_to_lead());
+        ReplicaStatus { leader, snapshots: self.snapshots.timed(), stalls: self.stalls.timed(), ..status }
     }
 
     fn queues(&self) -> [QueueLength; 3] {

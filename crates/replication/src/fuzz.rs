@@ -2,9 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
+use std::path::Path;
+use std::sync::Arc;
 
 use antfarm_fuzzing::Target;
 use antfarm_model::{MemberId, Name};
+use antfarm_scheduler::State;
+use antfarm_storage::{MemoryDisk, SnapshotFiles};
 use bytes::Bytes;
 use openraft::EntryPayload;
 use serde::Serialize;
@@ -14,7 +18,7 @@ use crate::codec::{self, Kind};
 use crate::identity::Identity;
 use crate::member::Member;
 use crate::record;
-use crate::snapshot::SnapshotHead;
+use crate::snapshot::{self, SnapshotHead};
 use crate::types::{Membership, Payload, RaftEntry, SnapshotMeta, StoredMembership, Vote, log_id};
 
 pub(crate) const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
@@ -122,4 +126,24 @@ fn identities_and_disks_of_peers() {
                 }
             },
         );
+}
+
+#[test]
+fn contents_of_snapshots() {
+    let framed =
+        |record: Vec<u8>| [u32::try_from(record.len()).expect("it is small").to_le_bytes().to_vec(), record].concat();
+    let read = |content: &[u8]| {
+        let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), Path::new("/snapshots")).expect("it is empty");
+        let mut writer = files.begin(300, &codec::encode(Kind::SnapshotHead, &head())).expect("memory takes all");
+        writer.write(content).expect("memory takes all");
+        snapshot::read_state(&files, &writer.finish().expect("memory takes all")).ok().map(|(_, bytes)| bytes)
+    };
+    Target::new(FOLDER, "contents_of_snapshots")
+        .sample(State::new(0).snapshot().records().flat_map(framed).collect::<Vec<u8>>())
+        // As snapshot files have it: the content is written to a disk in memory first, and a chunk gets its room at once.
+        .takes(8)
+        .beside(1 << 20)
+        .dense(|elements| vec![0xff; elements])
+        .dense(|elements| vec![0; elements])
+        .run(read, |content, bytes| assert_eq!(bytes, content.len() as u64));
 }

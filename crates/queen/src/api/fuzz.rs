@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::ask::json;
 use super::cluster::Transfer;
 use super::decide::Ruling;
+use super::members::Wanted;
 use super::peers::OwnView;
 use super::{submit, tools};
 use crate::config::QueenConfig;
@@ -108,6 +109,16 @@ fn bodies_with_a_decision() {
             format!("{{\"verdict\":\"fail\",\"fence\":1,\"why\":\"\\n{}\"}}", "x".repeat(elements)).into()
         })
         .run(|bytes| json::<Ruling>(bytes).ok(), |_, ruling| drop(ruling));
+}
+
+#[test]
+fn bodies_with_a_member() {
+    Target::new(FOLDER, "bodies_with_a_member")
+        .samples([r#"{"id": 4, "http": "10.0.0.4:7101", "raft": "[::1]:7201"}"#, r#"{"id": 4, "voter": true}"#])
+        .tokens(TOKENS)
+        .takes(GROWTH + 1)
+        .dense(|elements| format!("{{\"id\":4,\"http\":\"\\n{}\"}}", "x".repeat(elements)).into())
+        .run(|bytes| json::<Wanted>(bytes).ok(), |_, wanted| drop(wanted));
 }
 
 #[test]

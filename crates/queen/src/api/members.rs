@@ -16,7 +16,7 @@ use super::problem::{Kind, Problem};
 /// A member to add, or a learner that is to vote.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Wanted {
+pub(super) struct Wanted {
     id: u64,
     /// Where clients and foragers reach it; a learner that is there already need not say it again.
     http: Option<String>,

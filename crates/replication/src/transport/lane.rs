@@ -189,9 +189,11 @@ impl LaneTask {
                 frame = reader.next() => {
                     let Ok(frame) = frame else { return link.broke() };
                     let Ok(response) = codec::decode(Kind::Response, &frame) else { return };
-                    let Some(answer) = unanswered.pop_front() else { return };
                     heard = Instant::now();
-                    let _ = answer.send(Ok(response));
+                    if response != Response::Installing {
+                        let Some(answer) = unanswered.pop_front() else { return };
+                        let _ = answer.send(Ok(response));
+                    }
                 }
                 () = sleep_until(heard + STALLED_AFTER), if !unanswered.is_empty() && !planted(Bug::NoDeadline) => return,
                 call = self.queue.recv(), if unanswered.len() < OUTSTANDING => match call {
@@ -200,5 +202,97 @@ impl LaneTask {
                 },
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::Future;
+    use std::io;
+    use std::pin::Pin;
+
+    use antfarm_env::{Env, Listener, Net, Network, Stream, SystemEnvironment};
+    use antfarm_model::Name;
+    use antfarm_storage::MemoryEngine;
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::identity::{Identity, PeerDisks};
+    use crate::membership::Removed;
+    use crate::tasks::Tasks;
+    use crate::transport::heard::Heard;
+    use crate::transport::links::Links;
+    use crate::transport::wire::SnapshotEndV1;
+    use crate::types::Vote;
+
+    /// Every connection goes to one peer.
+    struct ToPeer(mpsc::UnboundedSender<Stream>);
+
+    impl Network for ToPeer {
+        fn connect<'a>(&'a self, _: &'a str) -> Pin<Box<dyn Future<Output = io::Result<Stream>> + Send + 'a>> {
+            let (near, far) = tokio::io::duplex(1 << 10);
+            self.0.send(Box::new(far)).expect("the peer is there");
+            Box::pin(async { Ok(Box::new(near) as Stream) })
+        }
+
+        fn listen<'a>(
+            &'a self,
+            _: &'a str,
+        ) -> Pin<Box<dyn Future<Output = io::Result<Box<dyn Listener>>> + Send + 'a>> {
+            Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+        }
+    }
+
+    fn context(member: u64, net: Net) -> Arc<Context> {
+        let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::new());
+        let cluster = Name::new("ants").expect("it is a name");
+        Arc::new(Context {
+            net,
+            identity: Identity { cluster, member: MemberId(member), disk: member },
+            disks: PeerDisks::new(Arc::new(MemoryEngine::new()), removed.clone()),
+            removed,
+            frame_bytes: 1 << 10,
+            tasks: Tasks::new(env.clone()),
+            refusals: watch::Sender::new(None),
+            heard: Heard::new(env.clone()),
+            links: Links::new(),
+            env,
+        })
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_snapshot_that_takes_long_to_install_is_waited_for_and_a_silent_peer_is_not() {
+        let (streams, mut accepted) = mpsc::unbounded_channel();
+        let net = Net::new(ToPeer(streams));
+        let (own, peer) = (context(1, net.clone()), context(2, net));
+        let lane = Lane::open(own, MemberId(2), "peer", Purpose::Snapshot);
+        let vote = Vote::new_committed(7, 1).into();
+        let end = Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 0, crc: 0 });
+        let mut serve = async |installing: u32| {
+            let stream = accepted.recv().await.expect("it connects");
+            let Context { identity, disks, frame_bytes, .. } = peer.as_ref();
+            let (_, _, mut connection) =
+                hello::receive(stream, identity, disks, *frame_bytes).await.expect("they know each other");
+            connection.reader.next().await.expect("it asks");
+            for _ in 0..installing {
+                tokio::time::sleep(STALLED_AFTER / 2).await;
+                let body = codec::encode(Kind::Response, &Response::Installing);
+                write_frame(&mut connection.writer, &body).await.expect("it listens");
+            }
+            if installing > 0 {
+                let body = codec::encode(Kind::Response, &Response::Installed { vote });
+                write_frame(&mut connection.writer, &body).await.expect("it listens");
+            }
+            connection.reader.next().await.expect_err("the connection ends");
+        };
+        let (answer, ()) = tokio::join!(lane.call(&end), serve(0));
+        assert_eq!(answer, Err(CallError::Broken));
+        let asked = async {
+            let answer = lane.call(&end).await;
+            drop(lane);
+            answer
+        };
+        let (answer, ()) = tokio::join!(asked, serve(20));
+        assert_eq!(answer, Ok(Response::Installed { vote }));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,8 +11,9 @@ use antfarm_model::MemberId;
 use antfarm_storage::{LogEngine, SnapshotFiles};
 use openraft::raft::AppendEntriesResponse;
 use openraft::{AsyncRuntime, Raft};
+use tokio::io::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::codec::{self, Kind};
 use crate::drafts::Drafting;
@@ -31,6 +33,9 @@ const UNKNOWN_CONNECTIONS: usize = 32;
 
 /// An answer that cannot be written for this long breaks the connection.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Who sent a snapshot hears so often that it is being installed, so that it does not send it again.
+const STILL_INSTALLING: Duration = Duration::from_secs(1);
 
 /// After a failed accept (no file descriptors, say).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -59,6 +64,15 @@ enum End {
     Broke,
     /// This side did.
     Ours,
+}
+
+async fn reply(writer: &mut WriteHalf<Stream>, response: &Response) -> Result<(), End> {
+    let body = codec::encode(Kind::Response, response);
+    match timeout(WRITE_TIMEOUT, write_frame(writer, &body)).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(_)) => Err(End::Broke),
+        Err(_) => Err(End::Ours),
+    }
 }
 
 /// Takes connections for ever.
@@ -135,15 +149,25 @@ impl<R: AsyncRuntime> Handler<R> {
                     return End::Ours;
                 }
             };
-            let response = self.answer(member, request, &mut incoming).await.unwrap_or_else(|error| {
+            let installs = matches!(request, Request::SnapshotEnd(_));
+            let mut answer = pin!(self.answer(member, request, &mut incoming));
+            let answer = loop {
+                tokio::select! {
+                    biased;
+                    answer = &mut answer => break answer,
+                    () = sleep(STILL_INSTALLING), if installs => {
+                        if let Err(end) = reply(&mut writer, &Response::Installing).await {
+                            return end;
+                        }
+                    }
+                }
+            };
+            let response = answer.unwrap_or_else(|error| {
                 tracing::warn!(%member, %error, "a request of a peer failed");
                 Response::Failed
             });
-            let body = codec::encode(Kind::Response, &response);
-            match timeout(WRITE_TIMEOUT, write_frame(&mut writer, &body)).await {
-                Ok(Ok(())) => {}
-                Ok(Err(_)) => return End::Broke,
-                Err(_) => return End::Ours,
+            if let Err(end) = reply(&mut writer, &response).await {
+                return end;
             }
         }
     }

@@ -31,7 +31,7 @@ pub(crate) enum Request {
     /// Opens a transfer; [`Response::GoOn`] answers it and each chunk.
     SnapshotBegin(SnapshotHead),
     SnapshotChunk(Bytes),
-    /// Ends it; the receiver installs it, and [`Response::Installed`] answers.
+    /// Ends it; the receiver installs it, says so every second, and [`Response::Installed`] answers.
     SnapshotEnd(SnapshotEndV1),
     /// Since when the process lives; [`Response::Life`] answers.
     Life,
@@ -55,6 +55,8 @@ pub(crate) enum Response {
     Failed,
     Life(LifeV1),
     HasRead(bool),
+    /// The snapshot is being installed still; the answer follows.
+    Installing,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -238,5 +240,6 @@ mod tests {
         let life = LifeV1 { began_after_term: 7 };
         golden(Kind::Response, &Response::Life(life), &expect!["13 01 00 07 07"]);
         golden(Kind::Response, &Response::HasRead(true), &expect!["13 01 00 08 01"]);
+        golden(Kind::Response, &Response::Installing, &expect!["13 01 00 09"]);
     }
 }

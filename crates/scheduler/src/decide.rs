@@ -109,7 +109,7 @@ impl Default for Budget {
     }
 }
 
-/// What should be proposed now: with a sweep judgements on silent foragers and removals, then assignments.
+/// What should be proposed now: with a sweep judgements on silent foragers; then removals, then assignments.
 pub fn decide(
     state: &State,
     in_flight: &InFlight,
@@ -121,8 +121,8 @@ pub fn decide(
     let mut commands = Vec::new();
     if budget.sweep {
         commands.extend(judge::judge(state, in_flight, now, liveness, policy));
-        commands.extend(retire::retire(state, in_flight, now, policy));
     }
+    commands.extend(retire::retire(state, in_flight, now, policy, budget.sweep));
     if planted(Bug::WorkTakenBack) {
         let open = state.foragers().flat_map(|forager| forager.attempts().map(|(id, open)| (forager.no, *id, open)));
         let former = open.filter(|(_, _, open)| open.assigned_at < liveness.since);

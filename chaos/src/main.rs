@@ -19,6 +19,11 @@ use std::time::Instant;
 use anyhow::bail;
 use clap::{Parser, Subcommand};
 
+/// The product's own: with the system's, a simulation spends a seventh of its time there.
+#[cfg(not(any(test, planted_bugs)))] // scenes read the size of the process, and jemalloc reserves ahead
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// Seeds of the tier that runs before every change lands.
 const QUICK_SEEDS: u64 = 5_000;
 

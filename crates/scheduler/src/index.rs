@@ -21,7 +21,7 @@ pub(crate) use ready::ReadyQueues;
 pub(crate) use roots::Roots;
 pub(crate) use timers::{Timer, Timers};
 
-use crate::memory;
+use crate::memory::{of_map, of_set};
 use crate::state::Core;
 
 /// All indexes.
@@ -78,9 +78,12 @@ impl Index {
 }
 
 impl Index {
-    /// The bytes that the indexes of work take. O(graphs).
+    /// The bytes that the indexes take. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
-        self.holding.bytes() + memory::of_map(&self.graphs) + self.ready.bytes() + self.timers.bytes()
+        let graphs = of_map(&self.graphs) + of_set(&self.finished);
+        let foragers =
+            of_map(&self.foragers) + of_map(&self.changed.of) + of_set(&self.changed.order) + self.free.bytes();
+        graphs + foragers + self.holding.bytes() + self.ready.bytes() + self.timers.bytes()
     }
 }
 

@@ -295,7 +295,7 @@ impl Story {
         allocated(COUNTERS + size_of::<Self>())
             + allocated(self.open.capacity() * size_of::<OpenAttempt>())
             + allocated(self.closed.capacity() * size_of::<ClosedAttempt>())
-            + texts.map(of_text).sum::<usize>()
+            + texts.map(|text| of_text(text)).sum::<usize>()
     }
 }
 

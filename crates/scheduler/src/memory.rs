@@ -2,69 +2,75 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::size_of;
-use std::sync::Arc;
+
+use antfarm_model::ToolNo;
 
 use crate::forager::{Attempt, Forager};
 use crate::graph_record::GraphRecord;
 use crate::instance::Instance;
 use crate::instances::AttemptId;
+use crate::shape::Shape;
 use crate::state::Core;
 
-/// What an allocator sets aside for so many bytes: it notes their number, and rounds up.
-pub(crate) const fn allocated(bytes: usize) -> usize {
-    let least = 32;
-    let with_note = (bytes + size_of::<usize>()).next_multiple_of(16);
-    if bytes == 0 {
-        0
-    } else if with_note < least {
-        least
-    } else {
-        with_note
-    }
+/// What the allocator sets aside for so many bytes: jemalloc has four sizes for each doubling, at least 16 bytes apart. Of
+/// a large piece only the pages count that are used.
+pub(crate) fn allocated(bytes: usize) -> usize {
+    bytes.next_multiple_of((bytes.next_power_of_two() / 8).clamp(16, 4_096))
+}
+
+/// The bytes behind a shared value, without what it owns beside.
+fn of_shared<T>() -> usize {
+    allocated(COUNTERS + size_of::<T>())
 }
 
 /// A counted reference's two counters, in front of what is shared.
 pub(crate) const COUNTERS: usize = 2 * size_of::<usize>();
 
 /// The bytes behind a shared text.
-pub(crate) fn of_text(text: &Arc<str>) -> usize {
+pub(crate) fn of_text(text: &str) -> usize {
     allocated(COUNTERS + text.len())
 }
 
-/// The bytes of a sorted map. Its blocks are about two thirds full.
+/// The bytes of a sorted map.
 pub(crate) fn of_map<K, V>(map: &BTreeMap<K, V>) -> usize {
     of_entries::<(K, V)>(map.len())
 }
 
-/// The bytes of a sorted set. Its blocks are about two thirds full.
+/// The bytes of a sorted set.
 pub(crate) fn of_set<T>(set: &BTreeSet<T>) -> usize {
     of_entries::<T>(set.len())
 }
 
-/// The bytes of so many entries of a sorted map.
-pub(crate) const fn of_entries<T>(number: usize) -> usize {
-    number * size_of::<T>() * 3 / 2
+/// The bytes of so many entries of a sorted map. A block has places for eleven, and keeps six where keys come in their
+/// order, as most do here.
+fn of_entries<T>(number: usize) -> usize {
+    number.div_ceil(6) * allocated(16 + 11 * size_of::<T>())
 }
 
-/// The bytes of everything that is stored. O(chunks) and what has changed since it was asked last.
+/// The bytes of everything that is stored. O(chunks + taken ids) and what has changed since it was asked last.
 pub(crate) fn of_core(core: &Core) -> usize {
     let graphs: usize = core.graphs.values().map(|graph| graph.bytes()).sum();
     let foragers: usize = core.foragers.values().map(|forager| of_forager(forager)).sum();
     let parts = core.uploads.values().flat_map(|upload| upload.parts.values());
     let uploads: usize = parts.map(|part| allocated(COUNTERS + part.len())).sum();
-    let names: usize = core.tombstones.iter().map(|(name, _)| allocated(COUNTERS + name.as_str().len())).sum();
-    graphs + foragers + uploads + names + core.tombstones.bytes() + of_map(&core.graphs) + of_map(&core.tools)
+    let names: usize = core.tombstones.iter().map(|(name, _)| of_text(name.as_str())).sum();
+    let maps = core.tombstones.bytes() + of_map(&core.graphs) + of_map(&core.foragers) + of_map(&core.tools);
+    graphs + foragers + uploads + names + maps
 }
 
 fn of_forager(forager: &Forager) -> usize {
-    size_of::<Forager>() + of_entries::<(AttemptId, Attempt)>(forager.open_count() as usize)
+    let tools = of_shared::<BTreeSet<ToolNo>>() + of_set(&forager.tools);
+    of_shared::<Forager>()
+        + of_text(forager.name.as_str())
+        + tools
+        + of_entries::<(AttemptId, Attempt)>(forager.open_count() as usize)
 }
 
 impl GraphRecord {
     /// The bytes that it takes. O(chunks) and what has changed since it was asked last.
     fn bytes(&self) -> usize {
         let instances = self.instances.bytes(Instance::stories_bytes);
-        size_of::<Self>() + self.shape.bytes() + self.progress.bytes(|_| 0) + instances
+        of_shared::<Self>() + of_shared::<Shape>() + self.shape.bytes() + self.progress.bytes(|_| 0) + instances
     }
 }
 
@@ -74,6 +80,6 @@ mod tests {
 
     #[test]
     fn an_allocation_takes_no_less_than_was_asked_for() {
-        assert_eq!([0, 1, 24, 25, 120, 121].map(allocated), [0, 32, 32, 48, 128, 144]);
+        assert_eq!([0, 1, 17, 128, 129, 1_025, 100_000].map(allocated), [0, 16, 32, 128, 160, 1_280, 102_400]);
     }
 }

@@ -245,7 +245,10 @@ impl Shape {
             + self.by_name.capacity();
         let lists = self.references.bytes() + self.after.bytes() + self.successors.bytes() + self.with_deadline.bytes();
         let pointers: usize = self.pointers.iter().map(|pointer| size_of::<Arc<str>>() + of_text(pointer)).sum();
-        self.names.bytes()
+        let tool_names: usize = self.tool_names.iter().map(|name| size_of::<Name>() + of_text(name.as_str())).sum();
+        of_text(self.graph.id.as_str())
+            + tool_names
+            + self.names.bytes()
             + self.args.bytes()
             + lists
             + pointers

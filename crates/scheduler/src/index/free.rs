@@ -7,6 +7,7 @@ use antfarm_model::{CostClass, ForagerNo, ToolNo};
 
 use super::forager_set::ForagerSet;
 use crate::forager::{Forager, ForagerState};
+use crate::memory::of_map;
 use crate::standing::ToolStanding;
 
 const CLASSES: usize = CostClass::ALL.len();
@@ -75,6 +76,11 @@ impl Entered {
 }
 
 impl FreeSlots {
+    /// The bytes that it takes, but for the bits of the sets.
+    pub(crate) fn bytes(&self) -> usize {
+        of_map(&self.running) + of_map(&self.entered)
+    }
+
     /// Brings what is said of a forager up to date. O(log n) unless its tools changed.
     pub(crate) fn refresh(&mut self, forager: &Forager) {
         self.enter(forager.no, Entered::new(forager));

@@ -14,7 +14,7 @@ use super::lanes::{Head, Lane, Lanes};
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instance::InstanceState;
 use crate::instances::{InstanceId, Instances};
-use crate::memory::of_map;
+use crate::memory::{of_map, of_set};
 use crate::shape::Shape;
 
 const CLASSES: usize = CostClass::ALL.len();
@@ -75,10 +75,11 @@ impl ReadyQueues {
     pub(crate) fn take(&mut self, shape: &Shape, instances: &Instances) {
         let (graph, key) = (instances.graph, key_of(shape, instances.node));
         if let Some(buckets) = self.paused.get_mut(&graph) {
-            if let Some(bucket) = buckets.get_mut(&key) {
-                take_run(bucket, instances);
+            let Entry::Occupied(mut bucket) = buckets.entry(key) else { return };
+            take_run(bucket.get_mut(), instances);
+            if bucket.get().is_empty() {
+                bucket.remove();
             }
-            buckets.retain(|_, bucket| !bucket.is_empty());
             return;
         }
         let (class, lane, deadline) = &key;
@@ -190,7 +191,8 @@ impl ReadyQueues {
     /// The bytes of the runs. O(buckets).
     pub(crate) fn bytes(&self) -> usize {
         let buckets = self.classes.iter().flat_map(Lanes::all_buckets);
-        buckets.chain(self.paused.values().flat_map(BTreeMap::values)).map(of_map).sum()
+        let runs: usize = buckets.chain(self.paused.values().flat_map(BTreeMap::values)).map(of_map).sum();
+        runs + of_set(&self.of_graph)
     }
 
     fn detach_all(&mut self, graph: GraphNo) -> BTreeMap<BucketKey, Bucket> {

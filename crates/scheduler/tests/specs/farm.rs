@@ -19,6 +19,11 @@ pub(crate) fn manifest(tool: &str, class: CostClass, effects: EffectClass) -> Ma
     Manifest { effects, ..Manifest::new(name(tool), class) }
 }
 
+pub(crate) fn submission(text: &str) -> Command {
+    let graph = document::graph(text.as_bytes(), &Limits::default()).expect("tests submit good graphs");
+    Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()))
+}
+
 /// A state, the log index and the clocks.
 pub(crate) struct Farm {
     pub(crate) state: State,
@@ -133,8 +138,7 @@ impl Farm {
     }
 
     pub(crate) fn submit(&mut self, text: &str) -> Result<Reply, Refusal> {
-        let graph = document::graph(text.as_bytes(), &Limits::default()).expect("tests submit good graphs");
-        self.one(Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into())))
+        self.one(submission(text))
     }
 
     /// What the leader decides now, without applying it.

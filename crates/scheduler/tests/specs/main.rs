@@ -20,6 +20,7 @@ mod graphs;
 mod histories;
 mod leases;
 mod members;
+mod memory;
 mod not_before;
 mod prefetch;
 mod quarantine;

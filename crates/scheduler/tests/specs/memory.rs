@@ -1,0 +1,112 @@
+//! The state takes as much memory as it says, and gives it back as fast as it is filled.
+
+use antfarm_model::{CostClass, EffectClass, GraphNo, Span};
+use antfarm_scheduler::{AttemptOutcome, Attempts, Budget, Command, InFlight, decide};
+
+use crate::farm::{Farm, submission};
+
+const MANY: u32 = 2_000;
+
+fn farm(graphs: impl IntoIterator<Item = String>) -> Farm {
+    let mut farm = Farm::new();
+    farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
+    farm.apply(graphs.into_iter().map(|text| submission(&text)).collect());
+    farm
+}
+
+fn small_graphs() -> Farm {
+    farm((0..MANY).map(|graph| format!("{{id: graph-{graph}, nodes: {{a: {{tool: work}}}}}}")))
+}
+
+fn listed_nodes() -> Farm {
+    let nodes: Vec<_> = (0..MANY).map(|node| format!("node-{node}: {{tool: work, args: [{node}]}}")).collect();
+    farm([format!("{{id: g, nodes: {{{}}}}}", nodes.join(", "))])
+}
+
+fn running(mut farm: Farm) -> Farm {
+    farm.forager("f", MANY, &["work"]);
+    farm.work();
+    farm
+}
+
+/// Every instance has a result of so many bytes; neighbours are reported together, as a leader does it.
+fn succeeded(farm: Farm, result_bytes: usize) -> Farm {
+    let mut farm = running(farm);
+    let forager = farm.state.forager_named("f").expect("it has registered").no;
+    let outcome = AttemptOutcome::Succeeded { result: "1".repeat(result_bytes).into() };
+    let mut ends: Vec<Command> = Vec::new();
+    for attempt in farm.open(forager) {
+        let end = Command::End { forager, attempts: Attempts::from(attempt), outcome: outcome.clone() };
+        if !ends.last_mut().is_some_and(|last| last.join(&end)) {
+            ends.push(end);
+        }
+    }
+    assert!(farm.apply(ends).iter().all(Result::is_ok));
+    farm
+}
+
+fn removed(mut farm: Farm) -> Farm {
+    farm.pass_and_work(farm.policy.retention);
+    farm.state.take_removed();
+    farm
+}
+
+fn foragers() -> Farm {
+    let mut farm = farm([]);
+    farm.apply((0..MANY).map(|no| Command::Register(Farm::registration(&format!("f-{no}"), 8, &["work"]))).collect());
+    farm
+}
+
+/// What `antfarm_state_bytes` says.
+fn counted(Farm { state, .. }: &Farm) -> u64 {
+    (state.snapshot().bytes() + state.index_bytes()) as u64
+}
+
+/// The bytes that go back to the allocator with the state.
+fn held(Farm { state, .. }: Farm) -> u64 {
+    allocation_counter::measure(|| drop(state)).bytes_current.unsigned_abs()
+}
+
+#[test]
+fn what_is_counted_is_what_the_allocator_was_asked_for_and_what_it_adds() {
+    let percents = [
+        ("listed nodes", listed_nodes()),
+        ("open attempts", running(listed_nodes())),
+        ("small results", succeeded(listed_nodes(), 1)),
+        ("large results", succeeded(listed_nodes(), 1_000)),
+        ("small graphs", small_graphs()),
+        ("finished graphs", succeeded(small_graphs(), 1)),
+        ("taken ids", removed(succeeded(small_graphs(), 1))),
+        ("foragers", foragers()),
+    ]
+    .map(|(what, farm)| (what, counted(&farm) * 100 / held(farm)));
+    println!("{percents:?}");
+    assert!(percents.iter().all(|(_, percent)| (90..=120).contains(percent)));
+}
+
+#[test]
+fn a_result_is_held_once() {
+    let more = |farm: fn() -> Farm| held(succeeded(farm(), 1_008)) - held(succeeded(farm(), 8));
+    assert_eq!(more(listed_nodes), u64::from(MANY) * 1_000);
+    let array = || farm([format!("{{id: g, nodes: {{a: {{tool: work, array: {{count: {MANY}}}}}}}}}")]);
+    assert_eq!(more(array), 1_000, "for all who ended together");
+}
+
+#[test]
+fn many_graphs_that_are_due_wait_neither_for_a_tick_nor_for_one_that_still_runs() {
+    let mut farm = small_graphs();
+    farm.policy.retention = Span(100);
+    farm.forager("f", 1, &["work"]);
+    assert_eq!(farm.work(), ["graph-0/a to f"]);
+    farm.apply((1..=MANY).map(|no| Command::CancelGraph { graph: GraphNo(no.into()) }).collect());
+    farm.pass(farm.policy.retention);
+    let between_ticks = Budget { sweep: false, ..Budget::default() };
+    let mut removals = Vec::new();
+    while removals.last() != Some(&0) {
+        let commands = decide(&farm.state, &InFlight::default(), farm.now, &farm.liveness, &farm.policy, between_ticks);
+        removals.push(farm.apply(commands).iter().flatten().count());
+    }
+    assert_eq!(removals, [256, 256, 256, 256, 256, 256, 256, 0]);
+    farm.work();
+    assert_eq!(farm.state.graph_count(), 1, "the tick takes the rest");
+}

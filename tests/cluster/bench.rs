@@ -44,6 +44,16 @@ fn an_idle_cluster_is_measured() {
 }
 
 #[test]
+fn open_nodes_are_measured_across_snapshots_and_restarts() {
+    let _turn = Turn::take();
+    let report = Command::antfarm(["bench", "scale", "--json", "--open", "2000"]).run().exits(0).json();
+    let least = |figure: &str| report[figure]["min"].as_f64().expect("a number");
+    assert!(least("resident_bytes_per_node") > least("counted_bytes_per_node"), "{report}");
+    assert!(report["counted_bytes_per_node"]["max"].as_f64() > Some(120.0), "a name and arguments: {report}");
+    assert!(least("longest_apply_ms") > 0.0 && least("restart_seconds") > 0.0, "{report}");
+}
+
+#[test]
 fn more_than_twice_the_slots_is_no_prefetch_to_measure() {
     let finished = Command::antfarm(["bench", "schedule", "--slots", "4", "--prefetch", "9"]).run().exits(2);
     assert!(finished.stderr.contains("--prefetch 9 with --slots 4"), "{}", finished.stderr);

@@ -5,18 +5,15 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use antfarm_client::Client;
 use antfarm_client::views::ForagerView;
 use antfarm_forager::DEFAULT_PREFETCH;
-use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, Manifest, Name};
 use anyhow::{Context, ensure};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::core::linked;
+use super::backlog;
 use super::farm::{Farm, Shape, Whole};
 use super::fault::Mode;
 use super::load::Load;
@@ -33,10 +30,6 @@ const RATE: u32 = 2_000;
 /// Foragers, and what each runs at a time.
 const FORAGERS: u16 = 3;
 const SLOTS: u32 = 32;
-
-/// Nodes in each graph that waits, and the tool of all of them.
-const NODES_OF_ONE: u32 = 10_000;
-const NOBODYS_TOOL: &str = "nobodys";
 
 /// Attempts that run across each fault, and for how long: they must go on, and not be started again.
 const HELD: u32 = 16;
@@ -121,7 +114,7 @@ impl Failover {
         };
         let mut farm = Farm::start(shape, &[], global).await?;
         let first = farm.whole().await?;
-        preload(&farm.client, self.open, console).await?;
+        backlog::submit(&farm.client, self.open, console).await?;
         let load = Load::start(farm.client.clone(), RATE);
         let writer = Writer::start(farm.client.clone());
         sleep(WARM_UP).await;
@@ -207,19 +200,6 @@ impl Report {
             write_gap.max_ms,
         )
     }
-}
-
-/// Submits nodes that never become ready, since the first of each graph waits for a tool that no forager has.
-async fn preload(client: &Client, nodes: u32, console: &Console) -> anyhow::Result<()> {
-    if nodes > 0 {
-        let name = Name::new(NOBODYS_TOOL).context("it has the form of a name")?;
-        client.put_tool(&ManifestDocument::from(&Manifest::new(name, CostClass::Io))).await?;
-    }
-    for graph in 0..nodes.div_ceil(NODES_OF_ONE) {
-        console.progress(&format!("{} of {nodes} nodes submitted", graph * NODES_OF_ONE));
-        client.submit(linked(graph, NODES_OF_ONE.min(nodes), NOBODYS_TOOL), "application/x-ndjson").await?;
-    }
-    Ok(())
 }
 
 /// Foragers whose processes went on, and which had to register again all the same.

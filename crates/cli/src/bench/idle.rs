@@ -1,15 +1,14 @@
 //! `antfarm bench idle`: what queens use while foragers are there and nothing is to be done.
 
-use std::fs;
 use std::time::Duration;
 
-use anyhow::Context;
 use clap::Args;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::cpu::CpuTimes;
 use super::farm::{Farm, Shape};
+use super::usage::resident_kib;
 use crate::cli::Global;
 use crate::console::Console;
 use crate::daemon;
@@ -76,21 +75,14 @@ impl Idle {
         let (after, took) = (CpuTimes::now()?, began.elapsed().as_secs_f64());
         let queens = (1..).zip(farm.queen_pids()).map(|(member, pid)| {
             let used = after.of(pid).saturating_sub(before.of(pid)).as_secs_f64();
-            Ok(Queen { leads: member == leader, cpu_percent: used * 100.0 / took, resident_mib: resident_mib(pid)? })
+            let resident_mib = f64::from(resident_kib(pid)?) / 1_024.0;
+            Ok(Queen { leads: member == leader, cpu_percent: used * 100.0 / took, resident_mib })
         });
         let mut queens = queens.collect::<anyhow::Result<Vec<_>>>()?;
         queens.sort_by_key(|queen| !queen.leads);
         farm.stop().await;
         Ok(queens)
     }
-}
-
-/// The resident memory of a process.
-fn resident_mib(pid: i32) -> anyhow::Result<f64> {
-    let text = fs::read_to_string(format!("/proc/{pid}/status")).context("the size of a queen cannot be read")?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("its status has no VmRSS")?;
-    let kib: f64 = line.trim().trim_end_matches(" kB").parse().context("its VmRSS is no number of kB")?;
-    Ok(kib / 1_024.0)
 }
 
 impl Report {

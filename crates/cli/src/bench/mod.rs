@@ -6,6 +6,7 @@
 //!                  └── one module for each measurement; times are taken here, from outside, on CLOCK_MONOTONIC
 //! ```
 
+mod backlog;
 mod core;
 mod cpu;
 mod failover;
@@ -16,6 +17,7 @@ mod latency;
 mod load;
 mod range;
 mod relays;
+mod scale;
 mod schedule;
 mod sightings;
 mod spread;
@@ -32,6 +34,7 @@ use core::Core;
 use failover::Failover;
 use idle::Idle;
 use latency::Latency;
+use scale::Scale;
 use schedule::Schedule;
 
 /// Measure the scheduler, or a cluster that is started for it, on this machine
@@ -48,6 +51,7 @@ enum Command {
     Failover(Failover),
     Idle(Idle),
     Latency(Latency),
+    Scale(Scale),
     Schedule(Schedule),
 }
 
@@ -58,6 +62,7 @@ impl Bench {
             Command::Failover(failover) => failover.run(global, console),
             Command::Idle(idle) => idle.run(global, console),
             Command::Latency(latency) => latency.run(global, console),
+            Command::Scale(scale) => scale.run(global, console),
             Command::Schedule(schedule) => schedule.run(global, console),
         }
     }

@@ -1,5 +1,6 @@
-//! What the processes of a cluster have used so far: CPU and the disk.
+//! What the processes of a cluster have used so far: CPU, memory and the disk.
 
+use std::fs;
 use std::time::Duration;
 
 use antfarm_client::{Ask, Client};
@@ -48,6 +49,13 @@ impl Usage {
             fsynced_bytes: self.fsynced_bytes - before.fsynced_bytes,
         }
     }
+}
+
+/// The resident memory of a process.
+pub(super) fn resident_kib(pid: i32) -> anyhow::Result<u32> {
+    let text = fs::read_to_string(format!("/proc/{pid}/status")).context("the size of a process cannot be read")?;
+    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("its status has no VmRSS")?;
+    line.trim().trim_end_matches(" kB").parse().context("its VmRSS is no number of kB")
 }
 
 /// A queen's metrics.

@@ -1,11 +1,9 @@
 //! How much memory a node takes that waits: resident memory before and after many of them.
 
 use std::fmt::Write as _;
-use std::fs;
-
-use anyhow::Context;
 
 use super::farm::Farm;
+use crate::bench::usage::resident_kib;
 
 /// The graphs in which the nodes are.
 pub(super) const GRAPHS: u32 = 100;
@@ -35,10 +33,7 @@ pub(super) fn of_open_nodes(nodes: u32) -> anyhow::Result<Memory> {
 
 /// The resident memory of this process, in bytes.
 fn resident() -> anyhow::Result<u64> {
-    let text = fs::read_to_string("/proc/self/status").context("the size of this process cannot be read")?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("its status has no VmRSS")?;
-    let kib: u64 = line.trim().trim_end_matches(" kB").parse().context("its VmRSS is no number of kB")?;
-    Ok(kib << 10)
+    Ok(u64::from(resident_kib(std::process::id().cast_signed())?) << 10)
 }
 
 /// A graph in which each node refers to the two before it, as lines of JSON.

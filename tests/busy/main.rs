@@ -43,9 +43,13 @@ fn a_burst_of_nodes_and_clients_that_ask_without_a_pause_elect_nobody() {
                 });
             }
         }
-        cluster.submit(&burst());
-        cluster.wait_for_success("burst", GRAPH_WITHIN);
-        is_over.store(true, Ordering::Relaxed);
+        let work = scope.spawn(|| {
+            cluster.submit(&burst());
+            cluster.wait_for_success("burst", GRAPH_WITHIN);
+        });
+        let ended = work.join();
+        is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would ask for ever
+        ended.expect("the burst succeeds");
     });
     let answers = answers.into_inner();
     assert!(answers > 1_000, "only {answers} answers: the queens were not busy");

@@ -60,7 +60,10 @@ fn a_queen_whose_disk_is_lost_is_replaced_while_a_graph_runs_and_nothing_runs_tw
     ledger.each_node_started_exactly_once("across", ["each"]);
     let third = cluster.queens().iter().find(|queen| queen.id() != lost.id() && queen.id() != former.id());
     let third = third.expect("there are three");
-    assert!(new.leads() || third.leads());
+    wait_until("one of the two to lead", SOON, || {
+        ensure!(new.leads() || third.leads(), "neither does");
+        Ok(())
+    });
     former.start();
     wait_until("three queens with one state", SOON, || {
         let all: Vec<_> = [&new, third, former].into_iter().map(Queen::status).collect::<anyhow::Result<_>>()?;

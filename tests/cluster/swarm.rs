@@ -45,11 +45,11 @@ fn leader_after(cluster: &Cluster, epoch: u64) -> u64 {
 }
 
 /// How many attempts each instance of the graph has had.
-fn attempts(cluster: &Cluster) -> Vec<u64> {
+fn attempts(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
     let path = "/v1/graphs/held/nodes?state=running&limit=1000";
-    let page: Value = cluster.get(path).and_then(|answer| answer.ok()).expect("it answers");
+    let page: Value = cluster.get(path)?.ok()?;
     let nodes = page["nodes"].as_array().expect("a list");
-    nodes.iter().map(|node| node["attempts"].as_u64().expect("a number")).collect()
+    Ok(nodes.iter().map(|node| node["attempts"].as_u64().expect("a number")).collect())
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice()
     println!("from a kill until all have presented themselves to the next leader, in ms: {times:?}");
 
     wait_until("all of it to be known as running", GRAPH_WITHIN, || {
-        let attempts = attempts(&cluster);
+        let attempts = attempts(&cluster)?;
         ensure!(attempts.len() == BUSY, "{} are", attempts.len());
         assert!(attempts.iter().all(|attempts| *attempts == 1), "some were given out again: {attempts:?}");
         Ok(())

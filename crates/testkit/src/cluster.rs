@@ -170,13 +170,17 @@ impl Cluster {
         Self { queens, foragers, scratch, queen_settings: spec.queen_settings.clone(), ports, _turn: turn }
     }
 
-    /// Starts all processes, and waits until there is a leader that has every forager.
+    /// Starts all processes, and waits until every queen is ready and their leader has every forager.
     fn launch(&self) {
         self.queens.iter().for_each(|queen| queen.start());
         self.foragers.iter().for_each(|forager| forager.start());
         wait_until("a leader with all foragers", UP_WITHIN, || {
             for daemon in self.daemons() {
                 assert!(daemon.runs(), "{} ended by itself\n{}", daemon.name(), daemon.log());
+            }
+            for queen in &self.queens {
+                let answer = queen.http.get("/readyz")?;
+                ensure!(answer.status == 200, "queen-{} is not ready: {}", queen.id, answer.body);
             }
             let foragers = self.get("/v1/foragers")?.ok()?;
             let foragers = foragers["foragers"].as_array().context("no list of foragers")?;
@@ -296,10 +300,16 @@ impl Cluster {
         answers.find(Result::is_ok).context("no queen answers")?
     }
 
-    /// Submits a graph (JSON) over HTTP, and asserts that it was taken.
+    /// Submits a graph (JSON) over HTTP, again if an election comes between, and asserts that it was taken.
     pub fn submit(&self, graph: &Value) {
-        let answer = self.leader().http.post("/v1/graphs", &graph.to_string()).expect("the leader answers");
-        assert_eq!(answer.status, 201, "{}", answer.body);
+        let mut tries = 0;
+        let answer = wait_until("a leader's answer to a submission", LEADER_WITHIN, || {
+            tries += 1;
+            let answer = self.leader().http.post("/v1/graphs", &graph.to_string())?;
+            ensure!(answer.status != 503, "{}", answer.body);
+            Ok(answer)
+        });
+        assert!(answer.status == 201 || (answer.status == 200 && tries > 1), "{} {}", answer.status, answer.body);
     }
 
     /// How a graph stands.

@@ -56,9 +56,11 @@ compile_error!(
     "the simulation needs tokio's seeded scheduler: build with --cfg tokio_unstable, as .cargo/config.toml says, and do not set RUSTFLAGS without it"
 );
 
-/// Seeds of the tier that comes before every change, and for how long it goes on with more.
+/// Seeds of the tier that comes before every change, and for how long it goes on with more: up to a bound, so that a faster
+/// machine does not refuse a change for a seed that its author's never came to.
 const QUICK_SEEDS: u64 = 60;
-const QUICK_FOR: Duration = Duration::from_mins(2);
+const QUICK_FOR: Duration = Duration::from_mins(10);
+const QUICK_AT_MOST: u64 = 1_000;
 
 /// What the simulation is asked to do.
 #[derive(Debug, Args)]
@@ -92,7 +94,7 @@ pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
 /// The seeds of the tier that comes before every change: so many in any case, and more if there is time.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    many(&Seeds::within(0..u64::MAX, QUICK_SEEDS, QUICK_FOR), threads)
+    many(&Seeds::within(0..QUICK_AT_MOST, QUICK_SEEDS, QUICK_FOR), threads)
 }
 
 /// Runs a seed, and says what is violated.

@@ -211,7 +211,7 @@ impl<R: AsyncRuntime> RaftStateMachine<Types<R>> for StateMachine {
             SnapshotContent::Received(writer) => {
                 let last = meta.last_log_id.map_or(0, |last| last.index);
                 tracing::debug!(last, "a snapshot of another member takes the place of the state");
-                writer.finish().map_err(io::Error::other)?
+                self.env.blocking(move || writer.finish()).await.map_err(io::Error::other)?
             }
         };
         let files = self.files.clone();

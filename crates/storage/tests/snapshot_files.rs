@@ -36,6 +36,17 @@ fn a_snapshot_on_the_real_disk_comes_back_as_it_was_written() {
 }
 
 #[test]
+fn a_large_snapshot_reaches_the_disk_while_it_is_written_and_not_all_at_its_end() {
+    let ((disk, files), folder) = (open(), Path::new("/snapshots"));
+    let mut unfinished = files.begin(1, META).unwrap();
+    disk.sync_folder(folder).unwrap();
+    unfinished.write(&content(11 << 20)).unwrap();
+    disk.crash();
+    let part = folder.join(&disk.list(folder).unwrap()[0]);
+    assert_eq!(disk.read(&part).unwrap().len() >> 20, 8);
+}
+
+#[test]
 fn a_finished_snapshot_survives_a_power_cut_and_an_unfinished_one_leaves_nothing() {
     let (disk, files) = open();
     let saved = files.save(1, META, [b"one"]).unwrap();

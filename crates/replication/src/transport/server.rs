@@ -222,7 +222,9 @@ impl<R: AsyncRuntime> Handler<R> {
                 Response::GoOn
             }
             Request::SnapshotChunk(content) => {
-                incoming.as_mut().ok_or(io::ErrorKind::InvalidInput)?.chunk(&content)?;
+                let mut snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?;
+                let written = self.context.env.blocking(move || snapshot.chunk(&content).map(|()| snapshot));
+                *incoming = Some(written.await?);
                 Response::GoOn
             }
             Request::SnapshotEnd(end) => {

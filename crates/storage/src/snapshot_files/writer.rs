@@ -13,6 +13,10 @@ use crate::snapshot_files::{SnapshotFile, SnapshotFiles};
 /// Tells apart writers that are busy with the same index.
 static WRITER: AtomicU64 = AtomicU64::new(0);
 
+/// So many chunks, 4 MiB, are synced at a time. Syncs of the log wait behind what the disk has been given: behind a whole
+/// snapshot for longer than an election time-out.
+const CHUNKS_IN_A_SYNC: u64 = 16;
+
 /// A snapshot that is being written. Dropped before [`SnapshotWriter::finish`], it leaves nothing.
 pub struct SnapshotWriter {
     files: SnapshotFiles,
@@ -45,7 +49,7 @@ impl SnapshotWriter {
         Ok(writer)
     }
 
-    /// Adds content. Pieces may have any size; the file has chunks of its own.
+    /// Adds content. Pieces may have any size; the file has chunks of its own. Now and then it waits for the disk.
     pub fn write(&mut self, mut piece: &[u8]) -> Result<(), StorageError> {
         while !piece.is_empty() {
             let (now, later) = piece.split_at(piece.len().min(CHUNK_BYTES - self.chunk.len()));
@@ -83,6 +87,9 @@ impl SnapshotWriter {
         self.file.write(&self.chunk)?;
         self.totals.add(&self.chunk);
         self.chunk.clear();
+        if self.totals.chunks.is_multiple_of(CHUNKS_IN_A_SYNC) {
+            self.file.sync()?;
+        }
         Ok(())
     }
 }

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::MemberId;
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use openraft::{AsyncRuntime, Raft};
 use tokio::sync::mpsc;
@@ -83,6 +84,8 @@ impl<R: AsyncRuntime> Succession<R> {
     /// Runs until the replica has stopped.
     pub(crate) async fn run(mut self) {
         let mut links = self.context.links.changes();
+        // The distance to the next election counts from the first look at a leadership, which must not be at its end.
+        let mut votes = self.raft.server_metrics();
         let mut wake = None;
         loop {
             tokio::select! {
@@ -92,6 +95,7 @@ impl<R: AsyncRuntime> Succession<R> {
                     self.inquest.hear(member.0, statement.vote.into(), last, self.context.env.monotonic());
                 }
                 changed = links.changed() => if changed.is_err() { return },
+                changed = votes.changed() => if changed.is_err() { return },
                 () = sleep(wake.unwrap_or_default()), if wake.is_some() => {}
             }
             let Some((view, members)) = self.look().await else { return };

@@ -124,6 +124,31 @@ async fn elections_on_proof_keep_their_distance() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leadership_that_has_lasted_the_distance_ends_at_once_however_quietly_it_began() {
+    const LONGEST: Duration = Duration::from_secs(3);
+    let mut cluster = Cluster::new(3);
+    cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
+    cluster.start_all().await;
+    let (first, before) = cluster.leader().await;
+    cluster.crash(first).await;
+    let (second, _) = next_leader(&cluster, first, before).await;
+    cluster.start(first).await.expect("it comes back");
+    // The last time all connections are there already: nothing but the vote tells of that leadership.
+    for (from, to) in [(second, first), (first, second), (second, first)] {
+        cluster.agree(cluster.commit().await).await;
+        cluster.replicas[&from].transfer(Some(MemberId(to))).await.expect("it hands over");
+        cluster.leader_among(|id| id == to).await;
+    }
+    let (began, (_, before)) = (Instant::now(), cluster.leader().await);
+    eventually("the distance has passed", async || (began.elapsed() > LONGEST).then_some(())).await;
+    let crashed_at = Instant::now();
+    cluster.crash(first).await;
+    next_leader(&cluster, first, before).await;
+    assert!(crashed_at.elapsed() < LONGEST, "it took {:?}", crashed_at.elapsed());
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silence_is_no_proof() {
     let cluster = Cluster::running(3).await;
     let (former, before) = cluster.leader().await;

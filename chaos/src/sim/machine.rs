@@ -232,8 +232,12 @@ impl Machine {
         state.life.is_some()
     }
 
+    /// The daemon goes on; on a machine that is suspended, only when that does.
     pub(super) fn resume(&self) {
-        self.state().life.iter().for_each(Life::resume);
+        let state = self.state();
+        if !state.is_suspended {
+            state.life.iter().for_each(Life::resume);
+        }
     }
 
     /// The programs and their keeper stand still, too, and the monotonic clock.

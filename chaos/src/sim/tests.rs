@@ -94,7 +94,7 @@ fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
 }
 
 /// Seeds that violated something once, and the faults that it took.
-const ONCE_VIOLATED: [(u64, &[u64]); 6] = [
+const ONCE_VIOLATED: [(u64, &[u64]); 7] = [
     // S14: a queen showed fewer committed entries than she had applied.
     (43, &[]),
     // L1: a queen whose disk failed at a note went on as a zombie.
@@ -107,6 +107,8 @@ const ONCE_VIOLATED: [(u64, &[u64]); 6] = [
     (307_872, &[3, 4, 5, 10, 11, 12, 13, 15, 16, 17, 18, 19, 21, 22, 23, 24, 25, 28, 29, 30, 31, 32, 33, 36, 37, 41]),
     // L9: five queens elected nobody for as long as the network lost messages.
     (502_829, &[1]),
+    // S4: a forager that was stopped went on while its machine, and so its keeper, was suspended.
+    (900_759, &[0, 3, 4, 5, 6]),
 ];
 
 #[test]

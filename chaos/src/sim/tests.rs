@@ -94,7 +94,7 @@ fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
 }
 
 /// Seeds that violated something once, and the faults that it took.
-const ONCE_VIOLATED: [(u64, &[u64]); 7] = [
+const ONCE_VIOLATED: [(u64, &[u64]); 9] = [
     // S14: a queen showed fewer committed entries than she had applied.
     (43, &[]),
     // L1: a queen whose disk failed at a note went on as a zombie.
@@ -109,6 +109,9 @@ const ONCE_VIOLATED: [(u64, &[u64]); 7] = [
     (502_829, &[1]),
     // S4: a forager that was stopped went on while its machine, and so its keeper, was suspended.
     (900_759, &[0, 3, 4, 5, 6]),
+    (902_862, &[0, 3, 6]),
+    // S17: a leader sent an assignment between the failure of her disk and the end of her process.
+    (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
 ];
 
 #[test]

@@ -62,6 +62,7 @@ pub(crate) trait Core: Send + Sync {
     fn transfer(&self, to: Option<MemberId>) -> BoxFuture<'_, Result<MemberId, TransferError>>;
     fn change_membership<'a>(&'a self, change: &'a Change) -> BoxFuture<'a, Result<Changed, ChangeError>>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
+    fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
 }
 
@@ -167,6 +168,10 @@ impl<R: AsyncRuntime> Core for RaftCore<R> {
             }
             self.feed.close();
         })
+    }
+
+    fn has_failed(&self) -> bool {
+        self.failure.borrow().is_some()
     }
 
     fn failed(&self) -> BoxFuture<'_, Failure> {

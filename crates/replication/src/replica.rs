@@ -160,6 +160,11 @@ impl Replica {
     pub async fn failed(&self) -> Failure {
         self.core.failed().await
     }
+
+    /// Whether [`Replica::failed`] would answer at once. Other tasks may run before the one that ends the process.
+    pub fn has_failed(&self) -> bool {
+        self.core.has_failed()
+    }
 }
 
 impl Future for Pending {

@@ -47,9 +47,18 @@ pub(crate) fn hello(name: &str) -> Hello {
 }
 
 impl Forager {
-    /// Opens a session with the queen that leads.
+    /// Opens a session with the queen that leads, once she is in office: a hello before that would have to be said again.
     pub(crate) async fn connect(cluster: &Cluster) -> Self {
-        Self::connect_to(cluster, cluster.leader().await).await
+        let in_office = async {
+            loop {
+                let leader = cluster.leader().await;
+                let (ack, _) = Self::connect_to(cluster, leader).await.beat().await;
+                if ack.epoch.is_some() {
+                    return leader;
+                }
+            }
+        };
+        Self::connect_to(cluster, timeout(PATIENCE, in_office).await.expect("somebody takes office")).await
     }
 
     /// Opens a session with a queen.

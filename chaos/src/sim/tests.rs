@@ -94,7 +94,7 @@ fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
 }
 
 /// Seeds that violated something once, and the faults that it took.
-const ONCE_VIOLATED: [(u64, &[u64]); 9] = [
+const ONCE_VIOLATED: [(u64, &[u64]); 10] = [
     // S14: a queen showed fewer committed entries than she had applied.
     (43, &[]),
     // L1: a queen whose disk failed at a note went on as a zombie.
@@ -112,6 +112,8 @@ const ONCE_VIOLATED: [(u64, &[u64]); 9] = [
     (902_862, &[0, 3, 6]),
     // S17: a leader sent an assignment between the failure of her disk and the end of her process.
     (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
+    // L7: a forager that was killed registered eleven seconds later, with the first leader that there was.
+    (908_341, &[3, 6, 7, 8, 21, 24]),
 ];
 
 #[test]

@@ -44,6 +44,9 @@ impl Held {
 impl Leadership {
     /// Sends every forager whose work changed what it has not been told.
     pub(super) fn dispatch(&mut self, sessions: &mut OpenSessions) {
+        if self.shared.replica.has_failed() {
+            return; // the process is about to end
+        }
         for (id, message) in std::mem::take(&mut self.unsaid) {
             if let Some(session) = sessions.get_mut(id) {
                 session.queue(message);

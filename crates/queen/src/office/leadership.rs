@@ -397,8 +397,7 @@ impl Leadership {
         }
     }
 
-    /// Proposes what is queued and what is decided, while there is room; then dispatches what was applied, unless the
-    /// process is about to end for a failure.
+    /// Proposes what is queued and what is decided, while there is room; then dispatches what was applied.
     pub(super) async fn flush(&mut self, sessions: &mut OpenSessions) -> Option<Loss> {
         // Also in doubt: what is due and stays so would wake the office again at once.
         if self.starts_due.is_some_and(|due| self.proposals.queued() > 0 || due <= self.clock.monotonic()) {
@@ -429,9 +428,7 @@ impl Leadership {
             }
         }
         debug_assert!(self.in_flight.len() <= self.proposals.under_way(), "what is not proposed is not in flight");
-        if !self.shared.replica.has_failed() {
-            self.dispatch(sessions);
-        }
+        self.dispatch(sessions);
         None
     }
 

@@ -52,10 +52,9 @@ const WRITTEN: &[&str] = &[
     "status",
 ];
 
-/// What finds nothing to do in simulated histories, or nothing wrong comes of it in so many tries: reads that differ and
-/// follow each other are rare; one goes by the names of the random histories; and the others need what only real runs write.
+/// What finds nothing to do in simulated histories: one goes by the names of the random histories, and the others need what
+/// only real runs write.
 const NOT_FOUND: &[(&str, &str)] = &[
-    ("S12", "the answers of two reads are swapped"),
     ("S8", "something starts before what it depends on has ended"),
     ("L3", "a graph does not go on"),
     ("L3", "a node waits for no reason"),

@@ -51,8 +51,8 @@ struct Fault<'a> {
 
 fn faults(evidence: &Evidence) -> Vec<Fault<'_>> {
     let mut faults: BTreeMap<u64, Fault<'_>> = BTreeMap::new();
-    // The newest entry, and when it was first seen: nobody recovers while nothing is committed.
-    let (mut newest, mut served_at_us) = (0, 0);
+    // When a queen was last seen in office: nobody recovers while none is.
+    let mut led_at_us = 0;
     for record in &evidence.records {
         if let What::FaultOn { fault, on, .. } = &record.what {
             faults.insert(*fault, Fault { on, from: record.at_us, upto: u64::MAX });
@@ -60,12 +60,12 @@ fn faults(evidence: &Evidence) -> Vec<Fault<'_>> {
             && let Some(fault) = faults.get_mut(fault)
         {
             fault.upto = record.at_us + RECOVERS_WITHIN_US;
-        } else if let What::Entry { index, .. } = record.what
-            && index > newest
+        } else if let What::Status(status) = &record.what
+            && status.leads
         {
-            (newest, served_at_us) = (index, record.at_us);
+            led_at_us = record.at_us;
         } else if let What::Leads { .. } = &record.what {
-            for fault in faults.values_mut().filter(|fault| fault.upto >= served_at_us) {
+            for fault in faults.values_mut().filter(|fault| fault.upto >= led_at_us) {
                 fault.upto = fault.upto.max(record.at_us + RECOVERS_WITHIN_US);
             }
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::repository::{Package, file, files, nothing_is_wrong, packages};
+use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
 const MAY_DEPEND_ON: [(&str, &[&str]); 16] = [
@@ -168,7 +169,7 @@ fn named_in(package: &Package, names: &[&str]) -> Vec<String> {
         .filter(|file| file.path.starts_with(&format!("{}/src/", package.folder)) && !file.path.contains("tests"));
     let mut found = Vec::new();
     for file in sources {
-        for (number, code) in file.code().take_while(|(_, code)| !code.starts_with("#[cfg(test)]")) {
+        for (number, code) in production_code(file) {
             let named = names.iter().filter(|name| contains_word(code, name));
             found.extend(named.map(|name| format!("{}:{number}: {name}", file.path)));
         }

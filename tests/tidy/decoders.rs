@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::repository::{File, file, files, nothing_is_wrong};
+use crate::scanner::production_code;
 
 const PAGE: &str = "crates/fuzzing/DESIGN.md";
 
@@ -52,8 +53,7 @@ fn is_fuzz(file: &File) -> bool {
 
 /// Whether a file decodes, its tests set aside.
 fn decodes(file: &File) -> bool {
-    let mut code = file.code().map(|(_, code)| code).take_while(|code| *code != "mod tests {");
-    code.any(|code| WORDS.iter().any(|word| code.contains(word)))
+    production_code(file).any(|(_, code)| WORDS.iter().any(|word| code.contains(word)))
 }
 
 #[test]

@@ -53,14 +53,16 @@ fn every_page_is_there() {
 }
 
 #[test]
-fn the_readme_has_two_commands_for_a_fresh_machine() {
+fn the_readme_starts_with_an_example_and_has_a_test_command() {
     let commands = commands("README.md");
-    let [run, tests] = commands[..] else { panic!("there are two set-up commands: {commands:?}") };
+    let run = commands.first().expect("the README has commands");
+    let tests =
+        commands.iter().find(|command| command.starts_with("cargo test")).expect("the README has a test command");
     assert!(run.starts_with("cargo run ") && run.contains(" dev ") && run.contains("--exec "), "{run}");
     let named = run.split_whitespace().filter(|word| word.contains("examples/"));
     let missing: Vec<&str> = named.clone().filter(|path| !root().join(path).is_file()).collect();
     assert!(named.count() >= 2 && missing.is_empty(), "the first command runs what ships: {run}");
-    assert!(tests.starts_with("cargo test") || tests.starts_with("./") || tests.starts_with("bash"), "{tests}");
+    assert!(tests.contains(" --workspace") && !tests.contains(" -- "), "the test command runs every test: {tests}");
 }
 
 #[test]

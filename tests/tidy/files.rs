@@ -58,8 +58,8 @@ fn tests_are_sentences_that_run_and_do_not_sleep() {
         let is_test_file = file.path.starts_with("tests/") || file.path.contains("/tests/");
         for (number, code) in file.code() {
             let mut report = |what: &str| wrong.push(format!("{}:{number}: {what}", file.path));
-            if code.contains(concat!("#[ig", "nore")) {
-                report("a test that does not run");
+            if is_ignored_without_reason(code) {
+                report("the reason of an ignored test starts with `needs ` or `long: `");
             }
             if code.trim_start().starts_with(concat!("fn te", "st_")) {
                 report("the name of a test is a sentence, without a prefix");
@@ -70,6 +70,17 @@ fn tests_are_sentences_that_run_and_do_not_sleep() {
         }
     }
     nothing_is_wrong("a test is not as tests are here", wrong);
+}
+
+fn is_ignored_without_reason(code: &str) -> bool {
+    let rest = code.trim_start().strip_prefix("#[ignore");
+    rest.is_some_and(|rest| !rest.starts_with(" = \"needs ") && !rest.starts_with(" = \"long: "))
+}
+
+#[test]
+fn ignoring_a_test_takes_a_reason() {
+    assert!(["#[ignore]", r#"    #[ignore = "flaky"]"#].into_iter().all(is_ignored_without_reason));
+    assert!(![r#"#[ignore = "needs root"]"#, r#"#[ignore = "long: 1 h"]"#].into_iter().any(is_ignored_without_reason));
 }
 
 #[test]

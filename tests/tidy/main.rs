@@ -6,3 +6,4 @@ mod docs;
 mod files;
 mod incidents;
 mod repository;
+mod scanner;

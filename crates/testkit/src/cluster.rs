@@ -10,8 +10,8 @@ use std::time::Duration;
 use crate::ports::LATE_QUEEN;
 use crate::wait::PAUSE;
 use crate::{
-    Answer, Command, Daemon, Finished, Http, Ledger, Ports, Scratch, Turn, keeper_of, kill, print_log_tails, resume,
-    seed, sentries_of, wait_until,
+    Answer, Command, Daemon, Finished, Http, Ledger, Ports, Scratch, Turn, binary, keeper_of, kill, print_log_tails,
+    resume, seed, sentries_of, wait_until,
 };
 use anyhow::{Context, ensure};
 use serde_json::Value;
@@ -148,12 +148,13 @@ impl Cluster {
     }
 
     fn of(spec: &ClusterSpec) -> Self {
+        let binary = spec.binary.as_deref().unwrap_or_else(|| binary());
         let turn = Turn::take();
         let ports = Ports::take();
         let scratch = Scratch::new();
         let daemon = |name: String, role, config: String| {
             let path = scratch.write(&format!("{name}.toml"), &config);
-            Daemon::new(name, role, path)
+            Daemon::new(name, role, path, binary)
         };
         let queens = (1..=spec.queens).map(|id| {
             let config = config::queen(spec, id, &ports, scratch.folder());
@@ -230,7 +231,7 @@ impl Cluster {
         let config = std::fs::read_to_string(file(&format!("{of}.toml"))).expect("it was written here");
         let config = config.replace(&format!("\"{}\"", file(of)), &format!("\"{}\"", file(&name)));
         let path = self.scratch.write(&format!("{name}.toml"), &config);
-        Forager { data: self.scratch.path(&name), daemon: Daemon::new(name, "forager", path) }
+        Forager { data: self.scratch.path(&name), daemon: Daemon::new(name, "forager", path, &forager.binary()) }
     }
 
     /// A fourth queen with an empty data folder, which joins the others. It does not run yet, and is no member yet.
@@ -239,7 +240,7 @@ impl Cluster {
         let join = self.queens.iter().map(|queen| self.ports.raft(queen.id));
         let config = config::late_queen(id, join, &self.queen_settings, &self.ports, self.scratch.folder());
         let path = self.scratch.write(&format!("{name}.toml"), &config);
-        Queen { id, daemon: Daemon::new(name, "queen", path), http: Http::at(self.ports.http(id)) }
+        Queen { id, daemon: Daemon::new(name, "queen", path, binary()), http: Http::at(self.ports.http(id)) }
     }
 
     /// Where a queen takes connections of its peers.

@@ -52,7 +52,12 @@ pub struct Finished {
 impl Command {
     /// `antfarm` with these arguments.
     pub fn antfarm<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>) -> Self {
-        let mut command = std::process::Command::new(binary());
+        Self::with_binary(binary(), arguments)
+    }
+
+    /// Another build of `antfarm` with these arguments.
+    pub fn with_binary<A: AsRef<OsStr>>(binary: &Path, arguments: impl IntoIterator<Item = A>) -> Self {
+        let mut command = std::process::Command::new(binary);
         command.args(arguments).stdin(Stdio::null()).env_remove("ANTFARM_SERVER").env_remove("ANTFARM_TOKEN");
         Self { command, within: WITHIN }
     }

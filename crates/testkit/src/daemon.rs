@@ -2,7 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context;
 use rustix::process::Signal;
 
-use crate::{binary, processes, wait_until};
+use crate::{processes, wait_until};
 
 /// A daemon that drains has this long.
 const STOP_WITHIN: Duration = Duration::from_mins(1);
@@ -22,14 +22,15 @@ pub struct Daemon {
     role: &'static str,
     config: PathBuf,
     log: PathBuf,
+    binary: Mutex<PathBuf>,
     child: Mutex<Option<Child>>,
 }
 
 impl Daemon {
     /// A daemon that does not run yet. `role` is `queen` or `forager`.
-    pub(crate) fn new(name: String, role: &'static str, config: PathBuf) -> Self {
+    pub(crate) fn new(name: String, role: &'static str, config: PathBuf, binary: &Path) -> Self {
         let log = config.with_extension("log");
-        Self { name, role, config, log, child: Mutex::new(None) }
+        Self { name, role, config, log, binary: Mutex::new(binary.to_owned()), child: Mutex::new(None) }
     }
 
     /// `queen-1`, `forager-2`.
@@ -56,12 +57,23 @@ impl Daemon {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
+    /// The executable that [`Daemon::start`] runs.
+    pub fn binary(&self) -> PathBuf {
+        self.binary.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Starts the process from another executable, which later starts use too. It must not be running.
+    pub fn start_with(&self, binary: &Path) {
+        binary.clone_into(&mut self.binary.lock().unwrap_or_else(PoisonError::into_inner));
+        self.start();
+    }
+
     /// Starts the process; it must not run.
     pub fn start(&self) {
         let mut child = self.child();
         assert!(child.is_none(), "{} runs already", self.name);
         let log = OpenOptions::new().create(true).append(true).open(&self.log).expect("its folder can be written");
-        let mut command = Command::new(binary());
+        let mut command = Command::new(self.binary());
         command.args([self.role, "run", "--config"]).arg(&self.config);
         // Its standard input closes when this process ends, however it ends; then the daemon ends, too.
         command.arg("--exit-with-parent").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);

@@ -1,11 +1,14 @@
 //! What a cluster is to be.
 
+use std::path::{Path, PathBuf};
+
 use super::Cluster;
 use crate::ports::MAX_QUEENS;
 
 /// What a cluster is to be.
 #[derive(Debug, Clone)]
 pub struct ClusterSpec {
+    pub(super) binary: Option<PathBuf>,
     pub(super) queens: u16,
     pub(super) foragers: u16,
     pub(super) slots: u32,
@@ -17,6 +20,7 @@ pub struct ClusterSpec {
 impl ClusterSpec {
     pub(super) fn new() -> Self {
         Self {
+            binary: None,
             queens: MAX_QUEENS,
             foragers: 3,
             slots: 8,
@@ -24,6 +28,13 @@ impl ClusterSpec {
             queen_settings: String::new(),
             forager_settings: String::new(),
         }
+    }
+
+    /// The executable that the initial queens and foragers start from, in place of [`binary`](crate::binary()).
+    #[must_use]
+    pub fn binary(mut self, binary: &Path) -> Self {
+        self.binary = Some(binary.to_owned());
+        self
     }
 
     /// Another number of foragers.

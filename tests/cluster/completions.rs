@@ -4,32 +4,29 @@ use std::process::{Command as Process, Stdio};
 
 use antfarm_testkit::{Command, Scratch};
 
-/// Whether a program is there.
-fn is_there(program: &str) -> bool {
-    let asked = Process::new(program).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    asked.is_ok_and(|status| status.success())
-}
-
 fn script(shell: &str) -> String {
     Command::antfarm(["completions", shell]).run().exits(0).stdout
 }
 
-/// What a shell prints that runs these lines after it read the script; nothing, if there is no such shell.
-fn run_in(shell: &str, lines: &str) -> Option<String> {
-    if !is_there(shell) {
-        println!("{shell} is not on this machine, so only the text of its script is looked at");
-        return None;
-    }
+/// What a shell prints that runs these lines after it read the script.
+fn run_in(shell: &str, lines: &str) -> String {
     let scratch = Scratch::new();
     let file = scratch.write("script", &format!("{}\n{lines}\n", script(shell)));
-    let ran = Process::new(shell).arg(file).stdin(Stdio::null()).output().expect("it runs");
+    let ran = Process::new(shell).arg(file).stdin(Stdio::null()).output().expect("the shell is installed");
     assert!(ran.status.success(), "{shell}: {}", String::from_utf8_lossy(&ran.stderr));
-    Some(String::from_utf8_lossy(&ran.stdout).into_owned())
+    String::from_utf8_lossy(&ran.stdout).into_owned()
 }
 
 #[test]
-fn bash_completes_commands_options_and_values() {
+fn each_shell_gets_its_own_script() {
     assert!(script("bash").contains("complete "));
+    assert!(script("zsh").starts_with("#compdef antfarm"));
+    assert!(script("fish").contains("complete -c antfarm"));
+}
+
+#[test]
+#[ignore = "needs bash"]
+fn bash_completes_commands_options_and_values() {
     for (typed, expected) in [
         ("antfarm gra", "graph"),
         ("antfarm graph sh", "show"),
@@ -42,18 +39,19 @@ fn bash_completes_commands_options_and_values() {
             "COMP_WORDS=({typed}); COMP_CWORD={}; _antfarm antfarm '{last}' '{before}'; echo \"${{COMPREPLY[@]}}\"",
             words.len() - 1
         );
-        if let Some(completed) = run_in("bash", &lines) {
-            assert_eq!(completed.trim(), expected, "{typed}");
-        }
+        assert_eq!(run_in("bash", &lines).trim(), expected, "{typed}");
     }
 }
 
 #[test]
-fn zsh_and_fish_take_their_scripts() {
-    assert!(script("zsh").starts_with("#compdef antfarm"));
-    assert!(script("fish").contains("complete -c antfarm"));
-    let _ = run_in("zsh", "exit 0 # read: autoload -Uz compinit is the user's");
-    if let Some(completed) = run_in("fish", "complete -C 'antfarm gra'") {
-        assert!(completed.starts_with("graph"), "{completed}");
-    }
+#[ignore = "needs zsh"]
+fn zsh_defines_the_completion_function() {
+    assert_eq!(run_in("zsh", "whence -w _antfarm").trim(), "_antfarm: function");
+}
+
+#[test]
+#[ignore = "needs fish"]
+fn fish_completes_commands() {
+    let completed = run_in("fish", "function antfarm; end; complete -C 'antfarm gra'");
+    assert!(completed.starts_with("graph"), "{completed}");
 }

@@ -6,8 +6,8 @@ use antfarm_testkit::{Cluster, Ledger, Running, Workflow, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-/// The largest of the recorded workflows: 2,122 tasks.
-pub(crate) const MONTAGE: &str = "montage-chameleon-dss-15d-001.json";
+/// The largest of the generated workflows: 2,122 tasks.
+pub(crate) const MONTAGE: &str = "montage";
 
 /// A graph of some thousand nodes ends within this time, whatever happens to the queens meanwhile.
 pub(crate) const GRAPH_WITHIN: Duration = Duration::from_mins(2);

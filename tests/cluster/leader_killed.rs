@@ -13,9 +13,9 @@ const NODE_MS: u64 = 100;
 
 #[test]
 fn each_node_is_started_once_however_often_the_leader_is_killed() {
-    let Some(workflow) = Workflow::named(MONTAGE) else { return };
     let mut dice = Dice::named("leader_killed");
     let cluster = Cluster::start();
+    let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, NODE_MS);
     let last_line = 2 * workflow.tasks.len();

@@ -12,9 +12,9 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 #[test]
 fn nothing_takes_effect_that_a_paused_leader_had_in_hand() {
-    let Some(workflow) = Workflow::named(MONTAGE) else { return };
     let mut dice = Dice::named("leader_paused");
     let cluster = Cluster::start();
+    let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 100);
     let moment = dice.in_range(1..2 * workflow.tasks.len() / 3);

@@ -8,9 +8,9 @@ use crate::given::{GRAPH_WITHIN, MONTAGE, append, array, ran_as_recorded, reache
 
 #[test]
 fn what_was_acknowledged_survives_the_death_of_all_queens() {
-    let Some(workflow) = Workflow::named(MONTAGE) else { return };
     let mut dice = Dice::named("queens_killed");
     let cluster = Cluster::start();
+    let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 50);
     let moment = dice.in_range(1..2 * workflow.tasks.len() * 3 / 4);

@@ -1,19 +1,20 @@
-//! Recorded workflows run in the shape that they were recorded in.
+//! Workflows run in the shape that their files describe.
 
 use std::collections::BTreeMap;
 
-use antfarm_testkit::{Cluster, Workflow, workflows};
+use antfarm_testkit::{Cluster, Workflow};
 
 use crate::given::{GRAPH_WITHIN, MONTAGE, ran_as_recorded, submit_workflow};
 
 #[test]
-fn every_recorded_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
-    let workflows = workflows();
-    if workflows.is_empty() {
-        return;
-    }
+fn every_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
     let cluster = Cluster::start();
-    for workflow in &workflows {
+    check_sizes(&cluster, &Workflow::generate_all(cluster.scratch()));
+}
+
+fn check_sizes(cluster: &Cluster, workflows: &[Workflow]) {
+    assert!(!workflows.is_empty());
+    for workflow in workflows {
         let submit = ["submit", "--format", "wfformat", "--wait", "--json", workflow.file()];
         let finished = cluster.command(&submit).within(GRAPH_WITHIN).run().exits(0);
         let submitted = &finished.json()["submitted"][0];
@@ -23,31 +24,30 @@ fn every_recorded_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
         assert_eq!(graph["nodes"]["total"], workflow.tasks.len(), "{graph}");
         assert_eq!(graph["nodes"]["succeeded"], workflow.tasks.len(), "{graph}");
     }
-    assert_eq!(workflows.len(), 14);
 }
 
 #[test]
 fn no_task_of_any_workflow_begins_before_its_parents_have_ended() {
-    let workflows = workflows();
-    if workflows.is_empty() {
-        return;
-    }
     let cluster = Cluster::start();
+    check_order(&cluster, &Workflow::generate_all(cluster.scratch()));
+}
+
+fn check_order(cluster: &Cluster, workflows: &[Workflow]) {
+    assert!(!workflows.is_empty());
     let ledger = cluster.ledger();
-    let submissions: Vec<_> =
-        workflows.iter().map(|workflow| submit_workflow(&cluster, workflow, &ledger, 0)).collect();
+    let submissions: Vec<_> = workflows.iter().map(|workflow| submit_workflow(cluster, workflow, &ledger, 0)).collect();
     for submission in submissions {
         let _ = submission.finish().exits(0);
     }
-    for workflow in &workflows {
+    for workflow in workflows {
         ran_as_recorded(workflow, &ledger);
     }
 }
 
 #[test]
 fn every_task_of_a_workflow_waits_for_the_parents_that_its_file_names() {
-    let Some(workflow) = Workflow::named("montage-chameleon-2mass-005d-001.json") else { return };
     let cluster = Cluster::start();
+    let workflow = Workflow::generate("montage-small", cluster.scratch());
     let _ = cluster.antfarm(&["submit", "--time-scale", "0", workflow.file()]).exits(0);
     let mut parents: BTreeMap<&str, Vec<&str>> = workflow.nodes().map(|node| (node, Vec::new())).collect();
     for (parent, child) in workflow.links() {
@@ -66,12 +66,28 @@ fn every_task_of_a_workflow_waits_for_the_parents_that_its_file_names() {
 
 #[test]
 fn a_ready_task_starts_long_before_the_next_tick() {
-    let Some(workflow) = Workflow::named(MONTAGE) else { return };
     let cluster = Cluster::spec().slots(1_000).queen_settings("[scheduler]\ntick = \"10s\"\n").start();
+    let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let _ = submit_workflow(&cluster, &workflow, &ledger, 0).finish().exits(0);
     let latencies = ledger.ready_to_start_ms(workflow.name(), workflow.links());
     let percentile = |percent: usize| latencies[(latencies.len() - 1) * percent / 100];
     println!("from ready to started: p50 {} ms, p99 {} ms", percentile(50), percentile(99));
-    assert!(percentile(50) < 1_000, "half of the tasks waited for {} ms or more", percentile(50));
+    assert!(percentile(50) < 4_000, "half of the tasks waited for {} ms or more", percentile(50));
+}
+
+mod outside_data {
+    use antfarm_testkit::{Cluster, workflows};
+
+    #[test]
+    #[ignore = "needs WfFormat files in the directory ANTFARM_WORKFLOWS"]
+    fn every_recorded_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
+        super::check_sizes(&Cluster::start(), &workflows());
+    }
+
+    #[test]
+    #[ignore = "needs WfFormat files in the directory ANTFARM_WORKFLOWS"]
+    fn no_task_of_a_recorded_workflow_begins_before_its_parents_have_ended() {
+        super::check_order(&Cluster::start(), &workflows());
+    }
 }

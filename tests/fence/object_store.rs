@@ -9,7 +9,7 @@ use antfarm_testkit::{Dice, Ports, Scratch, wait_until};
 use anyhow::ensure;
 
 use crate::given::text;
-use crate::recipe::{bounded, left_out, program, recipe};
+use crate::recipe::{bounded, program, recipe};
 use crate::store::Store;
 
 const POINTER: &str = "/reports/daily";
@@ -25,13 +25,12 @@ struct Publisher {
 }
 
 impl Publisher {
-    /// None where there is no `curl`.
-    fn new(config: &str) -> Option<Self> {
-        program("curl")?;
+    fn new(config: &str) -> Self {
+        program("curl");
         let scratch = Scratch::new();
         let script = text(scratch.write("publish", &recipe("publish")));
         let config = scratch.write("curl-config", config);
-        Some(Self { script, scratch, config })
+        Self { script, scratch, config }
     }
 
     /// Publishes a text that is the same for each attempt but for its fence, and returns exit status and messages.
@@ -50,8 +49,9 @@ impl Publisher {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_lower_fence_publishes_nothing_and_the_same_fence_may_try_again() {
-    let Some(publisher) = Publisher::new("") else { return };
+    let publisher = Publisher::new("");
     let store = Store::start();
     let url = store.url(POINTER);
     for (fence, code, pointer) in [(5, 0, "5"), (5, 0, "5"), (9, 0, "9"), (8, 76, "9"), (9, 0, "9"), (10, 0, "10")] {
@@ -63,8 +63,9 @@ fn a_lower_fence_publishes_nothing_and_the_same_fence_may_try_again() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn who_is_overtaken_between_reading_and_writing_looks_again() {
-    let Some(publisher) = Publisher::new("") else { return };
+    let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().put(POINTER, b"3");
     for (other, fence, code, pointer) in [("4", 5, 0, "5"), ("7", 6, 76, "7"), ("8", 8, 0, "8")] {
@@ -76,8 +77,9 @@ fn who_is_overtaken_between_reading_and_writing_looks_again() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn of_two_that_find_nothing_there_the_second_looks_again() {
-    let Some(publisher) = Publisher::new("") else { return };
+    let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().overtaken = Some((POINTER.to_owned(), "7".to_owned()));
     publisher.ends_with(&store.url(POINTER), 6, 76);
@@ -85,8 +87,9 @@ fn of_two_that_find_nothing_there_the_second_looks_again() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn an_attempt_that_lost_its_answer_succeeds_when_it_tries_again() {
-    let Some(publisher) = Publisher::new("") else { return };
+    let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().answer_lost = Some(POINTER.to_owned());
     publisher.ends_with(&store.url(POINTER), 5, 75);
@@ -96,8 +99,9 @@ fn an_attempt_that_lost_its_answer_succeeds_when_it_tries_again() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn what_is_no_pointer_is_left_alone() {
-    let Some(publisher) = Publisher::new("") else { return };
+    let publisher = Publisher::new("");
     let store = Store::start();
     for foreign in ["", "five", "-5", "<html></html>"] {
         store.objects().put(POINTER, foreign.as_bytes());
@@ -107,10 +111,11 @@ fn what_is_no_pointer_is_left_alone() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn of_several_processes_with_random_fences_the_pointer_never_goes_back() {
     const PROCESSES: usize = 4;
     const EACH: usize = 10;
-    let Some(publisher) = Publisher::new("") else { return };
+    let publisher = Publisher::new("");
     let store = Store::start();
     std::thread::scope(|scope| {
         for process in 0..PROCESSES {
@@ -141,12 +146,9 @@ struct Moto {
 }
 
 impl Moto {
-    /// None where `ANTFARM_MOTO` does not name its program.
-    fn start() -> Option<Self> {
-        let Some(program) = std::env::var_os("ANTFARM_MOTO") else {
-            left_out("ANTFARM_MOTO does not name the program `moto_server`");
-            return None;
-        };
+    fn start() -> Self {
+        program("curl");
+        let program = std::env::var_os("ANTFARM_MOTO").expect("set ANTFARM_MOTO to the path of moto_server");
         let ports = Ports::take();
         let address = ports.http(1);
         let mut command = Command::new(program);
@@ -161,7 +163,7 @@ impl Moto {
             ensure!(made.starts_with("HTTP/1.1 200"), "it said {made:?}");
             Ok(())
         });
-        Some(moto)
+        moto
     }
 
     /// The answer of a request, with its head.
@@ -182,9 +184,10 @@ impl Drop for Moto {
 }
 
 #[test]
+#[ignore = "needs curl, and moto_server at ANTFARM_MOTO"]
 fn an_s3_interface_that_is_not_ours_understands_the_recipe() {
-    let Some(publisher) = Publisher::new(SIGNED) else { return };
-    let Some(moto) = Moto::start() else { return };
+    let publisher = Publisher::new(SIGNED);
+    let moto = Moto::start();
     let url = format!("{}{POINTER}", moto.url);
     for (fence, code, pointer) in [(5, 0, "5"), (5, 0, "5"), (9, 0, "9"), (8, 76, "9"), (9, 0, "9"), (10, 0, "10")] {
         publisher.ends_with(&url, fence, code);
@@ -200,9 +203,9 @@ fn an_s3_interface_that_is_not_ours_understands_the_recipe() {
 }
 
 #[test]
+#[ignore = "needs curl, and moto_server at ANTFARM_MOTO"]
 fn a_fence_in_metadata_leaves_no_trace_in_the_etag() {
-    let Some(_) = program("curl") else { return };
-    let Some(moto) = Moto::start() else { return };
+    let moto = Moto::start();
     let etag = |fence: &str| {
         let fence = format!("x-amz-meta-fence: {fence}");
         let _ = moto.curl("/reports/same", &["--request", "PUT", "--data", "the same bytes", "--header", &fence]);

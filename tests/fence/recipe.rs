@@ -14,21 +14,11 @@ pub(crate) fn recipe(name: &str) -> String {
     format!("{block}\n")
 }
 
-/// A program that the machine may lack: then the test that needs it is left out, and says so. With `ANTFARM_NO_SKIP`, as
-/// in continuous checks, it fails.
-pub(crate) fn program(name: &str) -> Option<PathBuf> {
+/// Finds a program on `PATH`. Panics if it is missing.
+pub(crate) fn program(name: &str) -> PathBuf {
     let folders = std::env::var_os("PATH").unwrap_or_default();
     let found = std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.is_file());
-    found.or_else(|| {
-        left_out(&format!("there is no {name}"));
-        None
-    })
-}
-
-/// Says that a test is left out, and why.
-pub(crate) fn left_out(why: &str) {
-    assert!(std::env::var_os("ANTFARM_NO_SKIP").is_none(), "{why}, and ANTFARM_NO_SKIP is set");
-    println!("left out: {why}");
+    found.unwrap_or_else(|| panic!("{name} is not installed"))
 }
 
 /// A program that is ended after a minute.

@@ -21,9 +21,8 @@ struct Database {
 }
 
 impl Database {
-    /// None where there is no `sqlite3`.
-    fn new() -> Option<Self> {
-        let sqlite = program("sqlite3")?;
+    fn new() -> Self {
+        let sqlite = program("sqlite3");
         let scratch = Scratch::new();
         let database = Self { sqlite, file: scratch.path("database"), _scratch: scratch };
         database.run(&recipe("sql-tables"));
@@ -35,7 +34,7 @@ impl Database {
              CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER);
              INSERT INTO account VALUES (1, 0);",
         );
-        Some(database)
+        database
     }
 
     /// Gives a text to `sqlite3`, and returns the lines of its answer.
@@ -76,8 +75,9 @@ fn addition(idempotency_key: &str, result: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs sqlite3"]
 fn an_overwrite_with_a_lower_fence_changes_nothing_and_the_same_fence_may_try_again() {
-    let Some(database) = Database::new() else { return };
+    let database = Database::new();
     for (fence, seen, body) in
         [(5, "5", "5"), (5, "5", "5"), (9, "9", "9"), (8, "9", "9"), (9, "9", "9"), (10, "10", "10")]
     {
@@ -89,9 +89,10 @@ fn an_overwrite_with_a_lower_fence_changes_nothing_and_the_same_fence_may_try_ag
 }
 
 #[test]
+#[ignore = "needs sqlite3"]
 fn of_several_processes_with_random_fences_the_overwrites_never_go_back() {
     const EACH: usize = 40;
-    let Some(database) = Database::new() else { return };
+    let database = Database::new();
     let admitted: usize = std::thread::scope(|scope| {
         let processes: Vec<_> = (0..PROCESSES)
             .map(|process| {
@@ -117,9 +118,10 @@ fn of_several_processes_with_random_fences_the_overwrites_never_go_back() {
 }
 
 #[test]
+#[ignore = "needs sqlite3"]
 fn an_addition_happens_once_whichever_attempts_there_are() {
     const INSTANCES: usize = 10;
-    let Some(database) = Database::new() else { return };
+    let database = Database::new();
     std::thread::scope(|scope| {
         for process in 0..PROCESSES {
             let database = &database;

@@ -11,8 +11,9 @@ const COUNT: usize = 160;
 const EACH_MS: u64 = 300;
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_follower_that_returns_raises_no_term_and_catches_up() {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, [follower, other]) = site.leader_and_followers();
     let term = site.term(leader);

@@ -42,8 +42,9 @@ fn fill(site: &Site, id: &str, ms: u64) {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn work_of_a_forager_that_is_back_before_its_lease_is_over_is_not_started_again() {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     fill(&site, "short", 6_000);
     site.hosts.isolate(FORAGER);
     stands(&site, FORAGER, "suspect");
@@ -55,8 +56,9 @@ fn work_of_a_forager_that_is_back_before_its_lease_is_over_is_not_started_again(
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn guarded_work_of_a_forager_that_is_away_for_longer_is_ended_there_and_then_given_to_another() {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let ledger = site.ledger().0;
     fill(&site, "long", LEASE_MS + 1_500);
     site.hosts.isolate(FORAGER);

@@ -16,8 +16,9 @@ const HEARTBEAT_MS: u64 = 1_000;
 const SLOTS: usize = 8;
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn its_guarded_work_is_ended_there_and_given_to_another_a_lease_and_at_most_a_second_later() {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let leader = site.leader_among(&crate::site::QUEENS);
     let args = json!({"path": path, "ms": LEASE_MS + 4_000, "guard": true});

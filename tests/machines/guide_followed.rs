@@ -12,8 +12,9 @@ const COUNT: usize = 160;
 const EACH_MS: u64 = 1_000;
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn the_guide_is_true_from_its_first_line_to_its_last() {
-    let Some(site) = Site::empty() else { return };
+    let site = Site::empty();
     let (ledger, path) = site.ledger();
     let mut section = String::new();
     for step in guide::steps() {

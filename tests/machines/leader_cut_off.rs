@@ -18,17 +18,19 @@ const COUNT: usize = 160;
 const EACH_MS: u64 = 400;
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_leader_that_nobody_hears_refuses_and_work_goes_on_under_another() {
     cut_off_and_back(|site, leader, _| site.hosts.isolate(leader));
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_leader_that_only_foragers_hear_refuses_and_work_goes_on_under_another() {
     cut_off_and_back(|site, leader, others| others.iter().for_each(|other| site.hosts.cut(leader, other)));
 }
 
 fn cut_off_and_back(cut: impl Fn(&Site, &str, &[&'static str])) {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, others) = site.leader_and_followers();
     site.submit(leader, &append("begun", COUNT, EACH_MS, &path));

@@ -12,17 +12,19 @@ use crate::site::{QUEENS, SOON, Site};
 const LED_AGAIN_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_leader_that_hears_nobody_is_followed_by_one_that_does() {
     is_led_again(|site, leader, other| site.hosts.cut_one_way(other, leader));
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_leader_that_nobody_hears_though_it_hears_them_is_followed_by_another() {
     is_led_again(|site, leader, other| site.hosts.cut_one_way(leader, other));
 }
 
 fn is_led_again(cut: impl Fn(&Site, &str, &str)) {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let (leader, others) = site.leader_and_followers();
     let (term, cut_at) = (site.term(leader), Instant::now());
     for other in others {

@@ -16,8 +16,9 @@ const COUNT: usize = 60;
 const EACH_MS: u64 = 400;
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_box_that_resets_between_the_leader_and_another_queen_deposes_nobody() {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, [other, third]) = site.leader_and_followers();
     let term = site.term(leader);
@@ -43,8 +44,9 @@ fn a_box_that_resets_between_the_leader_and_another_queen_deposes_nobody() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_leader_whose_connections_to_all_queens_are_reset_costs_one_election_and_no_work() {
-    let Some(site) = Site::set_up() else { return };
+    let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, others) = site.leader_and_followers();
     let term = site.term(leader);

@@ -42,19 +42,19 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Empty hosts that run; nothing, and a word about it, where there can be none.
-    pub(crate) fn empty() -> Option<Self> {
-        let hosts = Hosts::or_skip(&HOSTS)?;
+    /// Empty hosts that run.
+    pub(crate) fn empty() -> Self {
         let turn = Turn::take();
+        let hosts = Hosts::new(&HOSTS);
         let scratch = Scratch::new();
         layout::lay_out(&scratch, &hosts);
         let machines = HOSTS.map(|name| Machine::boot(name, &hosts, &scratch)).into();
-        Some(Self { machines, hosts, scratch, _turn: turn })
+        Self { machines, hosts, scratch, _turn: turn }
     }
 
     /// Hosts on which a cluster runs, as the guide says.
-    pub(crate) fn set_up() -> Option<Self> {
-        let site = Self::empty()?;
+    pub(crate) fn set_up() -> Self {
+        let site = Self::empty();
         let steps = guide::steps();
         let steps = steps.iter().filter(|step| SET_UP.contains(&step.section.as_str()));
         steps.for_each(|step| site.follow(step));
@@ -65,7 +65,7 @@ impl Site {
             ensure!(ready == 2, "{ready} are ready");
             Ok(())
         });
-        Some(site)
+        site
     }
 
     /// Does what a step says, on each of its hosts.

@@ -56,8 +56,13 @@ fn tests_are_sentences_that_run_and_do_not_sleep() {
     let mut wrong = Vec::new();
     for file in files().iter().filter(|file| file.is_rust()) {
         let is_test_file = file.path.starts_with("tests/") || file.path.contains("/tests/");
+        let mut in_test = false;
         for (number, code) in file.code() {
             let mut report = |what: &str| wrong.push(format!("{}:{number}: {what}", file.path));
+            in_test = code.contains("test]") || code.contains("#[tokio::test") || (in_test && code != "}");
+            if in_test && code.starts_with("    let ") && code.ends_with("else { return };") {
+                report("a test must not pass by returning early: fail, and mark it as ignored");
+            }
             if is_ignored_without_reason(code) {
                 report("the reason of an ignored test starts with `needs ` or `long: `");
             }

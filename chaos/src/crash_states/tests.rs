@@ -50,15 +50,9 @@ fn a_journal_that_ends_at_the_first_wrong_checksum_even_in_its_middle_is_found()
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn sled_without_the_sync_of_its_file_is_found() {
-    let story = match sled::story(log::varied()) {
-        Ok(story) => story,
-        Err(error) => {
-            assert!(std::env::var_os("ANTFARM_NO_SKIP").is_none(), "{error:#}, and ANTFARM_NO_SKIP is set");
-            eprintln!("left out: {error:#}");
-            return;
-        }
-    };
+    let story = sled::story(log::varied()).expect("a FUSE file system can be mounted");
     let files = story.recording.files();
     let synced = files.names[&Path::new(FOLDER).join("log/db")];
     let sloppy = without(&story, |operation| matches!(operation, Operation::SyncFile { file } if *file == synced));

@@ -9,7 +9,7 @@
 //!
 //! Nothing of it is joined to this machine's own network: every [`Hosts`] has the addresses from 10.0.0.1 on, and two of
 //! them do not see each other. Cuts are for IPv4, which is all that machines have. It needs root and the programs `ip`
-//! and `iptables`; [`Hosts::or_skip`] says what is missing and lets the test go.
+//! and `iptables`; tests that use it are marked as ignored.
 
 mod leftovers;
 mod namespace;
@@ -66,6 +66,7 @@ impl Hosts {
     }
 
     /// The same; where there can be none, says so on standard error, past what captures the output of tests.
+    #[deprecated = "a skipped test counts as passed: use `Hosts::new` and mark the test as ignored"]
     pub fn or_skip(names: &[&str]) -> Option<Self> {
         match Self::available() {
             Ok(()) => Some(Self::new(names)),

@@ -1,4 +1,6 @@
-//! Recorded workflows (WfCommons WfFormat 1.5) beside the checkout: real shapes of graphs.
+//! Workflows in WfCommons WfFormat 1.5, generated or recorded.
+
+mod generated;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -37,10 +39,9 @@ struct Task {
     parents: Vec<String>,
 }
 
-/// All workflows, or none with a message, where the folder is not beside the checkout.
+/// The recorded workflows in the directory `ANTFARM_WORKFLOWS`. Panics if the variable is not set.
 pub fn workflows() -> Vec<Workflow> {
-    let Some(folder) = folder() else { return Vec::new() };
-    let entries = fs::read_dir(&folder).expect("the folder of workflows can be read");
+    let entries = fs::read_dir(folder()).expect("the folder of workflows can be read");
     let mut paths: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
     paths.sort();
@@ -48,9 +49,10 @@ pub fn workflows() -> Vec<Workflow> {
 }
 
 impl Workflow {
-    /// The one in that file, or nothing with a message, where the folder is not beside the checkout.
+    /// The recorded workflow in that file of `ANTFARM_WORKFLOWS`, if it exists. Panics if the variable is not set.
     pub fn named(file: &str) -> Option<Self> {
-        Some(Self::read(&folder()?.join(file)))
+        let path = folder().join(file);
+        path.is_file().then(|| Self::read(&path))
     }
 
     fn read(path: &Path) -> Self {
@@ -84,11 +86,6 @@ impl Workflow {
     }
 }
 
-fn folder() -> Option<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/workflows");
-    if folder.is_dir() {
-        return Some(folder);
-    }
-    println!("skipped: the recorded workflows are not beside the checkout, in ../shared/workflows");
-    None
+fn folder() -> PathBuf {
+    std::env::var_os("ANTFARM_WORKFLOWS").expect("set ANTFARM_WORKFLOWS to a directory of WfFormat files").into()
 }

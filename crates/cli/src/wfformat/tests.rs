@@ -1,7 +1,5 @@
 //! Specs of the conversion, on a small document of our own and on a collection where there is one.
 
-use std::path::Path;
-
 use antfarm_model::document;
 use antfarm_model::{Graph, Limits};
 use expect_test::expect;
@@ -121,28 +119,29 @@ fn the_format_is_known_by_its_content() {
     assert!(!is_wfformat(b""));
 }
 
-/// The collection lies beside a checkout, or it does not; it is no part of the project.
-#[test]
-fn every_workflow_of_the_collection_keeps_its_shape() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/workflows");
-    let Ok(files) = std::fs::read_dir(&folder) else {
-        eprintln!("passed over: there is no collection at {}", folder.display());
-        return;
-    };
-    let mut converted = 0;
-    for file in files.map(|file| file.expect("a folder that can be read").path()) {
-        if file.extension().is_none_or(|extension| extension != "json") {
-            continue;
+mod outside_data {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs WfFormat files in the directory ANTFARM_WORKFLOWS"]
+    fn every_workflow_of_the_collection_keeps_its_shape() {
+        let folder = std::env::var_os("ANTFARM_WORKFLOWS").expect("set ANTFARM_WORKFLOWS");
+        let files = std::fs::read_dir(&folder).expect("ANTFARM_WORKFLOWS is a directory");
+        let mut converted = 0;
+        for file in files.map(|file| file.expect("a folder that can be read").path()) {
+            if file.extension().is_none_or(|extension| extension != "json") {
+                continue;
+            }
+            let bytes = std::fs::read(&file).expect("a file that can be read");
+            assert!(is_wfformat(&bytes), "{}", file.display());
+            let json = conversion().convert(&bytes).unwrap_or_else(|faults| panic!("{}: {faults:?}", file.display()));
+            let graph = compiled(&json);
+            let document: Value = serde_json::from_slice(&bytes).expect("JSON");
+            let tasks = document["workflow"]["specification"]["tasks"].as_array().expect("a list of tasks");
+            let parents = tasks.iter().map(|task| task["parents"].as_array().map_or(0, Vec::len)).sum::<usize>();
+            assert_eq!((graph.nodes.len(), edges(&graph)), (tasks.len(), parents), "{}", file.display());
+            converted += 1;
         }
-        let bytes = std::fs::read(&file).expect("a file that can be read");
-        assert!(is_wfformat(&bytes), "{}", file.display());
-        let json = conversion().convert(&bytes).unwrap_or_else(|faults| panic!("{}: {faults:?}", file.display()));
-        let graph = compiled(&json);
-        let document: Value = serde_json::from_slice(&bytes).expect("JSON");
-        let tasks = document["workflow"]["specification"]["tasks"].as_array().expect("a list of tasks");
-        let parents = tasks.iter().map(|task| task["parents"].as_array().map_or(0, Vec::len)).sum::<usize>();
-        assert_eq!((graph.nodes.len(), edges(&graph)), (tasks.len(), parents), "{}", file.display());
-        converted += 1;
+        assert!(converted > 0, "no workflow in {}", folder.display());
     }
-    assert!(converted > 0, "no workflow in {}", folder.display());
 }

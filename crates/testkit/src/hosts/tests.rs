@@ -1,4 +1,4 @@
-//! What hosts promise. Each test is skipped, and says so, where none can be made.
+//! What hosts promise.
 
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
@@ -13,8 +13,8 @@ const A_MOMENT: Duration = Duration::from_millis(300);
 
 const PORT: u16 = 7_101;
 
-fn pair() -> Option<Hosts> {
-    Hosts::or_skip(&["left", "right"])
+fn pair() -> Hosts {
+    Hosts::new(&["left", "right"])
 }
 
 fn names() -> Vec<String> {
@@ -23,8 +23,9 @@ fn names() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn hosts_reach_each_other_until_they_are_cut_and_again_when_it_is_healed() {
-    let Some(hosts) = pair() else { return };
+    let hosts = pair();
     let right = (hosts.address("right"), PORT);
     let _listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
     let connect = || hosts.inside("left", || TcpStream::connect_timeout(&right.into(), A_MOMENT));
@@ -40,8 +41,9 @@ fn hosts_reach_each_other_until_they_are_cut_and_again_when_it_is_healed() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_direction_can_be_lost_alone() {
-    let Some(hosts) = pair() else { return };
+    let hosts = pair();
     let bind = |name| hosts.inside(name, || UdpSocket::bind((hosts.address(name), PORT))).expect("it can listen");
     let (left, right) = (bind("left"), bind("right"));
     for socket in [&left, &right] {
@@ -58,8 +60,9 @@ fn a_direction_can_be_lost_alone() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn a_reset_is_told_at_once_to_who_speaks_and_to_who_connects() {
-    let Some(hosts) = pair() else { return };
+    let hosts = pair();
     let right = (hosts.address("right"), PORT).into();
     let listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
     let connect = || hosts.inside("left", || TcpStream::connect_timeout(&right, SOON));
@@ -75,8 +78,9 @@ fn a_reset_is_told_at_once_to_who_speaks_and_to_who_connects() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn an_isolated_host_hears_nobody_and_the_others_hear_each_other() {
-    let Some(hosts) = Hosts::or_skip(&["one", "two", "three"]) else { return };
+    let hosts = Hosts::new(&["one", "two", "three"]);
     hosts.isolate("two");
     let listen = |name| hosts.inside(name, || TcpListener::bind((hosts.address(name), PORT))).expect("it can listen");
     let _listeners = ["one", "two", "three"].map(listen);
@@ -89,8 +93,9 @@ fn an_isolated_host_hears_nobody_and_the_others_hear_each_other() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn what_runs_on_hosts_ends_with_them_and_nothing_is_left() {
-    let Some(hosts) = pair() else { return };
+    let hosts = pair();
     let mut sleeper = hosts.command("left", "sleep").arg("613").spawn().expect("it can be run");
     let prefix = hosts.machine("left").namespace.name().trim_end_matches("host-left").to_owned();
     assert_eq!(names().iter().filter(|name| name.starts_with(&prefix)).count(), 3);
@@ -106,14 +111,20 @@ fn what_runs_on_hosts_ends_with_them_and_nothing_is_left() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and iptables"]
 fn the_network_of_a_killed_test_is_swept_up_and_that_of_another_is_not() {
-    let Some(other) = pair() else { return };
-    let mut killed = Command::new("true").spawn().expect("it can be run");
-    killed.wait().expect("it is a child");
+    let other = pair();
+    let mut killed = Command::new("sleep").arg("613").spawn().expect("it can be run");
     let left = format!("{}switch", leftovers::prefix(killed.id(), 0));
     let left_behind = std::mem::ManuallyDrop::new(Namespace::create(left.clone()).expect("it can be made"));
+
     assert!(names().contains(&left));
-    let _hosts = pair().expect("there was one");
-    assert!(!names().contains(&left), "{} was not swept up", left_behind.name());
+    killed.kill().and_then(|()| killed.wait()).expect("it is a child");
+    let _hosts = pair();
+    // Another test may be in the middle of the same sweep.
+    wait_until("the sweep", SOON, || {
+        ensure!(!names().contains(&left), "{} is left", left_behind.name());
+        Ok(())
+    });
     assert!(names().contains(&other.machine("right").namespace.name().to_owned()));
 }

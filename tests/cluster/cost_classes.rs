@@ -14,7 +14,7 @@ const AHEAD: usize = 16;
 fn cluster() -> Cluster {
     let cluster = Cluster::spec().foragers(1).slots(4).script("think", "echo 1").start();
     let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
-    cluster.leader().http().put("/v1/tools/think", manifest).and_then(|answer| answer.ok()).expect("it is taken");
+    cluster.put_tool("think", manifest);
     cluster
 }
 

@@ -11,7 +11,7 @@ fn undecided() -> (Cluster, u64) {
     let lease = "[lease]\nttl = \"2s\"\nheartbeat = \"200ms\"\n";
     let cluster = Cluster::spec().foragers(2).queen_settings(lease).script("pay", "sleep 600").start();
     let manifest = r#"{"cost_class": "io", "effects": "irrevocable"}"#;
-    cluster.leader().http().put("/v1/tools/pay", manifest).and_then(|answer| answer.ok()).expect("it is taken");
+    cluster.put_tool("pay", manifest);
     cluster.submit(&single("payroll", "pay", &json!({})));
     let forager = wait_until("the payment to run", GRAPH_WITHIN, || {
         let node = node(&cluster)?;

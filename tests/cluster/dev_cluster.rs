@@ -58,7 +58,11 @@ impl Dev {
     pub(crate) fn is_up(&self) -> Vec<i32> {
         wait_until("a development cluster that is ready", SOON, || {
             let children = self.children();
-            ensure!(children.len() == 6, "its children are {children:?}");
+            // Between `fork` and `exec` a child has the command line of its parent.
+            ensure!(
+                children.iter().filter(|(_, line)| line.contains(" run ")).count() == 6,
+                "its children are {children:?}"
+            );
             let answer = Http::at(self.ports.http(1)).get("/readyz")?;
             ensure!(answer.status == 200, "{}", answer.body);
             Ok(children.into_iter().map(|(pid, _)| pid).collect())

@@ -39,6 +39,7 @@ fn the_command_line_prints_what_has_happened_one_document_a_line() {
     let start = cluster.leader().status().expect("it answers")["applied_index"].to_string();
     cluster.submit(&array("printed", "noop", 10, &json!({})));
     cluster.wait_for_success("printed", GRAPH_WITHIN);
+    cluster.agrees();
     let printed = cluster.antfarm(&["events", "--since", &start, "--graph", "printed", "--json"]).exits(0);
     let events: Vec<Value> =
         printed.stdout.lines().map(|line| serde_json::from_str(line).expect("a document")).collect();

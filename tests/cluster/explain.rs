@@ -18,11 +18,11 @@ fn explained(cluster: &Cluster, node: &str, reason: &str) -> String {
 #[test]
 fn a_node_says_what_it_waits_for() {
     let cluster = Cluster::spec().foragers(1).slots(1).script("rare", "echo 1").start();
-    let http = cluster.leader().http();
+
     let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
     // Of another class than `sleep`, whose queue they would stand in otherwise.
     for tool in ["rare", "nowhere"] {
-        http.put(&format!("/v1/tools/{tool}"), manifest).and_then(|answer| answer.ok()).expect("it is taken");
+        cluster.put_tool(tool, manifest);
     }
     cluster.submit(&json!({"id": "waiting", "nodes": {
         "long": {"tool": "sleep", "args": {"ms": 60_000}},

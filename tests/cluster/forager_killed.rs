@@ -3,10 +3,10 @@
 use antfarm_testkit::{Attempt, Cluster, Ledger, wait_until};
 use anyhow::{Context, ensure};
 
-use crate::given::{GRAPH_WITHIN, append, now_ms, single};
+use crate::given::{GRAPH_WITHIN, SLACK_MS, append, now_ms, single};
 
 /// Short, for who waits until it is over.
-const SHORT_LEASE_MS: u64 = 3_000;
+const SHORT_LEASE_MS: u64 = 5_000;
 
 /// Long enough for a forager to come back before it is over.
 const LONG_LEASE_MS: u64 = 20_000;
@@ -20,7 +20,7 @@ fn cluster(lease_ms: u64) -> Cluster {
 
 /// Submits one guarded node that takes a while, and waits until it runs.
 fn running(cluster: &Cluster, ledger: &Ledger) -> Attempt {
-    cluster.submit(&single("guarded", "append", &append(ledger, 1_500)));
+    cluster.submit(&single("guarded", "append", &append(ledger, 3_000)));
     wait_until("the node to run", GRAPH_WITHIN, || {
         ledger.attempts_of("guarded", "only").pop().context("it does not run")
     })
@@ -46,7 +46,7 @@ fn a_guarded_attempt_of_a_killed_forager_is_reissued_only_when_its_lease_is_over
     };
     assert_ne!(second.forager, first.forager);
     let waited = second.started_at - killed_at;
-    assert!(waited >= SHORT_LEASE_MS - 2 * HEARTBEAT_MS, "it was reissued {waited} ms after the kill");
+    assert!(waited >= SHORT_LEASE_MS - SLACK_MS, "it was reissued {waited} ms after the kill");
     println!("reissued {waited} ms after the kill");
     assert_eq!(endings(&cluster).expect("it answers"), ["lost", "succeeded"]);
 }

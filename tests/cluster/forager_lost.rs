@@ -1,12 +1,14 @@
-//! What a forager had is given to another a lease and at most a second after its last heartbeat, and never overlaps.
+//! The attempts of a lost forager are reissued soon after its lease ends, and never overlap.
+
+use std::ops::Range;
 
 use antfarm_testkit::{Attempt, Cluster, Ledger, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::given::{GRAPH_WITHIN, now_ms, single};
+use crate::given::{GRAPH_WITHIN, SLACK_MS, now_ms, single};
 
-const LEASE_MS: u64 = 3_000;
+const LEASE_MS: u64 = 5_000;
 
 const HEARTBEAT_MS: u64 = 200;
 
@@ -15,7 +17,7 @@ const FOUND_WITHIN_MS: u64 = 1_000;
 
 fn cluster() -> Cluster {
     let lease = format!("[lease]\nttl = \"{LEASE_MS}ms\"\nheartbeat = \"{HEARTBEAT_MS}ms\"\n");
-    Cluster::spec().foragers(2).queen_settings(&lease).start()
+    Cluster::spec().default_timeouts().foragers(2).queen_settings(&lease).start()
 }
 
 /// The arguments of an `append` node that writes its end only if nobody else has a higher fence.
@@ -31,18 +33,17 @@ fn running(cluster: &Cluster, ledger: &Ledger, ms: u64) -> Attempt {
     })
 }
 
-/// Waits for the next attempt, and asserts that it began in time: after the lease of a forager that fell silent at that
-/// moment, and no later than it has to be found. Its last heartbeat was sent at most one heartbeat before.
-fn is_given_to_another_in_time(ledger: &Ledger, first: &Attempt, silent_at: u64) {
+/// Waits for the next attempt, and asserts that it began one lease after the leader started counting, within `silent`.
+fn is_given_to_another_in_time(ledger: &Ledger, first: &Attempt, silent: Range<u64>) {
     let second = wait_until("another attempt", GRAPH_WITHIN, || {
         let attempts = ledger.attempts_of("guarded", "only");
         attempts.into_iter().find(|attempt| attempt.fence > first.fence).context("there is none")
     });
     assert_ne!(second.forager, first.forager);
-    let after = second.started_at - silent_at;
+    let after = second.started_at - silent.start;
     println!("given to another {after} ms after it fell silent, with a lease of {LEASE_MS} ms");
-    assert!(after >= LEASE_MS - HEARTBEAT_MS, "too early: its lease was not over");
-    assert!(after <= LEASE_MS + FOUND_WITHIN_MS - HEARTBEAT_MS, "too late");
+    assert!(after >= LEASE_MS - SLACK_MS, "too early: its lease was not over");
+    assert!(second.started_at <= silent.end + LEASE_MS + FOUND_WITHIN_MS + SLACK_MS, "too late");
 }
 
 fn state_of(cluster: &Cluster, forager: &str) -> anyhow::Result<String> {
@@ -54,9 +55,10 @@ fn state_of(cluster: &Cluster, forager: &str) -> anyhow::Result<String> {
 fn a_killed_forager_is_found_in_time() {
     let cluster = cluster();
     let ledger = cluster.ledger();
-    let first = running(&cluster, &ledger, 1_000);
+    let first = running(&cluster, &ledger, 3_000);
+    let before = now_ms();
     cluster.forager_named(&first.forager).kill();
-    is_given_to_another_in_time(&ledger, &first, now_ms());
+    is_given_to_another_in_time(&ledger, &first, before..now_ms());
     cluster.wait_for_success("guarded", GRAPH_WITHIN);
     ledger.no_overlapping_attempts();
 }
@@ -65,16 +67,16 @@ fn a_killed_forager_is_found_in_time() {
 fn a_killed_forager_is_found_in_time_by_a_leader_that_did_not_know_it() {
     let cluster = cluster();
     let ledger = cluster.ledger();
-    let first = running(&cluster, &ledger, 1_000);
+    let first = running(&cluster, &ledger, 3_000);
     let (leader, forager) = (cluster.leader(), cluster.forager_named(&first.forager));
+    let killed_at = now_ms();
     forager.kill();
     leader.kill();
-    let killed_at = now_ms();
     cluster.leader_other_than(leader);
     let led_at = now_ms();
     println!("another queen led {} ms after the kill", led_at - killed_at);
     // She counts from when she began. How long an election takes is another promise.
-    is_given_to_another_in_time(&ledger, &first, led_at);
+    is_given_to_another_in_time(&ledger, &first, killed_at..led_at);
     leader.start();
     cluster.wait_for_success("guarded", GRAPH_WITHIN);
     ledger.no_overlapping_attempts();
@@ -87,9 +89,10 @@ fn what_a_forager_that_was_stopped_for_twice_its_lease_still_writes_is_refused_b
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 2 * LEASE_MS);
     let forager = cluster.forager_named(&first.forager);
+    let before = now_ms();
     forager.pause();
     let paused_at = now_ms();
-    is_given_to_another_in_time(&ledger, &first, paused_at);
+    is_given_to_another_in_time(&ledger, &first, before..paused_at);
     wait_until("twice the lease to pass", GRAPH_WITHIN, || {
         ensure!(now_ms() >= paused_at + 2 * LEASE_MS, "it has not passed");
         Ok(())
@@ -125,7 +128,7 @@ fn a_forager_that_is_restarted_within_a_heartbeat_takes_over_from_itself_at_once
     });
     let after = now_ms() - restarted_at;
     println!("registered again after {after} ms");
-    assert!(after < LEASE_MS / 2, "it waited for something");
+    assert!(after < LEASE_MS - SLACK_MS, "it waited for something");
     cluster.wait_for_success("guarded", GRAPH_WITHIN);
     ledger.no_overlapping_attempts();
 }

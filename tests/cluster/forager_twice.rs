@@ -4,9 +4,9 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::given::{GRAPH_WITHIN, SOON, now_ms, reaches};
+use crate::given::{GRAPH_WITHIN, SLACK_MS, SOON, now_ms, reaches};
 
-const LEASE_MS: u64 = 3_000;
+const LEASE_MS: u64 = 5_000;
 
 const NODES: usize = 60;
 
@@ -35,8 +35,8 @@ fn only_one_of_two_foragers_with_one_name_gets_work_and_the_other_takes_its_plac
     reaches(&ledger, NODES);
     assert_eq!(incarnation().expect("it is registered"), own, "the name did not change hands");
 
-    first.kill();
     let killed_at = now_ms();
+    first.kill();
     wait_until("the rival to have the name", GRAPH_WITHIN, || {
         let now = incarnation()?;
         ensure!(now > own, "it is {now}");
@@ -44,7 +44,10 @@ fn only_one_of_two_foragers_with_one_name_gets_work_and_the_other_takes_its_plac
     });
     let after = now_ms() - killed_at;
     println!("the rival had the name {after} ms after the kill, with a lease of {LEASE_MS} ms");
-    assert!((LEASE_MS - 200..LEASE_MS + 1_000 + ASKED_WITHIN_MS).contains(&after), "it had it after {after} ms");
+    assert!(
+        (LEASE_MS - SLACK_MS..LEASE_MS + 1_000 + ASKED_WITHIN_MS + SLACK_MS).contains(&after),
+        "it had it after {after} ms"
+    );
     let rivals = incarnation().expect("it is registered");
     first.start();
     wait_until("the first to be told why it waits", SOON, || {

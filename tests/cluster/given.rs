@@ -15,6 +15,9 @@ pub(crate) const GRAPH_WITHIN: Duration = Duration::from_mins(2);
 /// Something that needs no more than a few messages happens within this time.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
+/// How far a loaded machine may shift a timed event. Exact bounds are tested on virtual clocks, in the queen and forager crates.
+pub(crate) const SLACK_MS: u64 = 1_000;
+
 /// A graph of one array node.
 pub(crate) fn array(id: &str, tool: &str, count: usize, args: &Value) -> Value {
     json!({"id": id, "nodes": {"each": {"tool": tool, "array": {"count": count}, "args": args}}})

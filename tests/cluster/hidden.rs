@@ -37,8 +37,7 @@ pub(crate) fn with_hidden(spec: ClusterSpec) -> Cluster {
     let cluster = EFFECTS.iter().fold(spec, |spec, name| spec.script(name, SCRIPT)).start();
     for name in EFFECTS {
         let manifest = json!({"cost_class": "io", "effects": name, "retries": 2, "backoff": {"initial": "10ms"}});
-        let answer = cluster.leader().http().put(&format!("/v1/tools/{name}"), &manifest.to_string());
-        answer.and_then(|answer| answer.ok()).expect("it is taken");
+        cluster.put_tool(name, &manifest.to_string());
     }
     cluster
 }

@@ -8,7 +8,7 @@ use crate::given::{GRAPH_WITHIN, SOON, append, reaches, single};
 use crate::hidden::{all_run, no_attempt_met_another, none_runs, processes, starts, submit, with_hidden};
 
 fn cluster() -> Cluster {
-    with_hidden(Cluster::spec().foragers(1).slots(1).forager_settings("kill_grace = \"1500ms\"\n"))
+    with_hidden(Cluster::spec().foragers(1).slots(1).forager_settings("kill_grace = \"3s\"\n"))
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn nothing_of_another_attempt_starts_while_the_slot_is_taken_by_one_that_dies() 
 #[test]
 fn an_attempt_past_its_time_is_gone_before_the_next_begins() {
     let cluster = cluster();
-    let defaults = json!({"retries": 1, "timeout": "700ms"});
+    let defaults = json!({"retries": 1, "timeout": "2s"});
     let args = json!(cluster.scratch().folder());
     cluster
         .submit(&json!({"id": "guarded", "defaults": defaults, "nodes": {"only": {"tool": "guarded", "args": args}}}));

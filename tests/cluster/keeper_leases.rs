@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::{Cluster, is_alive, kill, pause, resume, wait_until};
 use anyhow::ensure;
 
-use crate::given::{GRAPH_WITHIN, SOON};
+use crate::given::{GRAPH_WITHIN, SLACK_MS, SOON};
 use crate::hidden::{
     EFFECTS, all_run, go, no_attempt_met_another, none_runs, processes, sentry, starts, submit, with_hidden,
 };
 
 /// Short, for who waits until it is over.
-const LEASE: Duration = Duration::from_millis(2_500);
+const LEASE: Duration = Duration::from_millis(4_500);
 
 /// For the looks of the test, on a machine that has other things to do. The lease itself counts from before the fault.
-const SLACK: Duration = Duration::from_millis(400);
+const SLACK: Duration = Duration::from_millis(SLACK_MS);
 
 /// What needs no lease to be over.
 const AT_ONCE: Duration = Duration::from_millis(1_500);

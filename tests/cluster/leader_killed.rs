@@ -14,13 +14,13 @@ const NODE_MS: u64 = 100;
 #[test]
 fn each_node_is_started_once_however_often_the_leader_is_killed() {
     let mut dice = Dice::named("leader_killed");
-    let cluster = Cluster::start();
+    let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, NODE_MS);
     let last_line = 2 * workflow.tasks.len();
     let mut kills = Vec::new();
-    for moment in dice.several_in_range(KILLS, 1..last_line * 9 / 10) {
+    for moment in dice.several_in_range(KILLS, 1..last_line * 3 / 4) {
         reaches(&ledger, moment);
         let leader = cluster.leader();
         kills.push((leader.epoch(), now_ms()));
@@ -49,12 +49,12 @@ fn print_failovers(ledger: &Ledger, kills: &[(u64, u64)]) {
 
 #[test]
 fn a_submission_that_is_repeated_after_a_failover_is_the_same_graph() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::spec().default_timeouts().start();
     let graph = single("once", "append", &append(&cluster.ledger(), 0));
     cluster.submit(&graph);
     let leader = cluster.leader();
     leader.kill();
-    let answer = cluster.leader_other_than(leader).http().post("/v1/graphs", &graph.to_string()).expect("it answers");
+    let answer = cluster.request(|http| http.post("/v1/graphs", &graph.to_string())).expect("it answers");
     assert_eq!(answer.status, 200, "{}", answer.body);
     cluster.wait_for_success("once", GRAPH_WITHIN);
     cluster.ledger().each_node_started_exactly_once("once", ["only"]);
@@ -62,7 +62,7 @@ fn a_submission_that_is_repeated_after_a_failover_is_the_same_graph() {
 
 #[test]
 fn a_restarted_leader_leads_in_a_higher_epoch() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::spec().default_timeouts().start();
     let leader = cluster.leader();
     let epoch = leader.epoch();
     leader.kill_and_restart();

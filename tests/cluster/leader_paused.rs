@@ -13,7 +13,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 #[test]
 fn nothing_takes_effect_that_a_paused_leader_had_in_hand() {
     let mut dice = Dice::named("leader_paused");
-    let cluster = Cluster::start();
+    let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 100);

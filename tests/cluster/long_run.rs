@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 
-use crate::given::{GRAPH_WITHIN, append, now_ms, single};
+use crate::given::{GRAPH_WITHIN, append, now_ms, reaches, single};
 
 /// As short as it may be, with room for a machine that has other things to do.
 const ASSIGN_TIMEOUT_MS: u64 = 400;
@@ -18,13 +18,14 @@ const FAILOVERS: u64 = 3;
 #[test]
 fn a_run_of_fifty_assignment_time_outs_runs_once_through_three_failovers() {
     let settings = format!("[scheduler]\nassign_timeout = \"{ASSIGN_TIMEOUT_MS}ms\"\n");
-    let cluster = Cluster::spec().queen_settings(&settings).start();
+    let cluster = Cluster::spec().default_timeouts().queen_settings(&settings).start();
     let ledger = cluster.ledger();
     cluster.submit(&single("long", "append", &append(&ledger, RUN_MS)));
+    reaches(&ledger, 1);
     let begun = now_ms();
     for failover in 1..=FAILOVERS {
         wait_until("the next failover", GRAPH_WITHIN, || {
-            ensure!(now_ms() >= begun + failover * RUN_MS / (FAILOVERS + 1), "it is not time");
+            ensure!(now_ms() >= begun + failover * RUN_MS / (2 * FAILOVERS), "it is not time");
             Ok(())
         });
         let leader = cluster.leader();

@@ -1,5 +1,15 @@
 //! What the real binary promises, shown on real processes: one file for each rule.
 
+// Cargo runs test binaries one after another. In one binary, the waits of all suites overlap.
+#[path = "../busy/mod.rs"]
+mod busy;
+#[path = "../fence/mod.rs"]
+mod fence;
+#[path = "../hostile/mod.rs"]
+mod hostile;
+#[path = "../machines/mod.rs"]
+mod machines;
+
 mod bench;
 mod cancel;
 mod check;
@@ -19,6 +29,7 @@ mod forager_lost;
 mod forager_paused;
 mod forager_twice;
 mod given;
+mod harness;
 mod hidden;
 mod keeper_cancel;
 mod keeper_leases;

@@ -7,8 +7,8 @@ use serde_json::json;
 
 use crate::given::{GRAPH_WITHIN, append, array, reaches, single};
 
-/// A refusal comes within this time.
-const REFUSED_WITHIN: Duration = Duration::from_secs(4);
+/// Below the 10 s for which a client keeps trying. The API tests of the queen check 4 s on a virtual clock.
+const REFUSED_WITHIN: Duration = Duration::from_secs(8);
 
 #[test]
 fn a_queen_whose_peers_were_killed_refuses_and_work_goes_on_when_one_is_back() {
@@ -21,12 +21,12 @@ fn a_queen_whose_peers_stand_still_refuses_and_work_goes_on_when_one_is_back() {
 }
 
 fn refuses_and_goes_on(lose: impl Fn(&Queen), bring_back: impl Fn(&Queen)) {
-    let cluster = Cluster::spec().slots(2).start();
+    let cluster = Cluster::spec().default_timeouts().slots(2).queen_settings("lease.ttl = \"1m\"\n").start();
     let ledger = cluster.ledger();
     // More than can run before the queens are lost.
     cluster.submit(&array("begun", "append", 60, &append(&ledger, 500)));
     reaches(&ledger, 1);
-    let (leader, lost) = (cluster.leader(), cluster.followers());
+    let (leader, lost) = cluster.leader_and_followers();
     for queen in &lost {
         lose(queen);
     }

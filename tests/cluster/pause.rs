@@ -8,7 +8,7 @@ use crate::given::{GRAPH_WITHIN, append, array, reaches, single};
 fn a_paused_graph_starts_nothing_until_it_is_resumed() {
     let cluster = Cluster::spec().foragers(1).slots(1).start();
     let ledger = cluster.ledger();
-    cluster.submit(&array("pausing", "append", 3, &append(&ledger, 1_500)));
+    cluster.submit(&array("pausing", "append", 3, &append(&ledger, 2_000)));
     reaches(&ledger, 1);
     let _ = cluster.antfarm(&["graph", "pause", "pausing"]).exits(0);
     assert_eq!(cluster.graph("pausing").expect("it is there")["state"], "paused");

@@ -12,8 +12,7 @@ fn cluster(scripts: &[(&str, &str)]) -> Cluster {
     let tools = scripts.iter().map(|(name, _)| *name).chain(["not-a-program"]);
     for name in tools {
         let manifest = json!({"cost_class": "cpu", "effects": "pure", "retries": 2, "backoff": {"initial": "10ms"}});
-        let answer = cluster.leader().http().put(&format!("/v1/tools/{name}"), &manifest.to_string());
-        answer.and_then(|answer| answer.ok()).expect("it is taken");
+        cluster.put_tool(name, &manifest.to_string());
     }
     cluster
 }

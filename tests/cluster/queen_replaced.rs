@@ -1,7 +1,7 @@
 //! A queen whose disk is lost is replaced under work, as docs/membership.md says, and the new one is worth as much.
 
 use antfarm_testkit::{Cluster, Queen, wait_until};
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 
 use crate::given::{GRAPH_WITHIN, SOON, append, array, reaches};
 
@@ -54,7 +54,14 @@ fn a_queen_whose_disk_is_lost_is_replaced_while_a_graph_runs_and_nothing_runs_tw
     assert!(lost.log().contains("removed from the cluster"), "{}", lost.log());
 
     // The new one is needed for a majority now.
-    let former = cluster.leader();
+    let former = wait_until("an original queen to lead", SOON, || {
+        let original = || cluster.queens().iter().filter(|queen| queen.runs());
+        if new.leads() {
+            let to = original().next().context("none runs")?.id();
+            cluster.antfarm(&["cluster", "transfer", "--to", &to.to_string()]);
+        }
+        original().find(|queen| queen.leads()).context("neither does")
+    });
     former.kill();
     cluster.wait_for_success("across", GRAPH_WITHIN);
     ledger.each_node_started_exactly_once("across", ["each"]);

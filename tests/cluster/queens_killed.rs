@@ -9,7 +9,7 @@ use crate::given::{GRAPH_WITHIN, MONTAGE, append, array, ran_as_recorded, reache
 #[test]
 fn what_was_acknowledged_survives_the_death_of_all_queens() {
     let mut dice = Dice::named("queens_killed");
-    let cluster = Cluster::start();
+    let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 50);
@@ -37,7 +37,7 @@ fn what_was_acknowledged_survives_the_death_of_all_queens() {
 
 #[test]
 fn what_runs_while_all_queens_die_is_not_started_again() {
-    let cluster = Cluster::spec().foragers(2).slots(4).start();
+    let cluster = Cluster::spec().default_timeouts().foragers(2).slots(4).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("running", "append", 8, &append(&ledger, 4_000)));
     reaches(&ledger, 8);

@@ -2,9 +2,18 @@
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, SOON, array, single};
+
+/// Waits until `cluster status --all` succeeds: a queen that answers late counts as unreachable.
+fn complete_status(cluster: &Cluster) -> Value {
+    wait_until("all queens to be reachable", SOON, || {
+        let status = cluster.antfarm(&["cluster", "status", "--all", "--json"]);
+        ensure!(status.code == Some(0), "{}", status.stderr);
+        Ok(status.json())
+    })
+}
 
 #[test]
 fn all_replicas_come_to_the_same_state() {
@@ -12,7 +21,7 @@ fn all_replicas_come_to_the_same_state() {
     cluster.submit(&array("some", "echo", 100, &json!({"a": 1})));
     cluster.wait_for_success("some", GRAPH_WITHIN);
     cluster.agrees();
-    let status = cluster.antfarm(&["cluster", "status", "--json"]).exits(0).json();
+    let status = complete_status(&cluster);
     let members = status["members"].as_array().expect("a list");
     assert_eq!(members.len(), 3);
     assert!(members.iter().all(|member| member["reachable"] == true && member["voter"] == true), "{status}");
@@ -28,8 +37,8 @@ fn a_queen_tells_whether_it_is_alive_and_whether_it_is_ready() {
             assert_eq!(queen.http().get(path).expect("it answers").status, 200, "{path}");
         }
     }
-    let leader = cluster.leader();
-    for follower in cluster.followers() {
+    let (leader, followers) = cluster.leader_and_followers();
+    for follower in followers {
         follower.kill();
     }
     wait_until("a queen without peers to say that it is not ready", SOON, || {
@@ -43,19 +52,19 @@ fn a_queen_tells_whether_it_is_alive_and_whether_it_is_ready() {
 #[test]
 fn a_script_can_wait_until_all_queens_are_there_again() {
     let cluster = Cluster::start();
-    let _ = cluster.antfarm(&["cluster", "status", "--all"]).exits(0);
+    complete_status(&cluster);
     let away = cluster.followers()[0];
     away.kill();
     let _ = cluster.antfarm(&["cluster", "status"]).exits(0);
-    let status = cluster.antfarm(&["cluster", "status", "--all"]).exits(3);
+
     let missing = format!("not all are there: queen {} cannot be reached", away.id());
-    assert!(status.stderr.contains(&missing), "{}", status.stderr);
-    away.start();
-    wait_until("all queens to be there", SOON, || {
-        let status = cluster.antfarm(&["cluster", "status", "--all"]);
-        ensure!(status.code == Some(0), "{}", status.stderr);
+    wait_until("only that queen to be missing", SOON, || {
+        let status = cluster.antfarm(&["cluster", "status", "--all"]).exits(3);
+        ensure!(status.stderr.contains(&missing), "{}", status.stderr);
         Ok(())
     });
+    away.start();
+    complete_status(&cluster);
 }
 
 #[test]
@@ -77,8 +86,12 @@ fn metrics_count_what_happened() {
         ("antfarm_fsync_seconds_count", 3.0),
         ("antfarm_fsync_bytes_total", 100.0),
     ] {
-        let value = leader.metric(name).expect("there is such a metric");
-        assert!(value >= least, "{name} is {value}");
+        // A result is counted after it becomes visible.
+        wait_until(name, SOON, || {
+            let value = leader.metric(name)?;
+            ensure!(value >= least, "it is {value}");
+            Ok(())
+        });
     }
     let leaders = cluster.queens().iter().filter(|queen| queen.leads()).count();
     assert_eq!(leaders, 1);

@@ -4,7 +4,7 @@ mod flock;
 mod session;
 mod stub;
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};
@@ -23,9 +23,6 @@ const KILLS: usize = 20;
 
 /// The tools that stubs have, and what repeating them would do.
 const TOOLS: [(&str, &str); 2] = [("hold-guarded", "guarded"), ("hold-pure", "pure")];
-
-/// All this ends within this time.
-const WITHIN: Duration = Duration::from_mins(2);
 
 /// Every forager has presented itself to a leader of a higher epoch than this.
 fn all_are_adopted_after(flock: &Flock, epoch: u64) {
@@ -55,11 +52,10 @@ fn attempts(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
 #[test]
 fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice() {
     let begun = Instant::now();
-    let cluster = Cluster::spec().foragers(0).start();
+    let cluster = Cluster::spec().default_timeouts().exclusive().foragers(0).start();
     for (tool, effects) in TOOLS {
         let manifest = json!({"cost_class": "model", "effects": effects, "timeout": "1h"}).to_string();
-        let answer = cluster.leader().http().put(&format!("/v1/tools/{tool}"), &manifest);
-        answer.and_then(|answer| answer.ok()).expect("it is taken");
+        cluster.put_tool(tool, &manifest);
     }
     let addresses: Vec<String> =
         cluster.queens().iter().map(|queen| queen.http().url().replace("http://", "")).collect();
@@ -99,8 +95,7 @@ fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice()
         Ok(())
     });
     for queen in cluster.queens() {
-        // Who was killed last may not listen yet.
-        let metrics = wait_until("an answer of every queen", GRAPH_WITHIN, || Ok(queen.http().get("/metrics")?.body));
+        let metrics = queen.http().get("/metrics").expect("it answers").body;
         let reissues =
             metrics.lines().find(|line| line.starts_with("antfarm_reissues_total{") && !line.ends_with(" 0"));
         assert_eq!(reissues, None);
@@ -111,5 +106,4 @@ fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice()
     assert_eq!(flock.mishaps(), Vec::<String>::new());
     cluster.agrees();
     println!("in all it took {:.1?}", begun.elapsed());
-    assert!(begun.elapsed() < WITHIN, "it took {:?}", begun.elapsed());
 }

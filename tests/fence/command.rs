@@ -6,7 +6,7 @@ use antfarm_testkit::{Command, Dice, Scratch, child_processes, is_alive, kill, w
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::given::{Fences, KEY, text};
+use crate::fence::given::{Fences, KEY, text};
 
 /// Something that needs no more than a few system calls happens within this time.
 const SOON: Duration = Duration::from_secs(20);

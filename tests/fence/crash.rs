@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use antfarm_testkit::Dice;
 
-use crate::given::{Fences, text};
+use crate::fence::given::{Fences, text};
 
 const ROUNDS: u64 = 60;
 

@@ -12,8 +12,8 @@ use antfarm_testkit::{Cluster, Scratch, binary, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::given::text;
-use crate::recipe::recipe;
+use crate::fence::given::text;
+use crate::fence::recipe::recipe;
 
 /// Whatever is waited for here comes within this time, on a machine that has other things to do, too.
 const WITHIN: Duration = Duration::from_mins(2);
@@ -46,8 +46,7 @@ impl Publishing {
         let spec = Cluster::spec().foragers(2).queen_settings(&lease);
         let cluster = spec.script("publish", &(preamble + &recipe("tool"))).start();
         let manifest = json!({"cost_class": "io", "effects": "idempotent", "retries": 0});
-        let answer = cluster.leader().http().put("/v1/tools/publish", &manifest.to_string());
-        answer.and_then(|answer| answer.ok()).expect("it is taken");
+        cluster.put_tool("publish", &manifest.to_string());
         cluster.submit(&json!({"id": "news", "nodes": {"only": {"tool": "publish", "args": "late news"}}}));
         Self { cluster, scratch }
     }

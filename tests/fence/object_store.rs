@@ -8,9 +8,9 @@ use std::time::Duration;
 use antfarm_testkit::{Dice, Ports, Scratch, wait_until};
 use anyhow::ensure;
 
-use crate::given::text;
-use crate::recipe::{bounded, program, recipe};
-use crate::store::Store;
+use crate::fence::given::text;
+use crate::fence::recipe::{bounded, program, recipe};
+use crate::fence::store::Store;
 
 const POINTER: &str = "/reports/daily";
 

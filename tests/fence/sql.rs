@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use antfarm_testkit::{Dice, Scratch};
 
-use crate::recipe::{bounded, program, recipe};
+use crate::fence::recipe::{bounded, program, recipe};
 
 /// Each statement waits so long for other processes.
 const BUSY_MS: u32 = 30_000;

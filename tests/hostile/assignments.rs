@@ -6,9 +6,9 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
-use crate::foragers::{assigned, registered};
-use crate::given::{SOON, attempts, ended, patient};
-use crate::session::Session;
+use crate::hostile::foragers::{assigned, cluster, registered};
+use crate::hostile::given::{SOON, attempts, ended, patient};
+use crate::hostile::session::Session;
 
 /// Decisions in a row of which a forager rejects something until it is quarantined.
 const REJECTS: usize = 8;
@@ -46,7 +46,7 @@ fn what_is_not_acknowledged_is_sent_again_as_the_same_attempt() {
 
 #[test]
 fn a_forager_that_rejects_everything_is_asked_a_few_times_and_then_not_for_a_while() {
-    let cluster = patient().start();
+    let cluster = cluster();
     let mut session = registered(&cluster, "sulky");
     let nodes: Map<String, Value> = (0..20).map(|number| (format!("n{number}"), json!({"tool": "sulky"}))).collect();
     cluster.submit(&json!({"id": "sulky", "nodes": nodes}));

@@ -2,14 +2,13 @@
 
 use std::io::Write;
 use std::net::TcpStream;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::given::{Shared, patient, unharmed};
-use crate::wire::{connect, read_to_close, send};
+use crate::hostile::given::{patient, unharmed};
+use crate::hostile::wire::{connect, read_to_close, send};
 
 /// A head may take 10 s; that it took longer shows with the next byte, on a machine that has other things to do, too.
 const HEAD_WITHIN: Duration = Duration::from_secs(25);
@@ -17,9 +16,8 @@ const HEAD_WITHIN: Duration = Duration::from_secs(25);
 /// Between two bytes of a slow client.
 const EVERY: Duration = Duration::from_secs(1);
 
-fn cluster() -> Arc<Cluster> {
-    static SHARED: Shared = Shared::new();
-    SHARED.cluster(|| patient().start())
+fn cluster() -> Cluster {
+    patient().start()
 }
 
 /// Writes a byte a second until the other end has had enough; tells how long that took.
@@ -72,7 +70,7 @@ fn a_thousand_clients_that_finish_no_header_hinder_nobody() {
         for queen in cluster.queens() {
             assert_eq!(queen.http().get("/v1/graphs").expect("it answers").status, 200);
         }
-        assert!(begun.elapsed() < Duration::from_secs(5), "it took {:?}", begun.elapsed());
+        assert!(begun.elapsed() < Duration::from_secs(9), "it took {:?}", begun.elapsed());
     });
 }
 

@@ -1,15 +1,14 @@
 //! Foragers that do not keep to the protocol: their session ends, their claims are checked, and nobody else notices.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_testkit::{Cluster, Dice, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::given::{SOON, Shared, attempts, ended, patient, unharmed};
-use crate::session::{Session, text_head};
-use crate::wire;
+use crate::hostile::given::{SOON, attempts, ended, patient, unharmed};
+use crate::hostile::session::{Session, text_head};
+use crate::hostile::wire;
 
 const JSON: &str = "antfarm.v1.json";
 const BINARY: &str = "antfarm.v1.bin";
@@ -20,9 +19,14 @@ const AT_ONCE: Duration = Duration::from_secs(10);
 /// A session that is silent ends after ten heartbeats of 300 ms, on a machine that has other things to do, too.
 const WHEN_SILENT: Duration = Duration::from_secs(30);
 
-fn cluster() -> Arc<Cluster> {
-    static SHARED: Shared = Shared::new();
-    SHARED.cluster(|| patient().queen_settings("lease.heartbeat = \"300ms\"\nlease.ttl = \"4s\"\n").start())
+/// For sessions that send no heartbeats and must stay open.
+pub(crate) fn cluster() -> Cluster {
+    patient().queen_settings("lease.heartbeat = \"10s\"\nlease.ttl = \"2m\"\n").start()
+}
+
+/// For tests that wait until a silent session is closed.
+fn short_lease_cluster() -> Cluster {
+    patient().queen_settings("lease.heartbeat = \"300ms\"\nlease.ttl = \"4s\"\n").start()
 }
 
 fn hello(name: &str, tool: &str) -> Value {
@@ -33,7 +37,7 @@ fn hello(name: &str, tool: &str) -> Value {
 pub(crate) fn registered(cluster: &Cluster, name: &str) -> Session {
     let leader = cluster.leader();
     let manifest = r#"{"cost_class": "model", "effects": "pure", "retries": 0}"#;
-    leader.http().put(&format!("/v1/tools/{name}"), manifest).and_then(|answer| answer.ok()).expect("it is taken");
+    cluster.put_tool(name, manifest);
     let mut session = Session::open(leader, JSON);
     session.say(&hello(name, name));
     while !session.hear("queen.welcome")["incarnation"].is_number() {}
@@ -48,7 +52,7 @@ pub(crate) fn assigned(cluster: &Cluster, name: &str, session: &mut Session) -> 
 
 #[test]
 fn a_session_that_sends_garbage_is_ended() {
-    let cluster = cluster();
+    let cluster = short_lease_cluster();
     let mut dice = Dice::named("garbage of foragers");
     unharmed(&cluster, || {
         for queen in cluster.queens() {
@@ -100,7 +104,7 @@ fn a_frame_that_is_too_large_ends_its_session_before_it_is_read() {
 
 #[test]
 fn half_a_frame_is_not_waited_for_for_long() {
-    let cluster = cluster();
+    let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         let mut sessions: Vec<Session> = (0..50).map(|_| Session::open(cluster.leader(), JSON)).collect();
         for session in &mut sessions {
@@ -115,7 +119,7 @@ fn half_a_frame_is_not_waited_for_for_long() {
 
 #[test]
 fn a_session_that_says_nothing_is_ended() {
-    let cluster = cluster();
+    let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         let sessions: Vec<Session> = cluster
             .queens()
@@ -130,7 +134,7 @@ fn a_session_that_says_nothing_is_ended() {
 
 #[test]
 fn other_versions_are_refused() {
-    let cluster = cluster();
+    let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         for subprotocol in ["antfarm.v2.bin", "antfarm.v0.json", "mqtt"] {
             let (session, head) = Session::ask(cluster.leader(), subprotocol);
@@ -285,7 +289,7 @@ fn a_hello_with_more_attempts_than_an_entry_holds_is_taken_for_what_is_true_of_i
 
 #[test]
 fn a_forager_that_takes_work_and_falls_silent_loses_it_to_another() {
-    let cluster = cluster();
+    let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "sleeper");
         let attempt = assigned(&cluster, "sleeper", &mut session);

@@ -1,14 +1,14 @@
-//! A cluster that several tests attack, and what every attack must leave as it was.
+//! The cluster under test, and what every attack must leave as it was.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+
 use std::time::Duration;
 
 use antfarm_testkit::{Cluster, ClusterSpec, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::memory::peak_mib;
+use crate::hostile::memory::peak_mib;
 
 /// A few nodes end within this time, on a machine that has other things to do, too.
 pub(crate) const SOON: Duration = Duration::from_mins(1);
@@ -19,34 +19,9 @@ const QUEEN_MIB: u64 = 1_024;
 /// No forager needs more, whatever its tools print.
 const FORAGER_MIB: u64 = 256;
 
-/// Queens that do not take the other work of this machine for the end of their leader, so that a change of leaders
-/// is the fault of an attack.
-const PATIENT: &str =
-    "raft.heartbeat = \"100ms\"\nraft.election_timeout_min = \"1s\"\nraft.election_timeout_max = \"2s\"\n";
-
 /// Queens that are hard to disturb by load alone, and a forager.
 pub(crate) fn patient() -> ClusterSpec {
-    Cluster::spec().foragers(1).queen_settings(PATIENT)
-}
-
-/// The cluster of a file: the tests that run at the same time have one between them.
-pub(crate) struct Shared(Mutex<Weak<Cluster>>);
-
-impl Shared {
-    /// None yet.
-    pub(crate) const fn new() -> Self {
-        Self(Mutex::new(Weak::new()))
-    }
-
-    /// The cluster, started now if nobody has it.
-    pub(crate) fn cluster(&self, start: impl FnOnce() -> Cluster) -> Arc<Cluster> {
-        let mut shared = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        shared.upgrade().unwrap_or_else(|| {
-            let cluster = Arc::new(start());
-            *shared = Arc::downgrade(&cluster);
-            cluster
-        })
-    }
+    Cluster::spec().foragers(1)
 }
 
 /// Does something to a cluster, and asserts that nobody else is worse for it: a graph that was submitted before and one

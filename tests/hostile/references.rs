@@ -1,19 +1,17 @@
 //! References to what is not there, or to more than there may be: the node fails or is skipped, and says why.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::given::{Shared, ended, patient, unharmed};
+use crate::hostile::given::{ended, patient, unharmed};
 
 /// A graph of few nodes ends within this time.
 const WITHIN: Duration = Duration::from_mins(1);
 
-fn cluster() -> Arc<Cluster> {
-    static SHARED: Shared = Shared::new();
-    SHARED.cluster(|| patient().script("deep", DEEP).start())
+fn cluster() -> Cluster {
+    patient().script("deep", DEEP).start()
 }
 
 /// Prints lists in lists, 10,000 deep.
@@ -82,7 +80,7 @@ fn references_that_would_swell_the_arguments_fail_the_node() {
 fn a_result_of_10_000_levels_is_passed_on_as_it_is() {
     let cluster = cluster();
     let manifest = r#"{"cost_class": "cpu", "effects": "pure"}"#;
-    cluster.leader().http().put("/v1/tools/deep", manifest).and_then(|answer| answer.ok()).expect("it is taken");
+    cluster.put_tool("deep", manifest);
     let lists = format!("{}{}", "[".repeat(10_000), "]".repeat(10_000));
     unharmed(&cluster, || {
         cluster.submit(&json!({"id": "deep", "nodes": {

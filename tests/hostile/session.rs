@@ -8,7 +8,7 @@ use antfarm_testkit::Queen;
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use crate::wire;
+use crate::hostile::wire;
 
 /// A message comes within this time, or none does.
 const MESSAGE_WITHIN: Duration = Duration::from_secs(20);

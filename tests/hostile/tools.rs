@@ -1,13 +1,12 @@
 //! Tools that misbehave: the attempt ends in time with a failure that says what happened, and nothing of it stays.
 
 use std::fs;
-use std::sync::Arc;
 use std::time::Instant;
 
 use antfarm_testkit::{Cluster, is_alive, wait_until};
 use serde_json::{Value, json};
 
-use crate::given::{SOON, Shared, attempts, ended, patient, unharmed};
+use crate::hostile::given::{SOON, attempts, ended, patient, unharmed};
 
 /// Each with what it does.
 const SCRIPTS: &[(&str, &str)] = &[
@@ -23,21 +22,17 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("self-killed", "kill -SEGV $$"),
 ];
 
-fn cluster() -> Arc<Cluster> {
-    static SHARED: Shared = Shared::new();
-    SHARED.cluster(|| {
-        let spec = patient().forager_settings("kill_grace = \"500ms\"\n");
-        let spec = SCRIPTS.iter().fold(spec, |spec, (name, script)| spec.script(name, script));
-        let cluster =
-            spec.program("not-executable", &["/etc/passwd"]).program("not-there", &["/no/such/program"]).start();
-        let names = SCRIPTS.iter().map(|(name, _)| *name).chain(["not-executable", "not-there"]);
-        for name in names {
-            let manifest = json!({"cost_class": "cpu", "effects": "pure", "retries": 0, "timeout": "2s"});
-            let answer = cluster.leader().http().put(&format!("/v1/tools/{name}"), &manifest.to_string());
-            answer.and_then(|answer| answer.ok()).expect("it is taken");
-        }
-        cluster
-    })
+fn cluster() -> Cluster {
+    let spec = patient().forager_settings("kill_grace = \"500ms\"\n");
+    let spec = SCRIPTS.iter().fold(spec, |spec, (name, script)| spec.script(name, script));
+    let cluster = spec.program("not-executable", &["/etc/passwd"]).program("not-there", &["/no/such/program"]).start();
+    let names = SCRIPTS.iter().map(|(name, _)| *name).chain(["not-executable", "not-there"]);
+    for name in names {
+        let timeout = if ["endless", "deaf"].contains(&name) { "2s" } else { "1m" };
+        let manifest = json!({"cost_class": "cpu", "effects": "pure", "retries": 0, "timeout": timeout});
+        cluster.put_tool(name, &manifest.to_string());
+    }
+    cluster
 }
 
 /// Runs a tool once beside work that must not notice; returns how its node and its attempt ended.
@@ -52,9 +47,8 @@ fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Value) {
 }
 
 /// Asserts that a tool fails in this manner, with a message that says so.
-fn fails(tool: &str, manner: &str, says: &str) {
-    let cluster = cluster();
-    let (node, attempt) = run(&cluster, tool, &json!({}));
+fn fails(cluster: &Cluster, tool: &str, manner: &str, says: &str) {
+    let (node, attempt) = run(cluster, tool, &json!({}));
     assert_eq!((&node["state"], &attempt["manner"]), (&json!("failed"), &json!(manner)), "{attempt}");
     let message = attempt["message"].as_str().unwrap_or_default();
     assert!(message.contains(says), "{message}");
@@ -69,17 +63,20 @@ fn pid_in(path: &std::path::Path) -> i32 {
 
 #[test]
 fn a_tool_that_prints_no_json_fails_with_what_it_printed() {
-    fails("no-json", "bad_result", "ants: 3");
+    let cluster = cluster();
+    fails(&cluster, "no-json", "bad_result", "ants: 3");
 }
 
 #[test]
 fn a_tool_that_prints_no_text_fails() {
-    fails("no-text", "bad_result", "not UTF-8");
+    let cluster = cluster();
+    fails(&cluster, "no-text", "bad_result", "not UTF-8");
 }
 
 #[test]
 fn a_tool_that_prints_10_mib_fails_with_the_limit() {
-    fails("ten-mib", "result_too_large", "larger than 65536 bytes");
+    let cluster = cluster();
+    fails(&cluster, "ten-mib", "result_too_large", "larger than 65536 bytes");
 }
 
 #[test]
@@ -129,7 +126,7 @@ fn a_tool_that_closes_its_input_may_succeed() {
 #[test]
 fn a_tool_that_fills_its_standard_error_is_remembered_by_the_end_of_it() {
     let cluster = cluster();
-    fails("loud", "exit", "the-end");
+    fails(&cluster, "loud", "exit", "the-end");
     let logs = cluster.antfarm(&["node", "logs", "loud/only"]).exits(0);
     let log = logs.stdout.trim_end();
     assert_eq!((log.len(), log.ends_with("ethe-end")), (64 << 10, true));
@@ -137,15 +134,18 @@ fn a_tool_that_fills_its_standard_error_is_remembered_by_the_end_of_it() {
 
 #[test]
 fn a_tool_that_ends_by_a_signal_fails_with_its_number() {
-    fails("self-killed", "signal", "ended by signal 11");
+    let cluster = cluster();
+    fails(&cluster, "self-killed", "signal", "ended by signal 11");
 }
 
 #[test]
 fn a_tool_that_is_not_executable_fails_with_the_way_out() {
-    fails("not-executable", "not_started", "/etc/passwd is not executable: set its x permission");
+    let cluster = cluster();
+    fails(&cluster, "not-executable", "not_started", "/etc/passwd is not executable: set its x permission");
 }
 
 #[test]
 fn a_tool_that_does_not_exist_fails_with_its_path() {
-    fails("not-there", "not_started", "/no/such/program does not exist");
+    let cluster = cluster();
+    fails(&cluster, "not-there", "not_started", "/no/such/program does not exist");
 }

@@ -3,12 +3,12 @@
 use antfarm_testkit::wait_until;
 use anyhow::ensure;
 
-use crate::given::append;
-use crate::site::{SOON, Site};
+use crate::machines::given::append;
+use crate::machines::site::{SOON, Site};
 
-/// A graph that takes some three seconds on sixteen slots, which is ten times the longest wait for an election.
+/// A graph that takes some six seconds on sixteen slots, which is five times the longest election timeout.
 const COUNT: usize = 160;
-const EACH_MS: u64 = 300;
+const EACH_MS: u64 = 600;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]

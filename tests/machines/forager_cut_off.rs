@@ -5,16 +5,19 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 
-use crate::given::append;
-use crate::site::{SOON, Site};
+use crate::machines::given::append;
+use crate::machines::site::{SOON, Site};
 
 const FORAGER: &str = "forager-2";
 
 /// What the guide's cluster has by default.
 const LEASE_MS: u64 = 10_000;
 
+/// The last heartbeat before a cut may precede the start of the attempt by this much.
+const HEARTBEAT_MS: u64 = 1_000;
+
 /// From a cut to the end of everything that it delays.
-const AFTER_LEASE: Duration = Duration::from_millis(3 * LEASE_MS);
+const AFTER_LEASE: Duration = Duration::from_millis(6 * LEASE_MS);
 
 /// How a forager stands, as a queen sees it.
 fn state(site: &Site, name: &str) -> anyhow::Result<String> {
@@ -60,7 +63,7 @@ fn work_of_a_forager_that_is_back_before_its_lease_is_over_is_not_started_again(
 fn guarded_work_of_a_forager_that_is_away_for_longer_is_ended_there_and_then_given_to_another() {
     let site = Site::set_up();
     let ledger = site.ledger().0;
-    fill(&site, "long", LEASE_MS + 1_500);
+    fill(&site, "long", LEASE_MS + 4_000);
     site.hosts.isolate(FORAGER);
     stands(&site, FORAGER, "lost");
     site.succeeds("queen-1", "long", AFTER_LEASE);
@@ -71,7 +74,7 @@ fn guarded_work_of_a_forager_that_is_away_for_longer_is_ended_there_and_then_giv
         assert!(attempts[0].end_line.is_none(), "its lease was over before its end: {attempts:?}");
         assert!(attempts[1].forager != FORAGER && attempts.len() == 2, "it was given to another, once: {attempts:?}");
         let after = attempts[1].started_at - attempts[0].started_at;
-        assert!(after >= LEASE_MS, "it was given to another after {after} ms");
+        assert!(after >= LEASE_MS - HEARTBEAT_MS, "it was given to another after {after} ms");
     }
     assert_eq!(lost.count(), 8, "half of the slots are {FORAGER}'s");
     assert!(site.hosts.dropped() > 0, "the cut did not bite");

@@ -3,9 +3,9 @@
 use antfarm_testkit::wait_until;
 use anyhow::ensure;
 
-use crate::given::append;
-use crate::guide;
-use crate::site::{QUEENS, SOON, Site};
+use crate::machines::given::append;
+use crate::machines::guide;
+use crate::machines::site::{QUEENS, SOON, Site};
 
 /// Instances that run while everything is restarted, and their length.
 const COUNT: usize = 160;

@@ -5,17 +5,17 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::{Ledger, wait_until};
 use anyhow::ensure;
 
-use crate::given::append;
-use crate::site::{SOON, Site};
+use crate::machines::given::append;
+use crate::machines::site::{SOON, Site};
 
 /// Another leader is there within this time on a machine that does other things, too.
-const ELECTED_WITHIN: Duration = Duration::from_secs(5);
+const ELECTED_WITHIN: Duration = Duration::from_secs(8);
 
 /// A refusal comes within this time.
 const REFUSED_WITHIN: Duration = Duration::from_secs(4);
 
 const COUNT: usize = 160;
-const EACH_MS: u64 = 400;
+const EACH_MS: u64 = 1_200;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]

@@ -7,7 +7,7 @@ use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::site::{QUEENS, SOON, Site};
+use crate::machines::site::{QUEENS, SOON, Site};
 
 const LED_AGAIN_WITHIN: Duration = Duration::from_secs(10);
 

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::wait_until;
 use anyhow::ensure;
 
-use crate::given::append;
-use crate::site::{QUEENS, SOON, Site};
+use crate::machines::given::append;
+use crate::machines::site::{QUEENS, SOON, Site};
 
 /// For so long the box stands: many of the longest election time-outs.
 const STANDS: Duration = Duration::from_secs(5);

@@ -15,7 +15,7 @@ use anyhow::{Context, ensure};
 use layout::SHARED_FOLDER;
 use machine::Machine;
 
-use crate::guide::{self, CHECKOUT, Step, What};
+use crate::machines::guide::{self, CHECKOUT, Step, What};
 
 /// The hosts of the guide, in the order of their addresses.
 const HOSTS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
@@ -31,6 +31,9 @@ pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 /// The sections of the guide after which a cluster runs.
 const SET_UP: [&str; 3] = ["Install", "Configure", "Start"];
+
+/// Longer than the defaults, so that only a cut causes an election.
+const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
 
 /// The hosts, and what is on them.
 pub(crate) struct Site {
@@ -52,12 +55,19 @@ impl Site {
         Self { machines, hosts, scratch, _turn: turn }
     }
 
-    /// Hosts on which a cluster runs, as the guide says.
+    /// Hosts on which a cluster runs as the guide says, but with longer election timeouts.
     pub(crate) fn set_up() -> Self {
         let site = Self::empty();
         let steps = guide::steps();
         let steps = steps.iter().filter(|step| SET_UP.contains(&step.section.as_str()));
-        steps.for_each(|step| site.follow(step));
+        for step in steps {
+            site.follow(step);
+            if let What::File { path, text } = &step.what
+                && path.ends_with("/queen.toml")
+            {
+                step.on.iter().for_each(|host| site.write(host, path, &format!("{ELECTION_TIMEOUTS}{text}")));
+            }
+        }
         wait_until("both foragers", SOON, || {
             let foragers = site.json("queen-1", "/v1/foragers")?;
             let ready = foragers["foragers"].as_array().context("a list")?.iter();

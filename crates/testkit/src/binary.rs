@@ -26,9 +26,12 @@ fn build() -> Option<PathBuf> {
         Some(profile) => profile,
     };
     let target = profile_folder.parent().expect("a profile stands in the target folder");
-    // The whole workspace is named so that features are those of `cargo test`, and nothing is compiled twice.
+    // Naming the workspace and a test target selects the features of `cargo test`, including those of dev-dependencies,
+    // so nothing is compiled twice. Release profiles abort on panic and share nothing with tests.
+    let test_target: &[&str] = if profile == "dev" { &["--test", "tidy"] } else { &[] };
     let built = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .args(["build", "--quiet", "--workspace", "--bin", "antfarm", "--profile", profile])
+        .args(test_target)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .env("CARGO_TARGET_DIR", target)
         .status();

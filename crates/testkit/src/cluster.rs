@@ -5,9 +5,10 @@ mod spec;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::ports::LATE_QUEEN;
+use crate::processes::raise_open_file_limit;
 use crate::wait::PAUSE;
 use crate::{
     Answer, Command, Daemon, Finished, Http, Ledger, Ports, Scratch, Turn, binary, keeper_of, kill, print_log_tails,
@@ -98,6 +99,11 @@ impl Drop for Forager {
 }
 
 impl Queen {
+    fn new(id: u16, daemon: Daemon, ports: &Ports) -> Self {
+        let http = Http::at(ports.http(id));
+        Self { id, daemon: daemon.listening_at(http), http }
+    }
+
     /// Its member id.
     pub fn id(&self) -> u16 {
         self.id
@@ -149,7 +155,8 @@ impl Cluster {
 
     fn of(spec: &ClusterSpec) -> Self {
         let binary = spec.binary.as_deref().unwrap_or_else(|| binary());
-        let turn = Turn::take();
+        let turn = if spec.exclusive { Turn::exclusive() } else { Turn::take() };
+        raise_open_file_limit();
         let ports = Ports::take();
         let scratch = Scratch::new();
         let daemon = |name: String, role, config: String| {
@@ -158,7 +165,7 @@ impl Cluster {
         };
         let queens = (1..=spec.queens).map(|id| {
             let config = config::queen(spec, id, &ports, scratch.folder());
-            Queen { id, daemon: daemon(format!("queen-{id}"), "queen", config), http: Http::at(ports.http(id)) }
+            Queen::new(id, daemon(format!("queen-{id}"), "queen", config), &ports)
         });
         let queens = queens.collect();
         let foragers = (1..=spec.foragers).map(|number| {
@@ -173,8 +180,7 @@ impl Cluster {
 
     /// Starts all processes, and waits until every queen is ready and their leader has every forager.
     fn launch(&self) {
-        self.queens.iter().for_each(|queen| queen.start());
-        self.foragers.iter().for_each(|forager| forager.start());
+        self.daemons().for_each(Daemon::spawn);
         wait_until("a leader with all foragers", UP_WITHIN, || {
             for daemon in self.daemons() {
                 assert!(daemon.runs(), "{} ended by itself\n{}", daemon.name(), daemon.log());
@@ -240,7 +246,7 @@ impl Cluster {
         let join = self.queens.iter().map(|queen| self.ports.raft(queen.id));
         let config = config::late_queen(id, join, &self.queen_settings, &self.ports, self.scratch.folder());
         let path = self.scratch.write(&format!("{name}.toml"), &config);
-        Queen { id, daemon: Daemon::new(name, "queen", path, binary()), http: Http::at(self.ports.http(id)) }
+        Queen::new(id, Daemon::new(name, "queen", path, binary()), &self.ports)
     }
 
     /// Where a queen takes connections of its peers.
@@ -251,14 +257,21 @@ impl Cluster {
     /// The queen that leads; waits until one does.
     pub fn leader(&self) -> &Queen {
         wait_until("a queen that leads", LEADER_WITHIN, || {
-            self.queens.iter().find(|queen| queen.leads()).context("none says that it leads")
+            // A deposed leader may not have noticed yet.
+            let leaders = self.queens.iter().filter(|queen| queen.leads());
+            leaders.max_by_key(|queen| queen.epoch()).context("none says that it leads")
         })
     }
 
     /// The queens that run and do not lead.
     pub fn followers(&self) -> Vec<&Queen> {
-        let leader = self.leader().id;
-        self.queens.iter().filter(|queen| queen.id != leader && queen.runs()).collect()
+        self.leader_and_followers().1
+    }
+
+    /// The leader and the other running queens, which stay disjoint even if an election intervenes.
+    pub fn leader_and_followers(&self) -> (&Queen, Vec<&Queen>) {
+        let leader = self.leader();
+        (leader, self.queens.iter().filter(|queen| queen.id != leader.id && queen.runs()).collect())
     }
 
     /// Waits until another queen than this one leads.
@@ -294,11 +307,36 @@ impl Cluster {
         self.command(arguments).run()
     }
 
-    /// GET at the first queen that answers.
+    /// GET at the first queen that answers; waits for an election to end.
     pub fn get(&self, path: &str) -> anyhow::Result<Answer> {
-        let running = self.queens.iter().filter(|queen| queen.runs());
-        let mut answers = running.map(|queen| queen.http.get(path));
-        answers.find(Result::is_ok).context("no queen answers")?
+        self.request(|http| http.get(path))
+    }
+
+    /// Sends an idempotent request to the running queens until one answers with a status other than 503.
+    ///
+    /// Returns the last 503 if no leader emerges in time, and an error if no queen answers.
+    pub fn request(&self, send: impl Fn(Http) -> anyhow::Result<Answer>) -> anyhow::Result<Answer> {
+        let deadline = Instant::now() + LEADER_WITHIN;
+        loop {
+            let running = self.queens.iter().filter(|queen| queen.runs());
+            let mut unavailable = None;
+            for answer in running.filter_map(|queen| send(queen.http).ok()) {
+                if answer.status != 503 {
+                    return Ok(answer);
+                }
+                unavailable = Some(answer);
+            }
+            if unavailable.is_none() || Instant::now() >= deadline {
+                return unavailable.context("no queen answers");
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+
+    /// Declares a tool with a manifest (JSON), and asserts that it was accepted.
+    pub fn put_tool(&self, name: &str, manifest: &str) {
+        let answer = self.request(|http| http.put(&format!("/v1/tools/{name}"), manifest));
+        answer.and_then(|answer| answer.ok()).expect("the manifest is accepted");
     }
 
     /// Submits a graph (JSON) over HTTP, again if an election comes between, and asserts that it was taken.

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::{binary, processes, seed, wait};
+use crate::{binary, processes, seed, temp_root, wait};
 
 /// A command that nobody gave another bound ends within this time.
 const WITHIN: Duration = Duration::from_mins(2);
@@ -59,6 +59,7 @@ impl Command {
     pub fn with_binary<A: AsRef<OsStr>>(binary: &Path, arguments: impl IntoIterator<Item = A>) -> Self {
         let mut command = std::process::Command::new(binary);
         command.args(arguments).stdin(Stdio::null()).env_remove("ANTFARM_SERVER").env_remove("ANTFARM_TOKEN");
+        command.env("TMPDIR", temp_root());
         Self { command, within: WITHIN }
     }
 
@@ -79,7 +80,7 @@ impl Command {
     /// With a text as its standard input.
     #[must_use]
     pub fn stdin(mut self, text: &str) -> Self {
-        let mut file = tempfile::tempfile().expect("a temporary file can be made");
+        let mut file = tempfile::tempfile_in(temp_root()).expect("a temporary file can be made");
         file.write_all(text.as_bytes()).and_then(|()| file.rewind()).expect("it can be written");
         self.command.stdin(file);
         self
@@ -94,7 +95,7 @@ impl Command {
 
     /// Starts it, in a process group of its own.
     pub fn start(mut self) -> Running {
-        let file = || tempfile::tempfile().expect("a temporary file can be made");
+        let file = || tempfile::tempfile_in(temp_root()).expect("a temporary file can be made");
         let (stdout, stderr) = (file(), file());
         let copy = |file: &File| file.try_clone().expect("a file can be opened twice");
         self.command.stdout(copy(&stdout)).stderr(copy(&stderr)).process_group(0);

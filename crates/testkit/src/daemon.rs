@@ -10,7 +10,10 @@ use std::time::Duration;
 use anyhow::Context;
 use rustix::process::Signal;
 
-use crate::{processes, wait_until};
+use crate::{Http, processes, wait_until};
+
+/// A queen listens within this time from its start.
+const LISTEN_WITHIN: Duration = Duration::from_mins(1);
 
 /// A daemon that drains has this long.
 const STOP_WITHIN: Duration = Duration::from_mins(1);
@@ -22,6 +25,8 @@ pub struct Daemon {
     role: &'static str,
     config: PathBuf,
     log: PathBuf,
+    /// Where it listens, if it is a queen.
+    http: Option<Http>,
     binary: Mutex<PathBuf>,
     child: Mutex<Option<Child>>,
 }
@@ -30,7 +35,12 @@ impl Daemon {
     /// A daemon that does not run yet. `role` is `queen` or `forager`.
     pub(crate) fn new(name: String, role: &'static str, config: PathBuf, binary: &Path) -> Self {
         let log = config.with_extension("log");
-        Self { name, role, config, log, binary: Mutex::new(binary.to_owned()), child: Mutex::new(None) }
+        Self { name, role, config, log, http: None, binary: Mutex::new(binary.to_owned()), child: Mutex::new(None) }
+    }
+
+    pub(crate) fn listening_at(mut self, http: Http) -> Self {
+        self.http = Some(http);
+        self
     }
 
     /// `queen-1`, `forager-2`.
@@ -68,8 +78,17 @@ impl Daemon {
         self.start();
     }
 
-    /// Starts the process; it must not run.
+    /// Starts the process, which must not be running. For a queen, waits until it answers requests or has exited.
     pub fn start(&self) {
+        self.spawn();
+        if let Some(http) = self.http {
+            wait_until(&format!("{} to listen", self.name), LISTEN_WITHIN, || {
+                if self.runs() { http.get("/healthz").map(drop) } else { Ok(()) }
+            });
+        }
+    }
+
+    pub(crate) fn spawn(&self) {
         let mut child = self.child();
         assert!(child.is_none(), "{} runs already", self.name);
         let log = OpenOptions::new().create(true).append(true).open(&self.log).expect("its folder can be written");

@@ -12,6 +12,13 @@
 //! Nothing here looks into a process: whatever is asserted was read from a socket, a file or an exit status.
 //! Nothing outlives its owner: a dropped [`Cluster`] takes its processes and its folder with it, and a daemon ends
 //! when the process of the test does. Tests wait on conditions with [`wait_until`] and never sleep.
+//!
+//! Load must not change the result of a test:
+//!
+//! - Queens have election timeouts of seconds, unless the test asks for [`ClusterSpec::default_timeouts`].
+//! - [`Daemon::start`] returns when a queen listens, and requests through [`Cluster`] wait for an election to end.
+//! - Data is kept in memory where possible ([`temp_root`]).
+//! - A test that saturates the CPU runs alone ([`ClusterSpec::exclusive`]).
 
 mod binary;
 mod cluster;
@@ -47,7 +54,7 @@ pub use processes::{
     child_processes, is_alive, keeper_of, kill, pause, processes_in, resume, sentries_of, signal, state,
 };
 pub use relay::Relay;
-pub use scratch::Scratch;
+pub use scratch::{Scratch, temp_root};
 pub use turn::Turn;
 pub use wait::wait_until;
 pub use workflow::{Workflow, workflows};

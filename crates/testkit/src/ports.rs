@@ -1,9 +1,10 @@
 //! Ports of loopback that no other test has.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::Context;
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
 
 use crate::lock::Lock;
 use crate::{Dice, wait_until};
@@ -42,8 +43,8 @@ impl Ports {
             let lock = Lock::try_take(&format!("ports-{base}")).context("another test has the block")?;
             let ports = Self { base, _lock: lock };
             for queen in 1..=LATE_QUEEN {
-                TcpListener::bind(ports.http(queen))?;
-                TcpListener::bind(ports.raft(queen))?;
+                check_free(ports.http(queen))?;
+                check_free(ports.raft(queen))?;
             }
             Ok(ports)
         })
@@ -63,4 +64,11 @@ impl Ports {
     pub fn raft(&self, queen: u16) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.base + RAFT_OFFSET + queen).into()
     }
+}
+
+/// Binds without listening: a child forked by another thread holds the socket until `exec`, and must not block the port.
+fn check_free(address: SocketAddr) -> rustix::io::Result<()> {
+    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    sockopt::set_socket_reuseaddr(&socket, true)?;
+    bind(&socket, &address)
 }

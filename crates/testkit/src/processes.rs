@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 
 use crate::wait_until;
 
 /// A signal takes effect within this time.
-const SIGNAL_WITHIN: Duration = Duration::from_secs(5);
+const SIGNAL_WITHIN: Duration = Duration::from_secs(30);
 
 /// Whether a process with this pid runs. A zombie does not.
 pub fn is_alive(pid: i32) -> bool {
@@ -53,12 +53,14 @@ pub fn sentries_of(data: &Path) -> Vec<i32> {
     all().filter(|pid| is_alive(*pid) && is_sentry(&command_line(*pid))).collect()
 }
 
-/// SIGSTOP. Returns when the process stands still.
+/// SIGSTOP. Returns when all threads of the process have stopped.
 pub fn pause(pid: i32) {
     signal(pid, Signal::STOP);
     wait_until("a process to stand still", SIGNAL_WITHIN, || {
-        let state = state(pid).context("it is gone")?;
-        ensure!(state == 'T', "its state is {state}");
+        for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+            let state = state(thread?.file_name().to_string_lossy().parse()?).context("a thread is gone")?;
+            ensure!(state == 'T', "a thread is in state {state}");
+        }
         Ok(())
     });
 }
@@ -83,6 +85,12 @@ pub fn signal(pid: i32, signal: Signal) {
     if let Some(pid) = Pid::from_raw(pid) {
         let _ = kill_process(pid, signal);
     }
+}
+
+/// Lifts the soft limit on open files for this process and its children: tests open more sockets than the usual 1,024.
+pub(crate) fn raise_open_file_limit() {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("a soft limit can be raised");
 }
 
 fn command_line(pid: i32) -> Vec<String> {

@@ -2,9 +2,26 @@
 
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{Access, StatVfsMountFlags, access, statvfs};
 use tempfile::TempDir;
 
 use crate::{kill, processes_in};
+
+const TMPFS: &str = "/dev/shm";
+
+/// Room for all clusters that run at once.
+const TMPFS_MIN_BYTES: u64 = 2 << 30;
+
+/// Where tests keep files: `TMPDIR` if it is set, otherwise a tmpfs if a usable one is mounted, otherwise `/tmp`.
+///
+/// On a shared disk, one slow `fsync` stalls every process of a cluster at once, which causes elections and expires leases.
+pub fn temp_root() -> PathBuf {
+    let is_usable = access(TMPFS, Access::WRITE_OK).and_then(|()| statvfs(TMPFS)).is_ok_and(|mount| {
+        mount.f_bavail.saturating_mul(mount.f_frsize) >= TMPFS_MIN_BYTES
+            && !mount.f_flag.contains(StatVfsMountFlags::NOEXEC)
+    });
+    if is_usable && std::env::var_os("TMPDIR").is_none() { TMPFS.into() } else { std::env::temp_dir() }
+}
 
 /// A temporary folder. Dropping it kills the processes that it has to do with, and removes it.
 #[derive(Debug)]
@@ -14,7 +31,12 @@ impl Scratch {
     /// A new folder.
     #[expect(clippy::new_without_default, reason = "two calls make two folders")]
     pub fn new() -> Self {
-        Self(tempfile::Builder::new().prefix("antfarm-test-").tempdir().expect("a temporary folder can be made"))
+        Self(
+            tempfile::Builder::new()
+                .prefix("antfarm-test-")
+                .tempdir_in(temp_root())
+                .expect("a temporary folder can be made"),
+        )
     }
 
     /// The folder.

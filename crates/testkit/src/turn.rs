@@ -1,4 +1,4 @@
-//! How many clusters run at once on this machine, whatever runs the tests.
+//! Limits how many clusters run at once, across all test processes of this machine.
 
 use std::time::Duration;
 
@@ -7,22 +7,32 @@ use anyhow::Context;
 use crate::lock::Lock;
 use crate::wait_until;
 
-/// More clusters than this would disturb each other's times on two cores.
-const AT_ONCE: u32 = 2;
+/// Most clusters spend their time waiting for timers, so two cores carry this many.
+const AT_ONCE: u32 = 8;
 
-/// A test waits for its turn at most this long: others may be many, and each has its own bounds.
+/// Long enough for all other tests to finish first.
 const WITHIN: Duration = Duration::from_mins(30);
 
 /// The right to run a cluster, held until it is dropped.
 #[derive(Debug)]
-pub struct Turn(#[expect(dead_code, reason = "to hold it is all")] Lock);
+pub struct Turn(#[expect(dead_code, reason = "dropping the locks ends the turn")] Vec<Lock>);
 
 impl Turn {
-    /// Waits until fewer than two clusters run.
+    /// Waits until there is room for another cluster.
     pub fn take() -> Self {
         wait_until("a turn to run a cluster", WITHIN, || {
-            let free = (0..AT_ONCE).find_map(|number| Lock::try_take(&format!("turn-{number}")));
-            free.map(Self).context("others run")
+            (0..AT_ONCE).find_map(slot).map(|lock| Self(vec![lock])).context("others run")
         })
     }
+
+    /// Waits until no cluster runs, and keeps others from starting. For tests that saturate the CPU or measure time.
+    pub fn exclusive() -> Self {
+        wait_until("all other clusters to end", WITHIN, || {
+            (0..AT_ONCE).map(slot).collect::<Option<_>>().map(Self).context("others run")
+        })
+    }
+}
+
+fn slot(number: u32) -> Option<Lock> {
+    Lock::try_take(&format!("turn-{number}"))
 }

@@ -65,8 +65,9 @@ impl Site {
 
     /// Submits a graph to a queen, and asserts that it was taken.
     pub(crate) fn submit(&self, queen: &str, graph: &Value) {
-        let answer = self.ask(queen, |http| http.post("/v1/graphs", &graph.to_string())).expect("it answers");
-        assert_eq!(answer.status, 201, "{}", answer.body);
+        wait_until("the graph to be accepted", SOON, || {
+            self.ask(queen, |http| http.post("/v1/graphs", &graph.to_string()))?.ok()
+        });
     }
 
     /// Waits until a graph has succeeded, as a queen sees it.

@@ -44,7 +44,7 @@ async fn what_is_guarded_begins_with_the_lease_and_is_dead_at_its_end() {
     Arc::make_mut(&mut idempotent.work).effects = EffectClass::Idempotent;
     session.say([assign(10, "t", "null"), idempotent]).await;
     until(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
-    grant(&mut session, 1_000).await;
+    grant(&mut session, 3_000).await;
     until(&forager, |status| status.running == 2).await;
     let guarded = pid_in(&ground.path("10")).await;
     let other = pid_in(&ground.path("11")).await;
@@ -71,7 +71,7 @@ async fn what_is_irrevocable_begins_with_a_lease_and_is_not_ended_by_its_end() {
     };
     session.say([irrevocable(10), assign(11, "t", "null")]).await;
     until(&forager, |status| (status.unstarted, status.running) == (2, 0)).await;
-    grant(&mut session, 1_000).await;
+    grant(&mut session, 3_000).await;
     until(&forager, |status| status.running == 2).await;
     let payment = pid_in(&ground.path("10")).await;
     while session.hear().await != interrupted(11) {}
@@ -86,12 +86,12 @@ async fn a_lease_that_is_renewed_goes_on() {
     let _forager = start(ground.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
-    session.lead(3, Some(500)).await;
-    session.say([ground.append(10, 1_500)]).await;
+    session.lead(3, Some(2_000)).await;
+    session.say([ground.append(10, 4_500)]).await;
     let end = loop {
         match session.next().await.expect("the session goes on") {
             ForagerMessage::Heartbeat(heartbeat) => {
-                let ack = HeartbeatAck { lease_ms: Some(500), ..ack(heartbeat.sequence) };
+                let ack = HeartbeatAck { lease_ms: Some(2_000), ..ack(heartbeat.sequence) };
                 session.say([ack]).await;
             }
             end @ ForagerMessage::Result(_) => break end,
@@ -189,7 +189,7 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     session.say([HeartbeatAck { lease_ms: Some(900), ..ack(first.sequence) }]).await;
     session.hears_nothing().await;
     assert_eq!((forager.status().unstarted, ground.ledger().len()), (1, 0));
-    grant(&mut session, 900).await;
+    grant(&mut session, 60_000).await;
     assert!(matches!(session.hear().await, ForagerMessage::Accept(_)));
 }
 

@@ -50,7 +50,7 @@ pub(crate) struct Session {
 
 impl Ground {
     pub(crate) fn new() -> Self {
-        Self { folder: tempfile::tempdir().expect("a temporary folder") }
+        Self { folder: tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary folder") }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {

@@ -11,7 +11,7 @@ async fn a_drained_forager_finishes_what_runs_returns_the_rest_and_ends() {
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
-    session.say([assign(10, "sleep", "{\"ms\": 200}"), ground.append(11, 0)]).await;
+    session.say([assign(10, "sleep", "{\"ms\": 3000}"), ground.append(11, 0)]).await;
     assert_eq!(session.hear().await, Accept { attempts: vec![attempt(10)] }.into());
     until(&forager, |status| status.unstarted == 1).await;
     forager.drain();

@@ -4,8 +4,25 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use antfarm_model::Span;
+
 use super::ClusterSpec;
 use crate::Ports;
+
+/// Longer than a loaded machine stalls a process.
+const LONG_ELECTION_TIMEOUT_MS: u64 = 3_000;
+
+/// Adds long election timeouts to queen settings that have none. A queen accepts at most half of `lease.ttl`.
+pub(super) fn with_long_election_timeouts(settings: &str) -> String {
+    if settings.contains("election_timeout") {
+        return settings.to_owned();
+    }
+    let table: toml::Table = settings.parse().expect("the settings are TOML");
+    let ttl = table.get("lease").and_then(|lease| lease.get("ttl")?.as_str()?.parse::<Span>().ok());
+    let max = LONG_ELECTION_TIMEOUT_MS.min(ttl.map_or(u64::MAX, |ttl| ttl.0 / 2));
+    let min = max * 2 / 3;
+    format!("raft.election_timeout_min = \"{min}ms\"\nraft.election_timeout_max = \"{max}ms\"\n{settings}")
+}
 
 /// The configuration of a queen.
 pub(super) fn queen(spec: &ClusterSpec, id: u16, ports: &Ports, folder: &Path) -> String {

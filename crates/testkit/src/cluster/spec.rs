@@ -2,13 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use super::Cluster;
+use super::{Cluster, config};
 use crate::ports::MAX_QUEENS;
 
 /// What a cluster is to be.
 #[derive(Debug, Clone)]
 pub struct ClusterSpec {
     pub(super) binary: Option<PathBuf>,
+    pub(super) default_timeouts: bool,
+    pub(super) exclusive: bool,
     pub(super) queens: u16,
     pub(super) foragers: u16,
     pub(super) slots: u32,
@@ -21,6 +23,8 @@ impl ClusterSpec {
     pub(super) fn new() -> Self {
         Self {
             binary: None,
+            default_timeouts: false,
+            exclusive: false,
             queens: MAX_QUEENS,
             foragers: 3,
             slots: 8,
@@ -34,6 +38,22 @@ impl ClusterSpec {
     #[must_use]
     pub fn binary(mut self, binary: &Path) -> Self {
         self.binary = Some(binary.to_owned());
+        self
+    }
+
+    /// Keeps the product's election timeouts, for a test of failover. The test must tolerate an election at any time.
+    ///
+    /// Otherwise the timeouts are 2 to 3 s, or the longest that `lease.ttl` allows, unless the settings name their own.
+    #[must_use]
+    pub fn default_timeouts(mut self) -> Self {
+        self.default_timeouts = true;
+        self
+    }
+
+    /// Runs no other cluster beside this one; see [`Turn::exclusive`](crate::Turn::exclusive).
+    #[must_use]
+    pub fn exclusive(mut self) -> Self {
+        self.exclusive = true;
         self
     }
 
@@ -79,7 +99,10 @@ impl ClusterSpec {
     }
 
     /// Starts it, and waits until there is a leader that has every forager.
-    pub fn start(self) -> Cluster {
+    pub fn start(mut self) -> Cluster {
+        if !self.default_timeouts {
+            self.queen_settings = config::with_long_election_timeouts(&self.queen_settings);
+        }
         let cluster = Cluster::of(&self);
         cluster.launch();
         cluster

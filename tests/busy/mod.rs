@@ -1,13 +1,14 @@
 //! A busy leader stays the leader: whatever clients ask for, heartbeats and votes have threads of their own.
 //!
-//! A program of its own, so that no other test runs beside it: what some hundred programs do to queens that share two cores
+//! No other cluster runs beside it: what some hundred programs do to queens that share two cores
 //! with them is for their machine to settle, as `docs/deploy.md` says.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use antfarm_testkit::Cluster;
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
 /// The burst ends within this time.
@@ -29,7 +30,7 @@ fn burst() -> Value {
 
 #[test]
 fn a_burst_of_nodes_and_clients_that_ask_without_a_pause_elect_nobody() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::spec().default_timeouts().exclusive().start();
     let (leader, term) = (cluster.leader().id(), cluster.leader().epoch());
     let (is_over, answers) = (AtomicBool::new(false), AtomicUsize::new(0));
     thread::scope(|scope| {
@@ -46,12 +47,15 @@ fn a_burst_of_nodes_and_clients_that_ask_without_a_pause_elect_nobody() {
         let work = scope.spawn(|| {
             cluster.submit(&burst());
             cluster.wait_for_success("burst", GRAPH_WITHIN);
+            wait_until("a thousand answers", GRAPH_WITHIN, || {
+                ensure!(answers.load(Ordering::Relaxed) > 1_000, "there are {answers:?}");
+                Ok(())
+            });
         });
         let ended = work.join();
         is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would ask for ever
         ended.expect("the burst succeeds");
     });
-    let answers = answers.into_inner();
-    assert!(answers > 1_000, "only {answers} answers: the queens were not busy");
+
     assert_eq!((cluster.leader().id(), cluster.leader().epoch()), (leader, term), "somebody was elected");
 }

@@ -34,7 +34,7 @@ fn check(test: &str, open: impl Fn(&Path) -> QueuedEngine) {
     let folder = tempfile::tempdir().unwrap();
     for round in 1..=ROUNDS {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", test, "--nocapture"])
+            .args(["--exact", &format!("killed_process::{test}"), "--nocapture"])
             .env(FOLDER, folder.path())
             .stdout(Stdio::piped())
             .spawn()

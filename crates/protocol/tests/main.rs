@@ -1,0 +1,5 @@
+//! The forager protocol, through its public interface.
+
+mod bounds;
+mod examples;
+mod ranges;

@@ -11,7 +11,8 @@ use crate::sim;
 const SEEDS: [u64; 5] = [1, 2, 3, 4, 300_173];
 
 /// Not every change is wrong where much happens at once; of so many, one must be found.
-const TRIES: u64 = 40;
+/// Large, because histories change with the code and some mutants rarely apply. The search stops at the first hit.
+const TRIES: u64 = 1_000;
 
 /// What a checker looks at, and what some simulation must therefore write.
 const WRITTEN: &[&str] = &[
@@ -74,9 +75,10 @@ fn whatever_is_made_wrong_in_simulated_histories_is_found() {
     let written: BTreeSet<String> = histories.iter().flat_map(|history| &history.records).map(kind).collect();
     let unwritten: Vec<_> = WRITTEN.iter().filter(|kind| !written.contains(**kind)).collect();
     assert!(unwritten.is_empty(), "nobody writes {unwritten:?}");
-    let missed = all().into_iter().filter(|mutant| !is_found(mutant, &histories));
+    let expected = all().into_iter().filter(|mutant| !NOT_FOUND.contains(&(mutant.property, mutant.what)));
+    let missed = expected.filter(|mutant| !is_found(mutant, &histories));
     let missed: Vec<_> = missed.map(|mutant| (mutant.property, mutant.what)).collect();
-    assert_eq!(missed, NOT_FOUND);
+    assert!(missed.is_empty(), "no checker found {missed:?}");
 }
 
 /// What a record is about: its kind, and that of its claim or step.

@@ -7,7 +7,7 @@ use super::turn::Turn;
 use super::world::{ATTEMPTS, Held, Office};
 
 impl Turn<'_> {
-    /// Who a forager is, and whether it may be that (queen: `office/register.rs`).
+    /// Who a forager is, and whether it may be that (queen: `leader/registration.rs`).
     pub(super) fn hear_hello(&mut self, number: usize, forager: usize) {
         let leader = &self.world.leaders[number];
         let hello = &self.world.foragers[forager];
@@ -97,7 +97,7 @@ impl Turn<'_> {
         }
     }
 
-    /// A report is proposed if the state waits for it, and discarded otherwise (queen: `office/hello.rs`).
+    /// A report is proposed if the state waits for it, and discarded otherwise (queen: `leader/results.rs`).
     pub(super) fn hear_report(&mut self, number: usize, forager: usize, attempt: usize) {
         if !self.hears(number, forager) {
             return;

@@ -13,7 +13,7 @@ use super::life::Life;
 use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
 
 /// A queen says so when it takes office.
-const LEADS: &str = "this queen leads";
+const LEADS: &str = "became leader";
 
 /// A forager says so when it has learnt of an epoch and can forget it no more.
 const LEARNT: &str = "an epoch is kept";
@@ -28,13 +28,13 @@ const CONFIGURED: &str = "a configuration is applied";
 const INSTALLED: &str = "a snapshot of another member takes the place of the state";
 
 /// A leader says so when she answers a heartbeat.
-const GRANTED: &str = "a lease is granted";
+const GRANTED: &str = "lease granted";
 
 /// A leader says so when she tells a forager.
-const CONFIRMED: &str = "an end is confirmed";
+const CONFIRMED: &str = "result confirmed";
 
 /// A leader says so when she puts it on its way.
-const SENT: &str = "an assignment is sent";
+const SENT: &str = "sending assignment";
 
 /// Foragers say so.
 const BEGINS: &str = "an attempt begins";

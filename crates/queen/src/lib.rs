@@ -5,10 +5,10 @@
 
 mod api;
 mod config;
-mod desk;
 mod events;
+mod leader;
 mod metrics;
-mod office;
+mod proposal_queue;
 mod queen;
 mod sessions;
 mod shared;

@@ -22,7 +22,7 @@ use histogram::Histogram;
 use text::Page;
 
 /// Nobody ever leads in this epoch: it is that of a queen before any election.
-const NO_OFFICE: Epoch = Epoch(0);
+const NOT_LEADING: Epoch = Epoch(0);
 
 /// A cheap handle to the counters of one queen.
 #[derive(Debug, Clone, Default)]
@@ -30,8 +30,8 @@ pub(crate) struct Metrics(Arc<Counters>);
 
 #[derive(Debug, Default)]
 struct Counters {
-    /// The epoch of the office; 0 without one.
-    office: AtomicU64,
+    /// The epoch in which this queen is leader, or 0.
+    leader_epoch: AtomicU64,
     leader_changes: AtomicU64,
     elections: Family,
     assignments: Family,
@@ -54,14 +54,14 @@ impl Metrics {
         self.0.elections.add(cause.as_str(), 1);
     }
 
-    /// This queen took office, or resigned.
-    pub(crate) fn in_office(&self, epoch: Option<Epoch>) {
-        self.0.office.store(epoch.unwrap_or(NO_OFFICE).0, Ordering::Relaxed);
+    /// Records that this queen became leader or stepped down.
+    pub(crate) fn set_leader_epoch(&self, epoch: Option<Epoch>) {
+        self.0.leader_epoch.store(epoch.unwrap_or(NOT_LEADING).0, Ordering::Relaxed);
     }
 
-    /// Whether this queen holds the office of that epoch: one that has voted for another leader may not know it yet.
+    /// Whether this queen is leader in `epoch`. Its replica may have voted for another before the leader task notices.
     fn leads(&self, epoch: Epoch) -> bool {
-        epoch != NO_OFFICE && self.0.office.load(Ordering::Relaxed) == epoch.0
+        epoch != NOT_LEADING && self.0.leader_epoch.load(Ordering::Relaxed) == epoch.0
     }
 
     /// Attempts were opened.
@@ -207,10 +207,10 @@ mod tests {
         let metrics = Metrics::default();
         assert!(!metrics.leads(Epoch(0)), "it waits for the others, or to be added");
         assert!(!metrics.leads(Epoch(8)));
-        metrics.in_office(Some(Epoch(8)));
+        metrics.set_leader_epoch(Some(Epoch(8)));
         assert!(metrics.leads(Epoch(8)));
         assert!(!metrics.leads(Epoch(9)), "it has voted since, and has not heard of it");
-        metrics.in_office(None);
+        metrics.set_leader_epoch(None);
         assert!(!metrics.leads(Epoch(8)));
     }
 }

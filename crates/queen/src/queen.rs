@@ -12,10 +12,10 @@ use tokio::sync::{oneshot, watch};
 
 use crate::api;
 use crate::config::QueenConfig;
-use crate::desk::Desk;
 use crate::events::Events;
+use crate::leader;
 use crate::metrics::Metrics;
-use crate::office;
+use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::shared::{Parts, Shared};
 
@@ -34,7 +34,7 @@ pub struct QueenHandle {
     shared: Shared,
     http_address: String,
     stop: watch::Sender<bool>,
-    office_ended: oneshot::Receiver<()>,
+    leader_ended: oneshot::Receiver<()>,
 }
 
 /// Why a queen did not start.
@@ -83,32 +83,32 @@ impl Queen {
             .map_err(|error| StartError::Listen { address: config.http.clone(), error })?;
         let http_address = listener.local_address();
         let metrics = Metrics::default();
-        let (desk, requests) = Desk::new();
-        let (sessions, heard) = Sessions::new();
+        let (proposal_queue, requests) = ProposalQueue::new();
+        let (sessions, session_events) = Sessions::new();
         let events = Events::start(&env, &replica, metrics.clone());
-        let hearing = RwLock::new(None);
+        let liveness = RwLock::new(None);
         let shared = Shared::new(Parts {
             config,
             env: env.clone(),
             net,
             log,
             replica,
-            desk,
+            proposal_queue,
             events,
             metrics,
             sessions,
-            hearing,
+            liveness,
         });
         let stop = watch::Sender::new(false);
-        let (ended, office_ended) = oneshot::channel();
-        let inputs = office::Inputs { requests, heard, stop: stop.subscribe() };
-        let running = office::run(shared.clone(), inputs);
+        let (ended, leader_ended) = oneshot::channel();
+        let inputs = leader::Inputs { requests, session_events, stop: stop.subscribe() };
+        let running = leader::run(shared.clone(), inputs);
         env.spawn(async move {
             running.await;
             let _ = ended.send(()); // nobody may be waiting for the end
         });
         env.spawn(api::serve(shared.clone(), listener, stop.subscribe()));
-        Ok(QueenHandle { shared, http_address, stop, office_ended })
+        Ok(QueenHandle { shared, http_address, stop, leader_ended })
     }
 }
 
@@ -135,8 +135,8 @@ impl QueenHandle {
 
     /// How much waits in its queues, each of which has a bound.
     pub fn queues(&self) -> Vec<QueueLength> {
-        let Parts { replica, desk, sessions, events, .. } = &*self.shared;
-        let queues = replica.queues().into_iter().chain([desk.queue()]).chain(sessions.queues());
+        let Parts { replica, proposal_queue, sessions, events, .. } = &*self.shared;
+        let queues = replica.queues().into_iter().chain([proposal_queue.length()]).chain(sessions.queues());
         queues.chain(events.queues()).collect()
     }
 
@@ -154,13 +154,13 @@ impl QueenHandle {
     pub async fn stop(self) {
         if self.leads() {
             match tokio::time::timeout(HAND_OVER, self.shared.replica.transfer(None)).await {
-                Ok(Ok(to)) => tracing::info!(member = to.0, "leadership was handed over"),
-                Ok(Err(error)) => tracing::warn!(%error, "leadership was not handed over"),
-                Err(_) => tracing::warn!("leadership was not handed over in time"),
+                Ok(Ok(to)) => tracing::info!(member = to.0, "leadership transferred"),
+                Ok(Err(error)) => tracing::warn!(%error, "leadership transfer failed"),
+                Err(_) => tracing::warn!("leadership transfer timed out"),
             }
         }
         self.stop.send_replace(true);
-        let _ = self.office_ended.await; // an office that is gone has ended
+        let _ = self.leader_ended.await; // an error also means that the task has ended
         self.shared.replica.shutdown().await;
     }
 }

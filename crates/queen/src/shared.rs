@@ -9,9 +9,9 @@ use antfarm_scheduler::{Liveness, Now};
 use antfarm_storage::LogEngine;
 
 use crate::config::QueenConfig;
-use crate::desk::Desk;
 use crate::events::Events;
 use crate::metrics::Metrics;
+use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 
 /// A leader that was not acknowledged for so long has lost its quorum, for clients and for itself.
@@ -28,12 +28,12 @@ pub(crate) struct Parts {
     /// Only looked at here; it is written to by the replica.
     pub(crate) log: Arc<dyn LogEngine>,
     pub(crate) replica: Replica,
-    pub(crate) desk: Desk,
+    pub(crate) proposal_queue: ProposalQueue,
     pub(crate) events: Events,
     pub(crate) metrics: Metrics,
     pub(crate) sessions: Sessions,
-    /// Whom the leadership hears, and by which time; `None` while this queen does not lead. Written at every tick.
-    pub(crate) hearing: RwLock<Option<(Liveness, Now)>>,
+    /// The leader's view of forager liveness, and its time, as of the last tick. `None` on a follower.
+    pub(crate) liveness: RwLock<Option<(Liveness, Now)>>,
 }
 
 impl Shared {

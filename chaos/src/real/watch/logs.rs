@@ -6,10 +6,10 @@ use crate::history::{Scribe, What};
 use crate::real::cluster::Cluster;
 
 /// A queen says so when it takes office.
-const LEADS: &str = "this queen leads epoch=";
+const LEADS: &str = "became leader epoch=";
 
 /// And so when it is over, in one way or another.
-const LEAVES: &str = "this queen leads no more";
+const LEAVES: &str = "lost leadership";
 
 /// A forager says so when it learns of an epoch.
 const LEARNT: &str = "a new leader epoch=";

@@ -173,7 +173,7 @@ impl Api {
 
     /// Whom this queen hears, and the time, if it leads.
     pub(super) fn hearing(&self) -> Option<(Liveness, Now)> {
-        self.shared.hearing.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
+        self.shared.liveness.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
     }
 }
 

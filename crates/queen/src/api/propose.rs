@@ -23,7 +23,7 @@ const PROPOSE_WITHIN: Duration = Duration::from_secs(30);
 impl Api {
     /// Proposes one command, and tells what came of it.
     pub(super) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
-        let mut asked = pin!(self.shared.desk.propose(vec![command]));
+        let mut asked = pin!(self.shared.proposal_queue.propose(vec![command]));
         let deadline = Instant::now() + PROPOSE_WITHIN;
         let mut answers = loop {
             match timeout(LOOK_EVERY, &mut asked).await {

@@ -4,7 +4,7 @@ use antfarm_model::Fault;
 use antfarm_scheduler::Refusal;
 
 use super::problem::{Kind, Problem};
-use crate::desk::ProposeFailure;
+use crate::proposal_queue::ProposeFailure;
 
 impl From<Refusal> for Problem {
     fn from(refusal: Refusal) -> Self {

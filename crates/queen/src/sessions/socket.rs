@@ -9,7 +9,7 @@ use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::sync::mpsc;
 
-use super::{Heard, SessionId};
+use super::{SessionEvent, SessionId};
 use crate::shared::Shared;
 
 /// Bounds a write to a peer that does not read.
@@ -40,19 +40,19 @@ pub(crate) fn upgrade(shared: Shared, upgrade: WebSocketUpgrade) -> Response {
 
 /// Carries messages both ways until either side ends.
 async fn carry(shared: Shared, socket: WebSocket, codec: Codec, bytes: usize) {
-    let (id, outbox, unsent) = shared.sessions.open();
-    if shared.sessions.heard.send(Heard::Opened(id, outbox)).await.is_err() {
+    let (id, sender, unsent) = shared.sessions.open();
+    if shared.sessions.events.send(SessionEvent::Opened(id, sender)).await.is_err() {
         return;
     }
     let (sink, stream) = socket.split();
     tokio::select! {
-        () = hear(&shared, id, stream, codec, bytes) => {}
-        () = tell(sink, unsent, codec, bytes) => {}
+        () = receive(&shared, id, stream, codec, bytes) => {}
+        () = send(sink, unsent, codec, bytes) => {}
     }
-    let _ = shared.sessions.heard.send(Heard::Closed(id)).await; // without an office nobody minds
+    let _ = shared.sessions.events.send(SessionEvent::Closed(id)).await; // the leader task may have ended
 }
 
-async fn hear(shared: &Shared, id: SessionId, mut stream: SplitStream<WebSocket>, codec: Codec, bytes: usize) {
+async fn receive(shared: &Shared, id: SessionId, mut stream: SplitStream<WebSocket>, codec: Codec, bytes: usize) {
     let patience = shared.config.lease.heartbeat.to_std() * SILENT_HEARTBEATS;
     while let Ok(Some(Ok(message))) = tokio::time::timeout(patience, stream.next()).await {
         let frame = match &message {
@@ -63,19 +63,19 @@ async fn hear(shared: &Shared, id: SessionId, mut stream: SplitStream<WebSocket>
         };
         match codec.decode::<ForagerMessage>(frame, bytes) {
             Ok(messages) => {
-                if !shared.sessions.say(id, messages, frame.len()).await {
+                if !shared.sessions.deliver(id, messages, frame.len()).await {
                     return;
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, "a forager sent a frame that cannot be read; its session is closed");
+                tracing::warn!(%error, "cannot decode a frame from a forager; closing the session");
                 return;
             }
         }
     }
 }
 
-async fn tell(
+async fn send(
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Vec<QueenMessage>>,
     codec: Codec,
@@ -87,7 +87,7 @@ async fn tell(
         let frames = match codec.encode(&messages, bytes) {
             Ok(frames) => frames,
             Err(error) => {
-                tracing::error!(%error, "a message to a forager cannot be sent; its session is closed");
+                tracing::error!(%error, "cannot encode a message for a forager; closing the session");
                 return;
             }
         };

@@ -137,6 +137,11 @@ impl Cluster {
         tokio::time::timeout(PATIENCE, queen.failed()).await.expect("it stops").to_string()
     }
 
+    /// A queen's log engine.
+    pub(crate) fn engine(&self, id: usize) -> &MemoryEngine {
+        &self.engines[id - 1]
+    }
+
     /// Stops a queen in order.
     pub(crate) async fn stop(&mut self, id: usize) {
         self.queens[id - 1].take().expect("it runs").stop().await;

@@ -12,6 +12,7 @@ mod network;
 mod power_cut;
 mod reads;
 mod registration;
+mod storage_failure;
 mod submissions;
 mod tools;
 mod views;

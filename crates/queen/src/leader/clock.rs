@@ -1,4 +1,4 @@
-//! A leadership's clocks: the state's two clocks, carried on by what this process measures.
+//! The leader's clock: advances the state's wall and elapsed time by the local monotonic clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,11 +8,10 @@ use antfarm_model::{Elapsed, MemberId, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::Now;
 
-/// How long the voters have to tell their wall clocks, at each try. A dead one costs every failover the first; the others
-/// are for networks that are slow just now.
-const CLOCKS_WITHIN: [Duration; 3] = [Duration::from_millis(30), Duration::from_millis(200), Duration::from_secs(1)];
+/// Timeouts for successive tries to read the voters' wall clocks. A dead voter adds the first one to every failover; the
+/// longer ones allow for a slow network.
+const CLOCK_TIMEOUTS: [Duration; 3] = [Duration::from_millis(30), Duration::from_millis(200), Duration::from_secs(1)];
 
-/// Reads the cluster's clocks from this process's monotonic one.
 #[derive(Debug, Clone)]
 pub(super) struct Clock {
     env: Env,
@@ -23,13 +22,19 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// Carries both clocks on from these readings.
+    /// Starts the clock at these readings.
     pub(super) fn new(env: Env, wall: WallTime, elapsed: Elapsed) -> Self {
-        // Whatever happens between two readings must make suspensions look longer, not shorter: here this order, …
+        // A delay between the two readings must overestimate suspensions, so boot time is read first here and last in
+        // `suspended`.
         let boot_time = env.boot_time();
         let began = env.monotonic();
         let boot_ahead = boot_time.saturating_sub(began);
         Self { env, began, boot_ahead, wall, elapsed }
+    }
+
+    /// The elapsed time at which the leadership started.
+    pub(super) fn started_at(&self) -> Elapsed {
+        self.elapsed
     }
 
     pub(super) fn now(&self) -> Now {
@@ -44,33 +49,33 @@ impl Clock {
         }
     }
 
-    /// This process's own monotonic clock, for latencies.
+    /// Local monotonic time, for latencies.
     pub(super) fn monotonic(&self) -> Duration {
         self.env.monotonic()
     }
 
-    /// This process's own clock that counts suspension, for leases.
+    /// Local time including suspension, for leases.
     pub(super) fn boot_time(&self) -> Duration {
         self.env.boot_time()
     }
 
-    /// For how long the machine slept since the clock was made, at most: what the monotonic clock did not count.
+    /// Upper bound on how long the machine has been suspended since the clock started.
     pub(super) fn suspended(&self) -> Duration {
-        let monotonic = self.env.monotonic(); // … and here the other one
+        let monotonic = self.env.monotonic();
         self.env.boot_time().saturating_sub(monotonic).saturating_sub(self.boot_ahead)
     }
 }
 
-/// What time it is by the voters; nothing as long as fewer than a quorum of them tell.
+/// The lower median of the voters' wall clocks, or `None` if fewer than a quorum reply.
 ///
-/// Without a quorum all that is known is the time of the last entry, which may be hours old: a leadership that began then
-/// would stay as late as that, and start what has expired.
-pub(super) async fn ask_voters<A>(mut ask: impl FnMut(Duration) -> A) -> Option<WallTime>
+/// The only fallback would be the time of the last entry, which may be hours old. A leader starting from it would stay
+/// that far behind and assign expired nodes.
+pub(super) async fn quorum_time<A>(mut ask: impl FnMut(Duration) -> A) -> Option<WallTime>
 where
     A: Future<Output = BTreeMap<MemberId, Option<WallTime>>>,
 {
-    for within in CLOCKS_WITHIN {
-        let clocks = ask(within).await;
+    for timeout in CLOCK_TIMEOUTS {
+        let clocks = ask(timeout).await;
         if clocks.values().flatten().count() > clocks.len() / 2 {
             return Some(lower_median(clocks.into_values()));
         }
@@ -78,7 +83,7 @@ where
     None
 }
 
-/// The lower median of the voters' clocks; a silent voter counts as lowest.
+/// A voter that did not reply counts as lowest.
 fn lower_median(clocks: impl Iterator<Item = Option<WallTime>>) -> WallTime {
     let mut readings: Vec<WallTime> = clocks.map(Option::unwrap_or_default).collect();
     readings.sort_unstable();
@@ -105,8 +110,8 @@ mod tests {
         let clocks = |told: [Option<u64>; 3]| (1..).map(MemberId).zip(told.map(|clock| clock.map(WallTime))).collect();
         let alone = || clocks([Some(900), None, None]);
         let mut answers = [alone(), clocks([Some(900), None, Some(905)])].into_iter();
-        assert_eq!(ask_voters(|_| ready(answers.next().expect("two are enough"))).await, Some(WallTime(900)));
-        assert_eq!(ask_voters(|_| ready(alone())).await, None, "its own clock may be the wrong one");
+        assert_eq!(quorum_time(|_| ready(answers.next().expect("two are enough"))).await, Some(WallTime(900)));
+        assert_eq!(quorum_time(|_| ready(alone())).await, None, "its own clock may be the wrong one");
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! Between what crosses the socket and what stands in the log.
+//! Converts between protocol types and scheduler types.
 
 use antfarm_protocol as protocol;
 use antfarm_protocol::AttemptRef;
-use antfarm_scheduler::{AttemptId, AttemptOutcome, CancelReason, FailureKind, InstanceId, RejectReason};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, CancelReason, FailureKind, InstanceId, Refusal, RejectReason};
 
 pub(super) fn attempt_id(attempt: AttemptRef) -> AttemptId {
     let AttemptRef { graph, node, index, fence } = attempt;
@@ -12,6 +12,10 @@ pub(super) fn attempt_id(attempt: AttemptRef) -> AttemptId {
 pub(super) fn attempt_ref(attempt: AttemptId) -> AttemptRef {
     let AttemptId { instance: InstanceId { graph, node, index }, fence } = attempt;
     AttemptRef { graph, node, index, fence }
+}
+
+pub(super) fn refused(refusal: &Refusal) -> protocol::Refused {
+    protocol::Refused { reason: refusal.to_string().into(), retry: true }
 }
 
 pub(super) fn outcome(outcome: protocol::Outcome) -> AttemptOutcome {

@@ -1,4 +1,4 @@
-//! What waits to be proposed, and what is under way.
+//! Batches commands into log entries, and tracks each entry until it is applied.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
@@ -14,56 +14,64 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
 
-use crate::desk::{Answers, ProposeFailure};
+use crate::proposal_queue::{Answers, ProposeFailure};
 use crate::sessions::SessionId;
 
-/// Proposals that may be under way at the same time. What comes meanwhile waits for the next one, so that under load one
-/// entry, with one sync and one round trip, serves what came in during another.
-pub(super) const MAX_UNDER_WAY: usize = 2;
+/// Depth of the pipeline. Commands that arrive while it is full share the next entry, with one sync and one round trip.
+const MAX_PENDING: usize = 2;
 
-/// What a command takes in an entry beside its long texts, in bytes: more than any of them does.
+/// Upper bound on the encoded size of a command, without its variable-length fields.
 const COMMAND_BYTES: usize = 128;
 
-/// Commands that belong together, and who waits for them.
+/// Commands that must go into the same entry.
 pub(super) struct Item {
     pub(super) commands: Vec<Command>,
-    pub(super) whom: Whom,
+    pub(super) origin: Origin,
 }
 
-/// Who is told what became of commands.
-pub(super) enum Whom {
-    Nobody,
-    /// The leadership itself decided it by what it knew then, and decides anew when it comes to nothing.
-    Leadership,
-    Asker(oneshot::Sender<Result<Answers, ProposeFailure>>),
-    /// That forager may forget ended attempts, whatever the answer.
-    Confirm(ForagerNo, Vec<AttemptRef>),
-    /// The forager of that session waits for its incarnation.
-    Registering(SessionId),
+/// Where commands came from, which determines who gets their answers.
+pub(super) enum Origin {
+    /// Bookkeeping by the leader. Nobody waits for the answer.
+    Internal,
+    /// A scheduling decision. If the log rejects it, the planner decides again.
+    Planner,
+    Client(oneshot::Sender<Result<Answers, ProposeFailure>>),
+    /// A forager's results. They are confirmed whatever the answer.
+    Results(ForagerNo, Vec<AttemptRef>),
+    /// A registration whose session waits for its incarnation.
+    Registration(SessionId),
 }
 
-impl Item {
-    /// Tells an asker that there is no answer.
-    pub(super) fn fail(self, failure: ProposeFailure) {
-        if let Whom::Asker(answer) = self.whom {
-            let _ = answer.send(Err(failure)); // the asker may have gone
+/// Sends `failure` to every client that waits for one of the items.
+pub(super) fn fail_all(items: impl IntoIterator<Item = Item>, failure: ProposeFailure) {
+    for item in items {
+        if let Origin::Client(answer) = item.origin {
+            let _ = answer.send(Err(failure)); // the client may be gone
         }
     }
 }
 
-/// An entry under way.
-pub(super) struct Proposal {
+/// A proposal that was applied or has failed. If it is dropped, its clients get an unknown outcome.
+pub(super) struct Settled {
+    pub(super) number: u64,
     pub(super) items: Vec<Item>,
+    /// Monotonic time.
     pub(super) proposed_at: Duration,
+    pub(super) result: Result<Arc<Outcome>, ProposeError>,
+}
+
+struct Proposal {
+    items: Vec<Item>,
+    proposed_at: Duration,
 }
 
 type Settling = Pin<Box<dyn Future<Output = (u64, Result<Arc<Outcome>, ProposeError>)> + Send>>;
 
-/// A queue in front, and entries under way behind it.
+/// Queued items, and the entries that are proposed but not applied yet.
 #[derive(Default)]
 pub(super) struct Proposals {
     queue: VecDeque<Item>,
-    under_way: BTreeMap<u64, Proposal>,
+    pending: BTreeMap<u64, Proposal>,
     settling: FuturesUnordered<Settling>,
     next: u64,
 }
@@ -73,22 +81,22 @@ impl Proposals {
         self.queue.push_back(item);
     }
 
-    /// Queues what a forager reported about an attempt, as one command with what stands before it if that says the same.
-    pub(super) fn queue_report(&mut self, forager: ForagerNo, attempt: AttemptRef, report: Command) {
-        if let Some(Item { commands, whom: Whom::Confirm(of, attempts) }) = self.queue.back_mut()
+    /// Queues a result, merging it into the previous command if the two form a range.
+    pub(super) fn queue_result(&mut self, forager: ForagerNo, attempt: AttemptRef, report: Command) {
+        if let Some(Item { commands, origin: Origin::Results(of, attempts) }) = self.queue.back_mut()
             && *of == forager
             && commands.last_mut().is_some_and(|last| last.join(&report))
         {
             return attempts.push(attempt);
         }
-        self.queue(Item { commands: vec![report], whom: Whom::Confirm(forager, vec![attempt]) });
+        self.queue(Item { commands: vec![report], origin: Origin::Results(forager, vec![attempt]) });
     }
 
-    /// Puts items back that were not proposed after all, before everything else, in their order. Decisions are dropped:
-    /// what they relied on may have changed.
-    pub(super) fn put_back(&mut self, items: Vec<Item>) {
+    /// Returns the items of a rejected entry to the front of the queue, in order. Decisions are dropped, because their
+    /// inputs may have changed.
+    pub(super) fn requeue(&mut self, items: Vec<Item>) {
         for item in items.into_iter().rev() {
-            if !matches!(item.whom, Whom::Leadership) {
+            if !matches!(item.origin, Origin::Planner) {
                 self.queue.push_front(item);
             }
         }
@@ -98,19 +106,19 @@ impl Proposals {
         self.queue.len()
     }
 
-    pub(super) fn under_way(&self) -> usize {
-        self.under_way.len()
+    pub(super) fn pending(&self) -> usize {
+        self.pending.len()
     }
 
     pub(super) fn has_room(&self) -> bool {
-        self.under_way() < MAX_UNDER_WAY
+        self.pending() < MAX_PENDING
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.under_way.is_empty() && self.queue.is_empty()
+        self.pending.is_empty() && self.queue.is_empty()
     }
 
-    /// Takes from the queue what fits into an entry of `bytes`; at least one item, if there is one.
+    /// Takes the items that fit into `bytes`, and at least one unless the queue is empty.
     pub(super) fn take(&mut self, bytes: usize) -> Vec<Item> {
         let mut taken = Vec::new();
         let mut used = 0;
@@ -125,24 +133,23 @@ impl Proposals {
         taken
     }
 
-    /// The number of the next proposal.
     pub(super) fn next_number(&mut self) -> u64 {
         self.next += 1;
         self.next
     }
 
-    pub(super) fn enter(&mut self, number: u64, items: Vec<Item>, proposed_at: Duration, pending: Pending) {
-        self.under_way.insert(number, Proposal { items, proposed_at });
+    pub(super) fn track(&mut self, number: u64, items: Vec<Item>, proposed_at: Duration, pending: Pending) {
+        self.pending.insert(number, Proposal { items, proposed_at });
         self.settling.push(Box::pin(async move { (number, pending.await) }));
     }
 
-    /// Waits for the next entry to be settled. Safe to drop half-way. Never ends while nothing is under way.
-    pub(super) async fn settle(&mut self) -> (u64, Proposal, Result<Arc<Outcome>, ProposeError>) {
+    /// Waits until an entry is applied or fails. Cancel safe. Never returns if no entry is pending.
+    pub(super) async fn next_settled(&mut self) -> Settled {
         loop {
             match self.settling.next().await {
-                Some((number, outcome)) => {
-                    if let Some(proposal) = self.under_way.remove(&number) {
-                        return (number, proposal, outcome);
+                Some((number, result)) => {
+                    if let Some(Proposal { items, proposed_at }) = self.pending.remove(&number) {
+                        return Settled { number, items, proposed_at, result };
                     }
                 }
                 None => std::future::pending().await,
@@ -150,13 +157,10 @@ impl Proposals {
         }
     }
 
-    /// Gives up: what is queued was not proposed, what is under way has an unknown outcome.
-    pub(super) fn end(self) {
-        self.queue.into_iter().for_each(|item| item.fail(ProposeFailure::NotLeading));
-        self.under_way
-            .into_values()
-            .flat_map(|proposal| proposal.items)
-            .for_each(|item| item.fail(ProposeFailure::OutcomeUnknown));
+    /// Fails all items. Queued ones were never proposed; pending ones may still commit.
+    pub(super) fn abandon(self) {
+        fail_all(self.queue, ProposeFailure::NotLeading);
+        fail_all(self.pending.into_values().flat_map(|proposal| proposal.items), ProposeFailure::OutcomeUnknown);
     }
 }
 
@@ -193,7 +197,7 @@ mod tests {
     use antfarm_model::{Fence, GraphNo, Incarnation, NodeNo};
 
     use super::*;
-    use crate::office::convert;
+    use crate::leader::convert;
 
     #[test]
     fn reports_that_say_the_same_of_neighbours_are_one_command_and_each_is_confirmed() {
@@ -204,13 +208,15 @@ mod tests {
             outcome: AttemptOutcome::Succeeded { result: result.into() },
         };
         let mut proposals = Proposals::default();
-        let said = [(1, 0, "1"), (1, 1, "1"), (1, 2, "2"), (2, 3, "2"), (2, 4, "2"), (2, 6, "2")];
-        for (forager, index, result) in said {
-            proposals.queue_report(ForagerNo(forager), attempt(index), report(forager, index, result));
+        let reports = [(1, 0, "1"), (1, 1, "1"), (1, 2, "2"), (2, 3, "2"), (2, 4, "2"), (2, 6, "2")];
+        for (forager, index, result) in reports {
+            proposals.queue_result(ForagerNo(forager), attempt(index), report(forager, index, result));
         }
         let confirmed: Vec<(u32, Vec<u32>)> = (proposals.take(usize::MAX).into_iter())
-            .filter_map(|item| match (item.commands.len(), item.whom) {
-                (1, Whom::Confirm(forager, attempts)) => Some((forager.0, attempts.iter().map(|a| a.index).collect())),
+            .filter_map(|item| match (item.commands.len(), item.origin) {
+                (1, Origin::Results(forager, attempts)) => {
+                    Some((forager.0, attempts.iter().map(|a| a.index).collect()))
+                }
                 (_, _) => None,
             })
             .collect();
@@ -219,12 +225,12 @@ mod tests {
 
     #[test]
     fn what_was_not_proposed_waits_in_its_order_and_decisions_are_made_anew() {
-        let item = |forager, whom| Item { commands: vec![Command::Drain { forager: ForagerNo(forager) }], whom };
+        let item = |forager, origin| Item { commands: vec![Command::Drain { forager: ForagerNo(forager) }], origin };
         let lose = Command::Lose { forager: ForagerNo(9), incarnation: Incarnation(1) };
         let mut proposals = Proposals::default();
-        proposals.queue(item(3, Whom::Nobody));
-        let decided = Item { commands: vec![lose], whom: Whom::Leadership };
-        proposals.put_back(vec![item(1, Whom::Nobody), decided, item(2, Whom::Nobody)]);
+        proposals.queue(item(3, Origin::Internal));
+        let decided = Item { commands: vec![lose], origin: Origin::Planner };
+        proposals.requeue(vec![item(1, Origin::Internal), decided, item(2, Origin::Internal)]);
         let commands: Vec<Command> = proposals.take(usize::MAX).into_iter().flat_map(|item| item.commands).collect();
         assert_eq!(commands, [1, 2, 3].map(|forager| Command::Drain { forager: ForagerNo(forager) }));
     }

@@ -1,4 +1,4 @@
-//! Where the API and the sessions hand in what should be proposed; whoever leads takes it from there.
+//! The bounded queue that carries commands from the HTTP API to the leader task.
 
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::{Command, Refusal, Reply};
@@ -6,10 +6,10 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::sessions::waiting;
 
-/// Requests that may wait for the leadership; more are refused.
+/// Capacity of the queue. Further requests are refused.
 const MAX_WAITING: usize = 4_096;
 
-/// Commands that somebody waits for.
+/// Commands that a client waits for.
 pub(crate) struct Request {
     pub(crate) commands: Vec<Command>,
     pub(crate) answer: oneshot::Sender<Result<Answers, ProposeFailure>>,
@@ -24,31 +24,30 @@ pub(crate) enum ProposeFailure {
     /// This queen does not lead; nothing was proposed.
     #[error("this queen does not lead")]
     NotLeading,
-    /// Too much waits already; nothing was proposed.
-    #[error("too many requests wait")]
+    /// The queue is full; nothing was proposed.
+    #[error("too many queued requests")]
     Overloaded,
-    /// It may or may not come to pass.
-    #[error("the outcome is unknown: leadership was lost while it was being decided")]
+    /// The commands may still commit.
+    #[error("the outcome is unknown: leadership was lost before the request was applied")]
     OutcomeUnknown,
 }
 
-/// A cheap handle to the desk.
+/// A cheap handle to the queue.
 #[derive(Debug, Clone)]
-pub(crate) struct Desk(mpsc::Sender<Request>);
+pub(crate) struct ProposalQueue(mpsc::Sender<Request>);
 
-impl Desk {
-    /// A desk, and where its requests come out.
+impl ProposalQueue {
+    /// Returns the handle and the receiving end.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Request>) {
         let (sender, receiver) = mpsc::channel(MAX_WAITING);
         (Self(sender), receiver)
     }
 
-    /// How many requests wait.
-    pub(crate) fn queue(&self) -> QueueLength {
-        QueueLength { name: "requests at the desk", length: waiting(&self.0), limit: MAX_WAITING }
+    pub(crate) fn length(&self) -> QueueLength {
+        QueueLength { name: "proposal queue", length: waiting(&self.0), limit: MAX_WAITING }
     }
 
-    /// Has commands proposed in one entry, and waits until it is applied. Dropping the future does not take them back.
+    /// Proposes commands in one entry and waits until it is applied. Dropping the future does not withdraw them.
     pub(crate) async fn propose(&self, commands: Vec<Command>) -> Result<Answers, ProposeFailure> {
         let (answer, outcome) = oneshot::channel();
         self.0.try_send(Request { commands, answer }).map_err(|error| match error {

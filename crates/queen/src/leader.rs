@@ -1,0 +1,46 @@
+//! Everything that only the leader does. One task owns all of this state.
+//!
+//! ```text
+//!  task                       runs on every queen; starts and ends leaderships
+//!  ├── connections            open forager connections; they outlive a leadership
+//!  └── leadership             built when a quorum confirms this queen, dropped when it steps down
+//!      ├── context, clock     the epoch and the cluster's time; read by every part
+//!      ├── quorum_check       pauses the leadership while it is in doubt
+//!      ├── planner            runs the scheduler's `decide`
+//!      ├── proposals          batches commands into log entries
+//!      └── foragers           the leader's side of the forager protocol
+//!          ├── registration   hellos that wait for a log entry
+//!          ├── sessions       which session belongs to which incarnation
+//!          ├── liveness       when each forager was last seen
+//!          ├── results        reported starts and results that are not committed yet
+//!          ├── dispatch       what each forager holds; sends assignments and cancellations
+//!          └── outbox         messages that wait for the next dispatch
+//! ```
+//!
+//! Nothing here is stored. A new leader reads what foragers should run from the replicated state, and learns what they
+//! hold from their hellos.
+
+mod assign_latency;
+mod assignment;
+mod clock;
+mod connections;
+mod context;
+mod convert;
+mod dispatch;
+mod foragers;
+mod leadership;
+mod lease;
+mod liveness;
+mod outbox;
+mod planner;
+mod proposals;
+mod quorum_check;
+mod registration;
+mod results;
+mod sessions;
+mod task;
+#[cfg(planted_bugs)]
+mod uncommitted;
+mod welcome;
+
+pub(crate) use task::{Inputs, run};

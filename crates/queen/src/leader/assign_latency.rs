@@ -1,0 +1,63 @@
+//! Measures the time from an instance becoming ready to its assignment being sent.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_model::{GraphNo, NodeNo};
+use antfarm_scheduler::{AttemptId, Event, InstanceId, InstanceState};
+
+use super::context::Context;
+
+/// Most instances tracked at once. Further ones are not measured.
+const MAX_TRACKED: usize = 100_000;
+
+#[derive(Default)]
+pub(super) struct AssignLatency {
+    /// Monotonic times.
+    ready_at: BTreeMap<InstanceId, Duration>,
+}
+
+impl AssignLatency {
+    /// Tracks instances that became ready, and forgets those that will never be sent.
+    pub(super) fn on_events(&mut self, events: &[Event], now: Duration) {
+        for event in events {
+            match event {
+                Event::Instances { instances, state: InstanceState::Ready, .. } => {
+                    if self.ready_at.len() + (instances.len as usize) < MAX_TRACKED {
+                        self.ready_at.extend(instances.iter().map(|id| (id, now)));
+                    }
+                }
+                Event::Instances { instances, state, .. } if state.is_final() => {
+                    for id in instances.iter() {
+                        self.ready_at.remove(&id);
+                    }
+                }
+                Event::Graph { graph, finished: true, .. } => self.forget_graph(*graph),
+                Event::Instances { .. }
+                | Event::Graph { .. }
+                | Event::GraphRemoved { .. }
+                | Event::Rejected { .. }
+                | Event::Forager { .. }
+                | Event::ForagerForgotten { .. }
+                | Event::Tool { .. } => {}
+            }
+        }
+    }
+
+    fn forget_graph(&mut self, graph: GraphNo) {
+        let first = |graph| InstanceId { graph, node: NodeNo(0), index: 0 };
+        let all = first(graph)..first(GraphNo(graph.0 + 1));
+        while let Some(id) = self.ready_at.range(all.clone()).next().map(|(id, _)| *id) {
+            self.ready_at.remove(&id);
+        }
+    }
+
+    pub(super) fn on_sent(&mut self, context: &Context, assigned: &[AttemptId]) {
+        let now = context.clock.monotonic();
+        for id in assigned {
+            if let Some(ready_at) = self.ready_at.remove(&id.instance) {
+                context.shared.metrics.assign_latency(now.saturating_sub(ready_at));
+            }
+        }
+    }
+}

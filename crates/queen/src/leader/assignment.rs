@@ -1,0 +1,66 @@
+//! Builds `task.assign` messages from the state.
+
+use std::sync::Arc;
+
+use antfarm_model::{Epoch, GraphNo, Incarnation, NodeNo, WallTime};
+use antfarm_protocol::{Assign, JsonText, Work};
+use antfarm_scheduler::{AttemptId, GraphRecord, State};
+
+use super::convert;
+
+pub(super) struct AssignmentBuilder<'a> {
+    state: &'a State,
+    epoch: Epoch,
+    now: WallTime,
+    /// The node rendered last. All instances of an array share its arguments.
+    cached: Option<((GraphNo, NodeNo), Arc<Work>)>,
+}
+
+impl<'a> AssignmentBuilder<'a> {
+    pub(super) fn new(state: &'a State, epoch: Epoch, now: WallTime) -> Self {
+        Self { state, epoch, now, cached: None }
+    }
+
+    /// Returns `None` if the node is gone or past its deadline, and a failure message if its arguments cannot be rendered.
+    pub(super) fn build(&mut self, incarnation: Incarnation, id: AttemptId) -> Result<Option<Assign>, Arc<str>> {
+        let Some((graph, instance)) = self.state.instance(id.instance) else { return Ok(None) };
+        let Some(node) = graph.shape().node(id.instance.node) else { return Ok(None) };
+        if node.deadline.is_some_and(|deadline| deadline <= self.now) {
+            return Ok(None); // the forager gets a cancellation once the expiry is applied
+        }
+        let key = (graph.no, id.instance.node);
+        let work = match &self.cached {
+            Some((cached, work)) if *cached == key => Arc::clone(work),
+            Some(_) | None => {
+                let Some(work) = render(self.state, graph, id.instance.node)? else { return Ok(None) };
+                Arc::clone(&self.cached.insert((key, Arc::new(work))).1)
+            }
+        };
+        tracing::debug!(epoch = self.epoch.0, fence = id.fence.0, "sending assignment");
+        Ok(Some(Assign {
+            epoch: self.epoch,
+            incarnation,
+            attempt: convert::attempt_ref(id),
+            attempt_number: instance.attempts,
+            deadline_ms: node.deadline.map(|deadline| deadline.0.saturating_sub(self.now.0)),
+            work,
+        }))
+    }
+}
+
+fn render(state: &State, graph: &GraphRecord, no: NodeNo) -> Result<Option<Work>, Arc<str>> {
+    let shape = graph.shape();
+    let (tool, node) = (shape.tool(no), shape.node(no));
+    let (Some(name), Some(node)) = (state.tool_name(tool.tool), node) else { return Ok(None) };
+    let args = graph.arguments(no).map_err(|error| Arc::from(error.to_string()))?;
+    Ok(Some(Work {
+        graph_id: shape.graph().id.clone(),
+        node_id: node.name(),
+        array: node.array.is_some(),
+        tool: name.clone(),
+        effects: tool.effects,
+        class: tool.class,
+        args: JsonText::new(args).map_err(|error| Arc::from(error.to_string()))?,
+        timeout_ms: shape.timeout(no).0,
+    }))
+}

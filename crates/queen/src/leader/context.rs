@@ -1,0 +1,59 @@
+//! The values that stay fixed for one leadership.
+
+use std::time::Duration;
+
+use antfarm_model::Epoch;
+use antfarm_replication::ProposeError;
+use antfarm_scheduler::{Entry, State};
+
+use super::clock::{Clock, quorum_time};
+use crate::shared::Shared;
+
+/// Timeout for the barrier entry of a second leadership in the same epoch.
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Every part of a leadership reads this; none changes it.
+#[derive(Clone)]
+pub(super) struct Context {
+    pub(super) shared: Shared,
+    pub(super) epoch: Epoch,
+    pub(super) clock: Clock,
+}
+
+/// Why a queen that a quorum confirmed cannot start leading.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EstablishError {
+    #[error("barrier entry failed: {0}")]
+    Barrier(#[from] ProposeError),
+    #[error("fewer than a quorum of voters reported their wall clocks")]
+    NoQuorumTime,
+    #[error("the replica has failed")]
+    ReplicaFailed,
+}
+
+impl Context {
+    /// Prepares a leadership in an epoch that a quorum has confirmed.
+    ///
+    /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then waits for an empty
+    /// barrier entry, which is applied after all of them.
+    pub(super) async fn establish(shared: &Shared, epoch: Epoch, led_before: bool) -> Result<Self, EstablishError> {
+        let replica = &shared.replica;
+        let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };
+        check_replica()?;
+        if led_before {
+            let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
+            let entry = Entry { epoch, wall, elapsed, commands: Vec::new() };
+            let barrier = async { replica.propose(&entry).await?.await };
+            tokio::time::timeout(BARRIER_TIMEOUT, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
+        }
+        let time = quorum_time(|timeout| replica.wall_clocks(timeout)).await.ok_or(EstablishError::NoQuorumTime)?;
+        check_replica()?;
+        let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
+        Ok(Self { shared: shared.clone(), epoch, clock: Clock::new(shared.env.clone(), wall.max(time), elapsed) })
+    }
+
+    /// Reads the applied state. No entry is applied while `f` runs.
+    pub(super) fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
+        self.shared.replica.read(f)
+    }
+}

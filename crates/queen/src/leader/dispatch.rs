@@ -1,0 +1,202 @@
+//! Sends each forager the difference between its attempts in the state and the attempts that it holds.
+//!
+//! Dispatch is level-triggered, so a lost message, a new leader or a restarted forager needs no special case.
+
+use std::collections::BTreeMap;
+
+use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
+use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Hello};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Forager, InFlight, State};
+
+use super::assignment::AssignmentBuilder;
+use super::connections::{Connection, Connections};
+use super::context::Context;
+use super::convert;
+use super::proposals::{Item, Origin, Proposals};
+use super::results::accepts_late_result;
+use super::sessions::ActiveSessions;
+
+#[derive(Default)]
+pub(super) struct Dispatcher {
+    /// For each forager with an active session, the attempts that it reported or was sent.
+    held: BTreeMap<ForagerNo, BTreeMap<AttemptId, Held>>,
+    /// Changes up to this index have been dispatched.
+    dispatched: LogIndex,
+    /// Foragers that the next dispatch compares even if their attempts did not change.
+    recheck: Vec<ForagerNo>,
+}
+
+impl Dispatcher {
+    /// Starts from the attempts listed in a hello. Unstarted ones are left out: the forager starts them only after this
+    /// leader has sent them again.
+    pub(super) fn attach(&mut self, forager: ForagerNo, hello: &Hello, now: Elapsed) {
+        let running = hello.running.iter().map(|attempt| (convert::attempt_id(*attempt), Held::acknowledged(now)));
+        let ended = hello.ended.iter().map(|attempt| (convert::attempt_id(*attempt), Held::ended(now)));
+        self.held.insert(forager, running.chain(ended).collect());
+        self.recheck.push(forager);
+    }
+
+    pub(super) fn detach(&mut self, forager: ForagerNo) {
+        self.held.remove(&forager);
+    }
+
+    pub(super) fn acknowledged(&mut self, forager: ForagerNo, attempt: AttemptId) {
+        if let Some(held) = self.held_mut(forager, attempt) {
+            held.acknowledged = true;
+        }
+    }
+
+    pub(super) fn ended(&mut self, forager: ForagerNo, attempt: AttemptId) {
+        if let Some(held) = self.held_mut(forager, attempt) {
+            held.ended = true;
+        }
+    }
+
+    /// Forgets attempts whose results are confirmed.
+    pub(super) fn forget(&mut self, forager: ForagerNo, attempts: &[AttemptRef]) {
+        let Some(held) = self.held.get_mut(&forager) else { return };
+        for attempt in attempts {
+            held.remove(&convert::attempt_id(*attempt));
+        }
+    }
+
+    /// Makes the next dispatch repeat the assignments and cancellations that got no reply within `assign_timeout`.
+    pub(super) fn schedule_resends(&mut self, context: &Context) {
+        let now = context.clock.now().elapsed;
+        let timeout = context.shared.config.scheduler.assign_timeout;
+        for (forager, attempts) in &mut self.held {
+            let before = attempts.len();
+            attempts.retain(|_, held| held.acknowledged || held.ended || held.sent_at.plus(timeout) > now);
+            let mut resend = attempts.len() < before;
+            for held in attempts.values_mut().filter(|held| !held.ended) {
+                resend |= held.cancelled_at.take_if(|at| at.plus(timeout) <= now).is_some();
+            }
+            if resend {
+                self.recheck.push(*forager);
+            }
+        }
+    }
+
+    /// Queues assignments and cancellations for every forager whose attempts changed. Returns the attempts assigned.
+    pub(super) fn dispatch(
+        &mut self,
+        context: &Context,
+        sessions: &ActiveSessions,
+        in_flight: &InFlight,
+        connections: &mut Connections,
+        proposals: &mut Proposals,
+    ) -> Vec<AttemptId> {
+        let (now, epoch) = (context.clock.now(), context.epoch);
+        let recheck = std::mem::take(&mut self.recheck);
+        context.read(|state| {
+            let builder = AssignmentBuilder::new(state, epoch, now.wall);
+            let mut pass = Pass { state, now: now.elapsed, epoch, builder, proposals, assigned: Vec::new() };
+            let foragers: BTreeMap<ForagerNo, &Forager> = state
+                .foragers_changed_since(self.dispatched)
+                .chain(recheck.iter().filter_map(|forager| state.forager(*forager)))
+                .map(|forager| (forager.no, forager))
+                .collect();
+            for (no, forager) in foragers {
+                let (Some(session), Some(held)) = (sessions.of(no), self.held.get_mut(&no)) else { continue };
+                let Some(connection) = connections.get_mut(session.id) else { continue };
+                if in_flight.touches_forager(no) {
+                    self.recheck.push(no); // a proposal may be about to replace it or declare it lost
+                } else if session.incarnation == forager.incarnation {
+                    pass.send_open(forager, held, connection);
+                    pass.cancel_unknown(forager, held, connection);
+                }
+            }
+            self.dispatched = state.applied().index;
+            pass.assigned
+        })
+    }
+
+    fn held_mut(&mut self, forager: ForagerNo, attempt: AttemptId) -> Option<&mut Held> {
+        self.held.get_mut(&forager)?.get_mut(&attempt)
+    }
+}
+
+/// The delivery state of one attempt.
+#[derive(Debug, Clone, Copy)]
+struct Held {
+    sent_at: Elapsed,
+    /// The forager reported that it runs the attempt.
+    acknowledged: bool,
+    /// The forager reported a result.
+    ended: bool,
+    /// When the latest cancellation was sent.
+    cancelled_at: Option<Elapsed>,
+}
+
+impl Held {
+    fn sent(now: Elapsed) -> Self {
+        Self { sent_at: now, acknowledged: false, ended: false, cancelled_at: None }
+    }
+
+    fn acknowledged(now: Elapsed) -> Self {
+        Self { acknowledged: true, ..Self::sent(now) }
+    }
+
+    fn ended(now: Elapsed) -> Self {
+        Self { ended: true, ..Self::acknowledged(now) }
+    }
+
+    fn is_cancellable(&self) -> bool {
+        !self.ended && self.cancelled_at.is_none()
+    }
+}
+
+/// One dispatch over one version of the state.
+struct Pass<'a> {
+    state: &'a State,
+    now: Elapsed,
+    epoch: Epoch,
+    builder: AssignmentBuilder<'a>,
+    proposals: &'a mut Proposals,
+    assigned: Vec<AttemptId>,
+}
+
+impl Pass<'_> {
+    /// Sends the missing assignments and cancellations for the forager's open attempts.
+    fn send_open(&mut self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
+        for (&id, attempt) in forager.attempts() {
+            if let Some(reason) = attempt.cancel {
+                let held = attempts.entry(id).or_insert(Held::acknowledged(self.now));
+                if held.is_cancellable() {
+                    connection.queue(self.cancel(forager, id, held, convert::cancel_reason(reason)));
+                }
+                continue;
+            }
+            if attempts.contains_key(&id) {
+                continue;
+            }
+            match self.builder.build(forager.incarnation, id) {
+                Ok(Some(assign)) => {
+                    connection.queue(assign);
+                    self.assigned.push(id);
+                    attempts.insert(id, Held::sent(self.now));
+                }
+                Ok(None) => {}
+                Err(message) => {
+                    let outcome = AttemptOutcome::Failed { kind: FailureKind::NotStarted, message };
+                    let commands = vec![Command::End { forager: forager.no, attempts: id.into(), outcome }];
+                    self.proposals.queue(Item { commands, origin: Origin::Internal });
+                }
+            }
+        }
+    }
+
+    /// Cancels held attempts whose results the state would not accept.
+    fn cancel_unknown(&self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
+        for (id, held) in attempts {
+            if held.is_cancellable() && forager.attempt(id).is_none() && !accepts_late_result(self.state, id) {
+                connection.queue(self.cancel(forager, *id, held, CancelReason::Unknown));
+            }
+        }
+    }
+
+    fn cancel(&self, forager: &Forager, id: AttemptId, held: &mut Held, reason: CancelReason) -> Cancel {
+        held.cancelled_at = Some(self.now);
+        Cancel { epoch: self.epoch, incarnation: forager.incarnation, attempt: convert::attempt_ref(id), reason }
+    }
+}

@@ -1,0 +1,298 @@
+//! The leader's side of the forager protocol: routes each message to the parts that it affects.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_model::{Elapsed, ForagerNo, Incarnation};
+use antfarm_protocol::{
+    Accept, AttemptRef, Cancel, CancelReason, Cancelled, Confirmed, ForagerMessage, Heartbeat, HeartbeatAck, Hello,
+    MAX_ATTEMPTS, Recall, Reject, Returned, TaskResult, Welcome,
+};
+use antfarm_scheduler::{AttemptOutcome, Command, Event, InFlight, Liveness, Refusal, RejectReason, Reply, recalls};
+
+use super::assign_latency::AssignLatency;
+use super::connections::{Connection, Connections};
+use super::context::Context;
+use super::dispatch::Dispatcher;
+use super::liveness::LivenessTracker;
+use super::outbox::Outbox;
+use super::proposals::Proposals;
+use super::registration::{Admission, Registrations, admit};
+use super::results::{Confirm, ResultTracker, enforce_size_limit};
+use super::sessions::{ActiveSessions, Session};
+use super::{convert, lease, welcome};
+use crate::sessions::SessionId;
+
+/// What a leader knows about its foragers beyond the replicated state.
+pub(super) struct Foragers {
+    context: Context,
+    registrations: Registrations,
+    sessions: ActiveSessions,
+    liveness: LivenessTracker,
+    results: ResultTracker,
+    dispatcher: Dispatcher,
+    assign_latency: AssignLatency,
+    outbox: Outbox,
+}
+
+impl Foragers {
+    pub(super) fn new(context: Context) -> Self {
+        Self {
+            registrations: Registrations::default(),
+            sessions: ActiveSessions::default(),
+            liveness: LivenessTracker::new(&context),
+            results: ResultTracker::default(),
+            dispatcher: Dispatcher::default(),
+            assign_latency: AssignLatency::default(),
+            outbox: Outbox::default(),
+            context,
+        }
+    }
+
+    pub(super) fn end(self) {
+        LivenessTracker::unpublish(&self.context);
+    }
+
+    pub(super) fn sessions(&self) -> &ActiveSessions {
+        &self.sessions
+    }
+
+    pub(super) fn liveness(&self) -> &Liveness {
+        self.liveness.current()
+    }
+
+    /// Returns whether the forager resumed its incarnation, and so can take work at once.
+    pub(super) fn on_hello(&mut self, connection: &mut Connection, hello: Hello, proposals: &mut Proposals) -> bool {
+        match admit(&self.context, &self.sessions, connection.id(), &hello) {
+            Admission::Resume(session) => {
+                self.adopt(session, &hello);
+                return true;
+            }
+            Admission::Register => self.registrations.start(&self.context, connection.id(), hello, proposals),
+            Admission::Refuse(refused) => connection.queue(refused),
+        }
+        false
+    }
+
+    pub(super) fn on_registration_applied(
+        &mut self,
+        id: SessionId,
+        answer: Option<Result<Reply, Refusal>>,
+        proposals: &mut Proposals,
+    ) {
+        let pending = self.registrations.remove(id);
+        match answer {
+            Some(Ok(Reply::Registered { forager, incarnation })) => {
+                // The previous incarnation is superseded even if the session that registered has closed.
+                if self.sessions.of(forager).is_some_and(|session| session.incarnation != incarnation) {
+                    self.detach(forager);
+                }
+                self.liveness.registered(forager, incarnation, self.now());
+                let Some((hello, early_reports)) = pending else { return };
+                self.adopt(Session { id, forager, incarnation }, &hello);
+                for report in early_reports {
+                    self.on_report(id, report, proposals);
+                }
+            }
+            Some(Err(refusal)) if pending.is_some() => self.outbox.push(id, convert::refused(&refusal)),
+            Some(Err(_) | Ok(Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. })) | None => {}
+        }
+    }
+
+    /// Activates a registered forager's session. Its running attempts continue; the next dispatch cancels those that the
+    /// state does not know and sends those that the forager lacks.
+    fn adopt(&mut self, session: Session, hello: &Hello) {
+        let Session { id, forager, incarnation } = session;
+        self.detach(forager);
+        if let Some(previous) = self.sessions.by_id(id) {
+            self.detach(previous.forager);
+        }
+        let now = self.now();
+        self.sessions.insert(session);
+        self.dispatcher.attach(forager, hello, now);
+        self.liveness.connected(session, hello.draining, now);
+        self.outbox.push(id, self.welcome(Some(incarnation)));
+        self.context.read(|state| {
+            let open = |attempt| state.forager(forager)?.attempt(&convert::attempt_id(attempt));
+            for &attempt in &hello.running {
+                if open(attempt).is_some_and(|open| open.started_at.is_none()) {
+                    self.results.record_start(&self.context.clock, forager, convert::attempt_id(attempt));
+                }
+            }
+            // Closed attempts must be cancelled before the forager gets a lease under which it could start them.
+            for &attempt in hello.unstarted.iter().filter(|attempt| open(**attempt).is_none()) {
+                let (epoch, reason) = (self.context.epoch, CancelReason::Unknown);
+                self.outbox.push(id, Cancel { epoch, incarnation, attempt, reason });
+            }
+        });
+    }
+
+    /// Deactivates a forager's session. The connection stays open, and its next heartbeat is answered with a welcome.
+    fn detach(&mut self, forager: ForagerNo) {
+        self.sessions.remove(forager);
+        self.dispatcher.detach(forager);
+    }
+
+    pub(super) fn on_session_closed(&mut self, id: SessionId) {
+        self.registrations.remove(id);
+        if let Some(Session { forager, .. }) = self.sessions.by_id(id) {
+            self.detach(forager);
+            self.liveness.disconnected(forager, self.now());
+        }
+    }
+
+    pub(super) fn on_heartbeat(&mut self, connection: &mut Connection, heartbeat: &Heartbeat, in_flight: &InFlight) {
+        let session = self.sessions.by_id(connection.id());
+        let lease = session.and_then(|session| {
+            self.liveness.seen(session.forager, self.now());
+            lease::grant(&self.context, in_flight, session).map(|length| (session.incarnation, length.0))
+        });
+        let (incarnation, lease_ms) = lease.unzip();
+        let (epoch, sequence) = (Some(self.context.epoch), heartbeat.sequence);
+        connection.queue(HeartbeatAck { epoch, incarnation, sequence, lease_ms });
+        if session.is_none() && self.registrations.pending(connection.id()).is_none() {
+            connection.queue(self.welcome(None));
+        }
+    }
+
+    /// Handles a message about attempts.
+    pub(super) fn on_report(&mut self, id: SessionId, report: ForagerMessage, proposals: &mut Proposals) {
+        if let Some(pending) = self.registrations.pending(id) {
+            return pending.buffer(report);
+        }
+        let Some(session @ Session { forager, .. }) = self.sessions.by_id(id) else {
+            return self.context.shared.metrics.stale_message(report.type_name());
+        };
+        self.liveness.seen(forager, self.now());
+        match report {
+            ForagerMessage::Accept(Accept { attempts }) => {
+                for attempt in attempts.into_iter().map(convert::attempt_id) {
+                    self.dispatcher.acknowledged(forager, attempt);
+                    self.results.record_start(&self.context.clock, forager, attempt);
+                }
+            }
+            ForagerMessage::Reject(Reject { attempt, reason }) => {
+                let reason = convert::reject_reason(reason);
+                if reason == RejectReason::Draining {
+                    self.liveness.draining(forager);
+                }
+                let attempts = convert::attempt_id(attempt).into();
+                self.on_result(session, attempt, Command::Reject { forager, attempts, reason }, proposals);
+            }
+            ForagerMessage::Result(TaskResult { attempt, outcome }) => {
+                let attempts = convert::attempt_id(attempt).into();
+                let limit = self.context.shared.config.limits.result_bytes;
+                let outcome = enforce_size_limit(convert::outcome(outcome), limit);
+                self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
+            }
+            ForagerMessage::Cancelled(Cancelled { attempt, started }) => {
+                let attempts = convert::attempt_id(attempt).into();
+                let outcome = AttemptOutcome::Cancelled { started };
+                self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
+            }
+            ForagerMessage::Returned(Returned { attempts }) => {
+                for attempt in attempts {
+                    let attempts = convert::attempt_id(attempt).into();
+                    self.on_result(session, attempt, Command::Return { forager, attempts }, proposals);
+                }
+            }
+            ForagerMessage::Hello(_) | ForagerMessage::Heartbeat(_) | ForagerMessage::Log(_) => {}
+        }
+    }
+
+    fn on_result(&mut self, session: Session, attempt: AttemptRef, command: Command, proposals: &mut Proposals) {
+        self.dispatcher.ended(session.forager, convert::attempt_id(attempt));
+        if self.results.record_result(&self.context, session, attempt, command, proposals) == Confirm::Now {
+            self.confirm(session.id, &[attempt]);
+        }
+    }
+
+    /// Confirms committed results, whether the state machine accepted or refused them.
+    pub(super) fn on_results_applied(&mut self, forager: ForagerNo, attempts: &[AttemptRef]) {
+        for (id, attempts) in self.results.settle(forager, attempts) {
+            self.confirm(id, &attempts);
+        }
+    }
+
+    /// Lets the forager delete these results from its journal.
+    fn confirm(&mut self, id: SessionId, attempts: &[AttemptRef]) {
+        if let Some(session) = self.sessions.by_id(id) {
+            self.dispatcher.forget(session.forager, attempts);
+        }
+        for attempt in attempts {
+            tracing::debug!(%attempt, "result confirmed");
+        }
+        for attempts in attempts.chunks(MAX_ATTEMPTS) {
+            self.outbox.push(id, Confirmed { epoch: self.context.epoch, attempts: attempts.to_vec() });
+        }
+    }
+
+    /// Takes the events of an entry that was applied at monotonic time `now`.
+    pub(super) fn on_events(&mut self, events: &[Event], now: Duration) {
+        self.assign_latency.on_events(events, now);
+    }
+
+    pub(super) fn starts_due_in(&self) -> Option<Duration> {
+        self.results.starts_due_in(&self.context.clock)
+    }
+
+    pub(super) fn queue_due_starts(&mut self, proposals: &mut Proposals) {
+        self.results.queue_due_starts(&self.context.clock, proposals);
+    }
+
+    pub(super) fn allow_for_stall(&mut self) {
+        self.liveness.allow_for_stall(&self.context);
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.dispatcher.schedule_resends(&self.context);
+        self.recall_prefetched();
+        self.detach_lost();
+        self.liveness.publish(&self.context);
+    }
+
+    /// Asks foragers to return prefetched attempts that another forager could start now.
+    fn recall_prefetched(&mut self) {
+        let mut by_forager: BTreeMap<ForagerNo, Vec<AttemptRef>> = BTreeMap::new();
+        for (forager, attempt) in self.context.read(|state| recalls(state, self.liveness.current())) {
+            by_forager.entry(forager).or_default().push(convert::attempt_ref(attempt));
+        }
+        for (forager, attempts) in by_forager {
+            if let Some(Session { id, incarnation, .. }) = self.sessions.of(forager) {
+                self.outbox.push(id, Recall { epoch: self.context.epoch, incarnation, attempts });
+            }
+        }
+    }
+
+    /// A forager that was declared lost but is still connected must register again.
+    fn detach_lost(&mut self) {
+        let lost: Vec<Session> = self.context.read(|state| {
+            let is_lost = |session: &Session| state.forager(session.forager).is_some_and(|record| record.lost);
+            self.sessions.iter().filter(is_lost).collect()
+        });
+        for session in lost {
+            self.detach(session.forager);
+            self.outbox.push(session.id, self.welcome(None));
+        }
+    }
+
+    /// Flushes the outbox first, so that a forager receives its welcome before any assignment.
+    pub(super) fn dispatch(&mut self, connections: &mut Connections, in_flight: &InFlight, proposals: &mut Proposals) {
+        self.outbox.flush(connections);
+        let assigned = self.dispatcher.dispatch(&self.context, &self.sessions, in_flight, connections, proposals);
+        self.assign_latency.on_sent(&self.context, &assigned);
+    }
+
+    #[cfg(planted_bugs)]
+    pub(super) fn send_uncommitted(&mut self, commands: &[Command], in_flight: &InFlight) {
+        super::uncommitted::send(&self.context, &self.sessions, in_flight, commands, &mut self.outbox);
+    }
+
+    fn welcome(&self, incarnation: Option<Incarnation>) -> Welcome {
+        welcome::from_leader(&self.context.shared, self.context.epoch, incarnation)
+    }
+
+    fn now(&self) -> Elapsed {
+        self.context.clock.now().elapsed
+    }
+}

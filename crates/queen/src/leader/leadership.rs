@@ -1,0 +1,272 @@
+//! One leadership: drives the cycle of decide, propose and dispatch.
+
+use std::time::Duration;
+
+use antfarm_model::{Epoch, ForagerNo, Incarnation};
+use antfarm_protocol::{ForagerMessage, Heartbeat, Hello, Refused};
+use antfarm_replication::{NotLeading, ProposeError};
+use antfarm_scheduler::{Entry, Outcome, Refusal};
+
+use super::connections::{Connection, Connections};
+use super::context::Context;
+use super::foragers::Foragers;
+use super::planner::Planner;
+use super::proposals::{Item, Origin, Proposals, Settled, fail_all};
+use super::quorum_check::QuorumCheck;
+use crate::proposal_queue::{ProposeFailure, Request};
+use crate::sessions::SessionId;
+use crate::shared::QUORUM_SILENT;
+
+/// With this many items waiting to be proposed, the leader stops taking client requests.
+const MAX_QUEUED: usize = 8_192;
+
+/// A leader steps down once its machine has been suspended for longer than this.
+const MAX_SUSPENSION: Duration = Duration::from_millis(500);
+
+/// The low bits of an epoch hold the Raft term; the rest hold the generation.
+const TERM_BITS: u32 = 48;
+
+/// Built when a quorum confirms this queen as leader, and dropped when it steps down.
+pub(super) struct Leadership {
+    context: Context,
+    quorum_check: QuorumCheck,
+    planner: Planner,
+    proposals: Proposals,
+    foragers: Foragers,
+}
+
+/// Why a leadership must end.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Loss {
+    #[error("proposal failed: {0}")]
+    Proposal(ProposeError),
+    #[error("quorum read failed: {0}")]
+    Unconfirmed(NotLeading),
+    #[error("an entry was refused because its epoch does not match its Raft term")]
+    StaleEpoch,
+    #[error("the machine was suspended; another leader may have been elected")]
+    Suspended,
+    #[error("the replica has failed")]
+    ReplicaFailed,
+}
+
+impl Leadership {
+    pub(super) fn new(context: Context) -> Self {
+        Self {
+            quorum_check: QuorumCheck::default(),
+            planner: Planner::new(),
+            proposals: Proposals::default(),
+            foragers: Foragers::new(context.clone()),
+            context,
+        }
+    }
+
+    /// Ends the leadership and fails every request that still waits.
+    pub(super) fn end(self) {
+        self.proposals.abandon();
+        self.foragers.end();
+    }
+
+    pub(super) fn epoch(&self) -> Epoch {
+        self.context.epoch
+    }
+
+    pub(super) fn term(&self) -> u64 {
+        self.epoch().0 & ((1 << TERM_BITS) - 1)
+    }
+
+    pub(super) fn session_of(&self, forager: ForagerNo) -> Option<SessionId> {
+        self.foragers.sessions().of(forager).map(|session| session.id)
+    }
+
+    pub(super) fn incarnation_of(&self, id: SessionId) -> Option<Incarnation> {
+        self.foragers.sessions().by_id(id).map(|session| session.incarnation)
+    }
+
+    /// Time until [`flush`](Self::flush) must run to propose reported starts.
+    pub(super) fn starts_due_in(&self) -> Option<Duration> {
+        self.foragers.starts_due_in()
+    }
+
+    /// Whether the caller must run a quorum read.
+    pub(super) fn start_quorum_check(&mut self) -> bool {
+        self.quorum_check.start()
+    }
+
+    pub(super) fn pass_quorum_check(&mut self) {
+        self.quorum_check.pass();
+    }
+
+    pub(super) fn accepts_requests(&self) -> bool {
+        self.proposals.queued() < MAX_QUEUED
+    }
+
+    pub(super) fn on_request(&mut self, request: Request) {
+        self.proposals.queue(Item { commands: request.commands, origin: Origin::Client(request.answer) });
+    }
+
+    pub(super) fn on_session_closed(&mut self, id: SessionId) {
+        self.foragers.on_session_closed(id);
+    }
+
+    pub(super) fn on_message(&mut self, connection: &mut Connection, message: ForagerMessage) {
+        match message {
+            ForagerMessage::Hello(Hello { epoch_seen, .. })
+            | ForagerMessage::Heartbeat(Heartbeat { epoch_seen, .. })
+                if epoch_seen > self.epoch() =>
+            {
+                self.on_higher_epoch(connection);
+            }
+            ForagerMessage::Hello(hello) => {
+                if self.foragers.on_hello(connection, hello, &mut self.proposals) {
+                    self.planner.request_decision();
+                }
+            }
+            ForagerMessage::Heartbeat(heartbeat) => {
+                self.foragers.on_heartbeat(connection, &heartbeat, self.planner.in_flight());
+            }
+            report @ (ForagerMessage::Accept(_)
+            | ForagerMessage::Reject(_)
+            | ForagerMessage::Result(_)
+            | ForagerMessage::Cancelled(_)
+            | ForagerMessage::Returned(_)
+            | ForagerMessage::Log(_)) => self.foragers.on_report(connection.id(), report, &mut self.proposals),
+        }
+    }
+
+    /// One broken forager must not depose a leader, so a quorum read decides whether the higher epoch is real.
+    fn on_higher_epoch(&mut self, connection: &mut Connection) {
+        let epoch = self.epoch();
+        self.context.shared.metrics.stale_message("higher_epoch");
+        self.foragers.on_session_closed(connection.id());
+        tracing::error!(epoch = epoch.0, "forager reported a higher epoch; confirming leadership with a quorum");
+        let reason = format!("this forager has seen a higher epoch than the leader's epoch {epoch}").into();
+        connection.queue(Refused { reason, retry: true });
+        self.quorum_check.require();
+    }
+
+    /// Detects a suspended machine or a stalled task. Must be called in every iteration of the task's loop.
+    pub(super) fn check_clocks(&mut self) -> Result<(), Loss> {
+        if self.context.clock.suspended() > MAX_SUSPENSION {
+            return Err(Loss::Suspended);
+        }
+        self.foragers.allow_for_stall();
+        Ok(())
+    }
+
+    /// Runs the checks that depend only on time.
+    pub(super) fn tick(&mut self) {
+        self.planner.request_sweep();
+        // A partitioned leader receives no message that deposes it.
+        if self.context.shared.replica.quorum_acked().is_some_and(|ago| ago > QUORUM_SILENT) {
+            self.quorum_check.require();
+        }
+        self.foragers.tick();
+    }
+
+    /// Waits until a proposal is applied or fails. Cancel safe.
+    pub(super) async fn next_settled(&mut self) -> Settled {
+        self.proposals.next_settled().await
+    }
+
+    pub(super) fn on_settled(&mut self, Settled { number, items, proposed_at, result }: Settled) -> Result<(), Loss> {
+        self.planner.settle(number);
+        self.planner.request_decision();
+        match result {
+            Ok(outcome) if matches!(outcome.answers.first(), Some(Err(Refusal::StaleEpoch { .. }))) => {
+                fail_all(items, ProposeFailure::NotLeading);
+                Err(Loss::StaleEpoch)
+            }
+            Ok(outcome) => {
+                self.on_applied(items, proposed_at, &outcome);
+                Ok(())
+            }
+            // The log rejected the entry, for example after an election timeout without a quorum, but no other leader is
+            // known. Stepping down would make every forager send a new hello and restart all heartbeat deadlines.
+            Err(ProposeError::NotLeading { leader: None }) => {
+                self.proposals.requeue(items);
+                self.quorum_check.require();
+                Ok(())
+            }
+            Err(error @ ProposeError::OutcomeUnknown) => {
+                fail_all(items, ProposeFailure::OutcomeUnknown);
+                Err(Loss::Proposal(error))
+            }
+            Err(error @ (ProposeError::NotLeading { .. } | ProposeError::TooLarge { .. } | ProposeError::Stopped)) => {
+                fail_all(items, ProposeFailure::NotLeading);
+                Err(Loss::Proposal(error))
+            }
+        }
+    }
+
+    fn on_applied(&mut self, items: Vec<Item>, proposed_at: Duration, outcome: &Outcome) {
+        let now = self.context.clock.monotonic();
+        self.context.shared.metrics.commit_latency(now.saturating_sub(proposed_at));
+        self.foragers.on_events(&outcome.events, now);
+        let mut answers = outcome.answers.iter();
+        for item in items {
+            let own: Vec<_> = answers.by_ref().take(item.commands.len()).cloned().collect();
+            match item.origin {
+                Origin::Internal | Origin::Planner => {}
+                Origin::Client(answer) => {
+                    let _ = answer.send(Ok(own)); // the client may be gone
+                }
+                Origin::Results(forager, attempts) => self.foragers.on_results_applied(forager, &attempts),
+                Origin::Registration(id) => {
+                    self.foragers.on_registration_applied(id, own.into_iter().next(), &mut self.proposals);
+                }
+            }
+        }
+    }
+
+    /// Proposes queued commands and new decisions until the pipeline is full, then dispatches the applied state.
+    pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), Loss> {
+        // This must also run during a quorum check: overdue starts would wake the task in a busy loop.
+        self.foragers.queue_due_starts(&mut self.proposals);
+        if self.quorum_check.is_pending() {
+            return Ok(());
+        }
+        while self.proposals.has_room() {
+            let number = self.proposals.next_number();
+            let mut items = self.proposals.take(self.context.shared.config.limits.limits().entry_bytes as usize / 2);
+            self.planner.plan(&self.context, self.foragers.liveness(), number, &mut items);
+            if items.is_empty() && !self.needs_clock_entry() {
+                break;
+            }
+            self.propose(number, items).await?;
+        }
+        debug_assert!(self.planner.in_flight().len() <= self.proposals.pending(), "only proposals are in flight");
+        self.foragers.dispatch(connections, self.planner.in_flight(), &mut self.proposals);
+        Ok(())
+    }
+
+    /// Whether a timer in the state is due, and only an empty entry would advance the state's clocks.
+    fn needs_clock_entry(&self) -> bool {
+        let now = self.context.clock.now();
+        self.proposals.is_idle() && self.context.read(|state| state.is_due(now.wall, now.elapsed))
+    }
+
+    async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), Loss> {
+        let Context { shared, epoch, clock } = &self.context;
+        let now = clock.now();
+        let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).collect();
+        let entry = Entry { epoch: *epoch, wall: now.wall, elapsed: now.elapsed, commands };
+        match shared.replica.propose(&entry).await {
+            Ok(pending) => {
+                #[cfg(planted_bugs)]
+                self.foragers.send_uncommitted(&entry.commands, self.planner.in_flight());
+                self.proposals.track(number, items, clock.monotonic(), pending);
+            }
+            Err(error) => {
+                self.planner.settle(number);
+                fail_all(items, ProposeFailure::NotLeading);
+                if !matches!(error, ProposeError::TooLarge { .. }) {
+                    return Err(Loss::Proposal(error));
+                }
+                tracing::error!(%error, "entry too large; dropping its commands");
+            }
+        }
+        // The replica may have failed while this task was waiting.
+        if shared.replica.has_failed() { Err(Loss::ReplicaFailed) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,89 @@
+//! Records when each forager was last seen. The scheduler uses this to declare foragers suspect or lost.
+
+use std::collections::BTreeMap;
+use std::sync::PoisonError;
+use std::time::Duration;
+
+use antfarm_model::{Elapsed, ForagerNo, Incarnation};
+use antfarm_planted::{Bug, planted};
+use antfarm_scheduler::{Contact, Liveness, stall};
+
+use super::context::Context;
+use super::sessions::Session;
+
+pub(super) struct LivenessTracker {
+    liveness: Liveness,
+    /// Boot time of the leader task's previous iteration.
+    last_iteration: Duration,
+}
+
+impl LivenessTracker {
+    /// Starts every heartbeat deadline at the start of the leadership.
+    pub(super) fn new(context: &Context) -> Self {
+        let mut liveness = Liveness { since: context.clock.started_at(), contacts: BTreeMap::new() };
+        if planted(Bug::SilenceSurvivesOffice)
+            && let Some((former, _)) = &*context.shared.liveness.read().unwrap_or_else(PoisonError::into_inner)
+        {
+            liveness.clone_from(former);
+        }
+        Self { liveness, last_iteration: context.clock.boot_time() }
+    }
+
+    pub(super) fn current(&self) -> &Liveness {
+        &self.liveness
+    }
+
+    /// A new incarnation counts as seen now, even if its session has closed, so that its lease does not expire early.
+    pub(super) fn registered(&mut self, forager: ForagerNo, incarnation: Incarnation, now: Elapsed) {
+        let contact = Contact { incarnation, heard_at: now, broken_at: Some(now), draining: false };
+        self.liveness.contacts.insert(forager, contact);
+    }
+
+    pub(super) fn connected(&mut self, session: Session, draining: bool, now: Elapsed) {
+        let contact = Contact { incarnation: session.incarnation, heard_at: now, broken_at: None, draining };
+        self.liveness.contacts.insert(session.forager, contact);
+    }
+
+    pub(super) fn disconnected(&mut self, forager: ForagerNo, now: Elapsed) {
+        if let Some(contact) = self.liveness.contacts.get_mut(&forager) {
+            contact.broken_at.get_or_insert(now);
+        }
+    }
+
+    pub(super) fn seen(&mut self, forager: ForagerNo, now: Elapsed) {
+        if let Some(contact) = self.liveness.contacts.get_mut(&forager) {
+            contact.heard_at = now;
+        }
+    }
+
+    pub(super) fn draining(&mut self, forager: ForagerNo) {
+        if let Some(contact) = self.liveness.contacts.get_mut(&forager) {
+            contact.draining = true;
+        }
+    }
+
+    /// Extends all heartbeat deadlines if the leader itself stalled since the previous call. The task runs at least once
+    /// per tick, so a gap longer than a tick plus a heartbeat interval is a stall.
+    pub(super) fn allow_for_stall(&mut self, Context { shared, clock, .. }: &Context) {
+        let longest_gap = shared.config.scheduler.tick.to_std() + shared.config.lease.heartbeat.to_std();
+        let now = clock.boot_time();
+        let previous = std::mem::replace(&mut self.last_iteration, now);
+        if let Some(stall) = stall(previous, now, longest_gap) {
+            tracing::warn!(%stall, "leader stalled; extending heartbeat deadlines");
+            self.liveness.forgive(stall, clock.now().elapsed);
+        }
+    }
+
+    /// Publishes a copy for the HTTP API.
+    pub(super) fn publish(&self, context: &Context) {
+        let copy = Some((self.liveness.clone(), context.clock.now()));
+        *context.shared.liveness.write().unwrap_or_else(PoisonError::into_inner) = copy;
+    }
+
+    /// Removes the published copy.
+    pub(super) fn unpublish(context: &Context) {
+        if !planted(Bug::SilenceSurvivesOffice) {
+            *context.shared.liveness.write().unwrap_or_else(PoisonError::into_inner) = None;
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! Holds the leader's messages until its next dispatch.
+
+use antfarm_protocol::QueenMessage;
+
+use super::connections::Connections;
+use crate::sessions::SessionId;
+
+/// Messages wait here during a quorum check, and are dropped if the leadership ends.
+#[derive(Default)]
+pub(super) struct Outbox(Vec<(SessionId, QueenMessage)>);
+
+impl Outbox {
+    pub(super) fn push(&mut self, id: SessionId, message: impl Into<QueenMessage>) {
+        self.0.push((id, message.into()));
+    }
+
+    /// Moves the messages to their connections, in order. Messages for closed connections are dropped.
+    pub(super) fn flush(&mut self, connections: &mut Connections) {
+        for (id, message) in std::mem::take(&mut self.0) {
+            if let Some(connection) = connections.get_mut(id) {
+                connection.queue(message);
+            }
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Adds the scheduler's decisions to each proposal.
+
+use antfarm_scheduler::{Budget, Command, InFlight, Liveness, decide, foresee};
+
+use super::context::Context;
+use super::proposals::{Item, Origin};
+
+pub(super) struct Planner {
+    /// The effects of proposals that are not applied yet, so that nothing is decided twice.
+    in_flight: InFlight,
+    /// An input of `decide` changed since it last ran.
+    dirty: bool,
+    /// The next decision also looks for suspect and lost foragers.
+    sweep: bool,
+}
+
+impl Planner {
+    pub(super) fn new() -> Self {
+        Self { in_flight: InFlight::default(), dirty: true, sweep: true }
+    }
+
+    pub(super) fn in_flight(&self) -> &InFlight {
+        &self.in_flight
+    }
+
+    pub(super) fn request_decision(&mut self) {
+        self.dirty = true;
+    }
+
+    pub(super) fn request_sweep(&mut self) {
+        self.dirty = true;
+        self.sweep = true;
+    }
+
+    /// Appends decisions to the items of proposal `number`. All of them count as in flight until it is settled.
+    pub(super) fn plan(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &mut Vec<Item>) {
+        // Queued items come first, so that a slot that one of them frees can be reused in the same entry.
+        for item in &*items {
+            self.add_in_flight(context, number, item);
+        }
+        if let Some(decided) = self.decide(context, liveness) {
+            self.add_in_flight(context, number, &decided);
+            items.push(decided);
+        }
+        let foreseen = self.foresee(context, liveness, number, items);
+        items.extend(foreseen);
+    }
+
+    /// Forgets a proposal that was applied or has failed.
+    pub(super) fn settle(&mut self, number: u64) {
+        self.in_flight.settle(number);
+    }
+
+    fn add_in_flight(&mut self, context: &Context, number: u64, item: &Item) {
+        context.read(|state| self.in_flight.add(number, state, &item.commands));
+    }
+
+    fn decide(&mut self, context: &Context, liveness: &Liveness) -> Option<Item> {
+        if !std::mem::take(&mut self.dirty) {
+            return None;
+        }
+        let budget = Budget { sweep: std::mem::take(&mut self.sweep), ..Budget::default() };
+        let (now, policy) = (context.clock.now(), context.shared.config.policy());
+        decision(context.read(|state| decide(state, &self.in_flight, now, liveness, &policy, budget)))
+    }
+
+    /// Assigns the instances that `items` will make ready, which saves a commit per level of a graph.
+    fn foresee(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &[Item]) -> Option<Item> {
+        if items.is_empty() {
+            return None;
+        }
+        let commands: Vec<&Command> = items.iter().flat_map(|item| &item.commands).collect();
+        let now = context.clock.now();
+        decision(context.read(|state| {
+            let foreseen = foresee(state, &self.in_flight, number, now, liveness, &commands);
+            self.in_flight.add_foreseen(number, state, &foreseen);
+            foreseen.commands
+        }))
+    }
+}
+
+fn decision(commands: Vec<Command>) -> Option<Item> {
+    (!commands.is_empty()).then_some(Item { commands, origin: Origin::Planner })
+}

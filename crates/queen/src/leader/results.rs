@@ -1,0 +1,127 @@
+//! Tracks the starts and results that foragers report until they are committed.
+//!
+//! A result here is any report that ends an attempt, including a rejection, a cancellation or a return.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use antfarm_model::ForagerNo;
+use antfarm_protocol::AttemptRef;
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, InstanceState, State};
+
+use super::clock::Clock;
+use super::context::Context;
+use super::convert;
+use super::proposals::{Item, Origin, Proposals};
+use super::sessions::Session;
+use crate::config::Size;
+use crate::sessions::SessionId;
+
+/// How long a start waits for its result, which makes it redundant, or for another entry to join. An entry with only
+/// starts would delay the results behind it by one sync.
+const START_DELAY: Duration = Duration::from_millis(2);
+
+#[derive(Default)]
+pub(super) struct ResultTracker {
+    /// Reported starts that are not queued for proposal yet.
+    starts: BTreeSet<(ForagerNo, AttemptId)>,
+    /// The monotonic time by which `starts` must be queued.
+    starts_due: Option<Duration>,
+    /// Results that are queued or proposed, each with the session that reported it last.
+    uncommitted: BTreeMap<(ForagerNo, AttemptId), SessionId>,
+}
+
+/// When a result may be confirmed to its forager.
+#[must_use]
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Confirm {
+    /// The state has no use for the result, so it was discarded.
+    Now,
+    AfterCommit,
+}
+
+impl ResultTracker {
+    pub(super) fn record_start(&mut self, clock: &Clock, forager: ForagerNo, attempt: AttemptId) {
+        self.starts_due.get_or_insert_with(|| clock.monotonic() + START_DELAY);
+        self.starts.insert((forager, attempt));
+    }
+
+    pub(super) fn starts_due_in(&self, clock: &Clock) -> Option<Duration> {
+        self.starts_due.map(|due| due.saturating_sub(clock.monotonic()))
+    }
+
+    /// Queues the recorded starts if their delay is over or an entry is about to be proposed anyway.
+    pub(super) fn queue_due_starts(&mut self, clock: &Clock, proposals: &mut Proposals) {
+        if self.starts_due.take_if(|due| proposals.queued() > 0 || *due <= clock.monotonic()).is_none() {
+            return;
+        }
+        let mut commands: Vec<Command> = Vec::new();
+        for (forager, attempt) in std::mem::take(&mut self.starts) {
+            let started = Command::Started { forager, attempts: attempt.into() };
+            if !commands.last_mut().is_some_and(|last| last.join(&started)) {
+                commands.push(started);
+            }
+        }
+        for command in commands {
+            proposals.queue(Item { commands: vec![command], origin: Origin::Internal });
+        }
+    }
+
+    /// Queues the command that ends an attempt, at most once however often the forager repeats its report.
+    ///
+    /// A leader has applied every assignment that was ever sent. If the state does not expect this result now, it never
+    /// will, so the result is discarded without a log entry.
+    pub(super) fn record_result(
+        &mut self,
+        context: &Context,
+        session: Session,
+        attempt: AttemptRef,
+        command: Command,
+        proposals: &mut Proposals,
+    ) -> Confirm {
+        let (forager, id) = (session.forager, convert::attempt_id(attempt));
+        self.starts.remove(&(forager, id));
+        if !context.read(|state| state.holder(&id) == Some(forager) || accepts_late_result(state, &id)) {
+            return Confirm::Now;
+        }
+        if self.uncommitted.insert((forager, id), session.id).is_none() {
+            proposals.queue_result(forager, attempt, command);
+        }
+        Confirm::AfterCommit
+    }
+
+    /// Stops tracking committed results. Returns them grouped by the session that awaits the confirmation.
+    pub(super) fn settle(&mut self, forager: ForagerNo, attempts: &[AttemptRef]) -> Vec<(SessionId, Vec<AttemptRef>)> {
+        let reported = attempts.iter().filter_map(|attempt| {
+            let id = self.uncommitted.remove(&(forager, convert::attempt_id(*attempt)))?;
+            Some((id, *attempt))
+        });
+        let mut groups: Vec<(SessionId, Vec<AttemptRef>)> = Vec::new();
+        for (id, attempt) in reported {
+            match groups.last_mut().filter(|(last, _)| *last == id) {
+                Some((_, group)) => group.push(attempt),
+                None => groups.push((id, vec![attempt])),
+            }
+        }
+        groups
+    }
+}
+
+/// Whether the result of a closed attempt would still be accepted, because its instance waits for a decision.
+pub(super) fn accepts_late_result(state: &State, id: &AttemptId) -> bool {
+    state.instance(id.instance).is_some_and(|(_, instance)| {
+        instance.state == InstanceState::NeedsDecision
+            && instance.closed.last().is_some_and(|last| last.fence == id.fence)
+    })
+}
+
+/// Turns an oversized result into a failure. The leader does not rely on the forager's own limit.
+pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> AttemptOutcome {
+    if let AttemptOutcome::Succeeded { result } = &outcome
+        && result.len() as u64 > limit.0
+    {
+        let message = format!("the forager sent a result of {} bytes, and at most {limit} are accepted", result.len());
+        return AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message: message.into() };
+    }
+    outcome
+}

@@ -1,0 +1,347 @@
+//! The event loop that starts, drives and ends leaderships.
+//!
+//! A replica failure, such as a failed sync, ends the leadership as a whole. The process exits soon afterwards, but this
+//! task may run first, so it checks for a failure before it handles an event and before it sends anything.
+
+use std::time::Duration;
+
+use antfarm_model::Epoch;
+use antfarm_protocol::{ForagerMessage, HeartbeatAck};
+use antfarm_replication::{Leadership as Hint, NotLeading, Office as Confirmation};
+use tokio::sync::{mpsc, watch};
+use tokio::time::MissedTickBehavior;
+
+use super::connections::Connections;
+use super::context::Context;
+use super::leadership::{Leadership, Loss};
+use super::proposals::Settled;
+use super::{convert, welcome};
+use crate::proposal_queue::{ProposeFailure, Request};
+use crate::sessions::{MAX_QUEUED_EVENTS, SessionEvent, SessionId};
+use crate::shared::Shared;
+
+/// Most requests, or session events, that one iteration takes before it proposes and dispatches.
+const MAX_PER_ITERATION: usize = 1_024;
+
+/// Delay before a failed quorum read is retried.
+const QUORUM_READ_RETRY: Duration = Duration::from_millis(5);
+
+/// The channels that the leader task reads.
+pub(crate) struct Inputs {
+    pub(crate) requests: mpsc::Receiver<Request>,
+    pub(crate) session_events: mpsc::Receiver<SessionEvent>,
+    /// The task ends when this becomes true or its sender is dropped.
+    pub(crate) stop: watch::Receiver<bool>,
+}
+
+/// Runs the leader task until it is stopped.
+pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
+    let mut hint = shared.replica.leadership();
+    let mut members = shared.replica.members();
+    let mut tick = tokio::time::interval(shared.config.scheduler.tick.to_std());
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (quorum_reads, mut quorum_read) = mpsc::channel(1);
+    let mut task = Task {
+        shared,
+        connections: Connections::default(),
+        leadership: None,
+        last_epoch: None,
+        hint: Hint::Following { leader: None },
+        reading_quorum: false,
+        quorum_reads,
+    };
+    let mut events = Vec::new();
+    loop {
+        let starts_due_in = task.leadership.as_ref().and_then(Leadership::starts_due_in);
+        let current = *hint.borrow_and_update();
+        task.follow_hint(current);
+        let wakeup = tokio::select! {
+            biased;
+            _ = inputs.stop.wait_for(|stop| *stop) => break,
+            _ = hint.changed() => Wakeup::HintChanged,
+            Ok(()) = members.changed() => Wakeup::MembersChanged,
+            Some(result) = quorum_read.recv() => Wakeup::QuorumRead(result),
+            _ = tick.tick() => Wakeup::Tick,
+            settled = next_settled(task.leadership.as_mut()) => Wakeup::Settled(settled),
+            () = tokio::time::sleep(starts_due_in.unwrap_or_default()), if starts_due_in.is_some() => Wakeup::StartsDue,
+            _ = inputs.session_events.recv_many(&mut events, MAX_PER_ITERATION) => Wakeup::SessionEvents,
+            Some(request) = inputs.requests.recv(), if task.accepts_requests() => Wakeup::Request(request),
+        };
+        task.step_down_if_failed();
+        match wakeup {
+            Wakeup::HintChanged | Wakeup::StartsDue => {}
+            Wakeup::MembersChanged => task.announce_members(),
+            Wakeup::QuorumRead(result) => task.on_quorum_read(result).await,
+            Wakeup::Tick => task.tick(&mut inputs.session_events),
+            Wakeup::Settled(settled) => task.on_settled(settled),
+            Wakeup::SessionEvents => events.drain(..).for_each(|event| task.on_session_event(event)),
+            Wakeup::Request(request) => task.on_request(request),
+        }
+        task.drain_requests(&mut inputs.requests);
+        task.check_clocks();
+        task.flush().await;
+    }
+    task.step_down();
+}
+
+async fn next_settled(leadership: Option<&mut Leadership>) -> Settled {
+    match leadership {
+        Some(leadership) => leadership.next_settled().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Why the loop woke up.
+enum Wakeup {
+    HintChanged,
+    MembersChanged,
+    QuorumRead(Result<Confirmation, NotLeading>),
+    Tick,
+    Settled(Settled),
+    StartsDue,
+    SessionEvents,
+    Request(Request),
+}
+
+struct Task {
+    shared: Shared,
+    connections: Connections,
+    leadership: Option<Leadership>,
+    /// The last epoch in which this queen was leader.
+    last_epoch: Option<Epoch>,
+    /// The replica's latest hint about the leader. It triggers quorum reads and never grants authority.
+    hint: Hint,
+    reading_quorum: bool,
+    quorum_reads: mpsc::Sender<Result<Confirmation, NotLeading>>,
+}
+
+impl Task {
+    fn follow_hint(&mut self, hint: Hint) {
+        match (self.leadership.as_ref().map(Leadership::term), hint) {
+            (Some(own), Hint::Leading { term }) if own == term => {}
+            (Some(_), Hint::Leading { .. } | Hint::Following { .. }) => self.step_down(),
+            (None, Hint::Leading { .. }) => {}
+            (None, Hint::Following { leader }) => {
+                // A forager that has no session with the new leader then connects to it at once.
+                if self.hint != hint && leader.is_some() {
+                    self.announce_leader();
+                }
+            }
+        }
+        self.hint = hint;
+        let needs_read = match &mut self.leadership {
+            Some(leadership) => leadership.start_quorum_check(),
+            None => matches!(hint, Hint::Leading { .. }) && !self.shared.replica.has_failed(),
+        };
+        if needs_read {
+            self.start_quorum_read();
+        }
+    }
+
+    /// Asks a quorum whether this queen is the leader, unless such a read is already running.
+    fn start_quorum_read(&mut self) {
+        if std::mem::replace(&mut self.reading_quorum, true) {
+            return;
+        }
+        let (replica, results) = (self.shared.replica.clone(), self.quorum_reads.clone());
+        self.shared.env.spawn(async move {
+            let result = replica.open_office().await;
+            if result.is_err() {
+                tokio::time::sleep(QUORUM_READ_RETRY).await;
+            }
+            let _ = results.send(result).await; // the task may have ended
+        });
+    }
+
+    async fn on_quorum_read(&mut self, result: Result<Confirmation, NotLeading>) {
+        self.reading_quorum = false;
+        match (result, &mut self.leadership) {
+            (Ok(confirmation), Some(leadership)) if leadership.epoch() == confirmation.epoch => {
+                leadership.pass_quorum_check();
+            }
+            (Ok(confirmation), _) => {
+                self.step_down();
+                self.become_leader(confirmation).await;
+            }
+            (Err(error), Some(_)) => self.lose(&Loss::Unconfirmed(error)),
+            (Err(_), None) => {}
+        }
+    }
+
+    async fn become_leader(&mut self, Confirmation { epoch, cause, .. }: Confirmation) {
+        match Context::establish(&self.shared, epoch, self.last_epoch == Some(epoch)).await {
+            Ok(context) => {
+                tracing::info!(epoch = epoch.0, %cause, "became leader");
+                self.last_epoch = Some(epoch);
+                self.shared.metrics.leader_changed();
+                self.shared.metrics.elected(cause);
+                self.shared.metrics.set_leader_epoch(Some(epoch));
+                self.leadership = Some(Leadership::new(context));
+                self.announce_leader();
+            }
+            Err(error) => tracing::debug!(%error, "cannot start leading"),
+        }
+    }
+
+    fn step_down_if_failed(&mut self) {
+        if self.leadership.is_some() && self.shared.replica.has_failed() {
+            self.lose(&Loss::ReplicaFailed);
+        }
+    }
+
+    fn lose(&mut self, loss: &Loss) {
+        tracing::warn!(cause = %loss, "lost leadership");
+        self.step_down();
+    }
+
+    fn step_down(&mut self) {
+        let Some(leadership) = self.leadership.take() else { return };
+        leadership.end();
+        self.shared.metrics.set_leader_epoch(None);
+        if self.shared.replica.has_failed() {
+            self.connections.discard_unsent();
+        }
+        self.announce_leader();
+    }
+
+    fn tick(&mut self, events: &mut mpsc::Receiver<SessionEvent>) {
+        // Queued heartbeats come first, or they would count as missed.
+        for _ in 0..MAX_QUEUED_EVENTS {
+            let Ok(event) = events.try_recv() else { break };
+            self.on_session_event(event);
+        }
+        if let Some(leadership) = &mut self.leadership {
+            leadership.tick();
+        }
+    }
+
+    fn on_settled(&mut self, settled: Settled) {
+        if let Some(leadership) = &mut self.leadership
+            && let Err(loss) = leadership.on_settled(settled)
+        {
+            self.lose(&loss);
+        }
+    }
+
+    fn check_clocks(&mut self) {
+        let Some(Err(loss)) = self.leadership.as_mut().map(Leadership::check_clocks) else { return };
+        tracing::error!(cause = %loss, "stepping down");
+        let replica = self.shared.replica.clone();
+        self.shared.env.spawn(async move {
+            if let Err(error) = replica.transfer(None).await {
+                tracing::warn!(%error, "leadership transfer failed");
+            }
+        });
+        self.step_down();
+    }
+
+    /// While this is false, requests stay in the bounded proposal queue.
+    fn accepts_requests(&self) -> bool {
+        self.leadership.as_ref().is_none_or(Leadership::accepts_requests)
+    }
+
+    /// Runs in every iteration, so that a flood of forager reports cannot starve clients.
+    fn drain_requests(&mut self, requests: &mut mpsc::Receiver<Request>) {
+        for _ in 0..MAX_PER_ITERATION {
+            if !self.accepts_requests() {
+                return;
+            }
+            let Ok(request) = requests.try_recv() else { return };
+            self.on_request(request);
+        }
+    }
+
+    fn on_request(&mut self, request: Request) {
+        match &mut self.leadership {
+            Some(leadership) => leadership.on_request(request),
+            None => {
+                let _ = request.answer.send(Err(ProposeFailure::NotLeading)); // the client may be gone
+            }
+        }
+    }
+
+    fn on_session_event(&mut self, event: SessionEvent) {
+        match event {
+            SessionEvent::Opened(id, sender) => self.connections.open(id, sender),
+            SessionEvent::Closed(id) => self.close(id),
+            SessionEvent::Received(id, messages, _permit) => {
+                for message in messages {
+                    self.on_message(id, message);
+                }
+            }
+            SessionEvent::LogRequested(forager, attempt, answer) => {
+                let id = self.leadership.as_ref().and_then(|leadership| leadership.session_of(forager));
+                if let Some(connection) = id.and_then(|id| self.connections.get_mut(id)) {
+                    connection.request_log(convert::attempt_ref(attempt), answer);
+                }
+            }
+        }
+    }
+
+    fn close(&mut self, id: SessionId) {
+        self.connections.close(id);
+        if let Some(leadership) = &mut self.leadership {
+            leadership.on_session_closed(id);
+        }
+    }
+
+    fn on_message(&mut self, id: SessionId, message: ForagerMessage) {
+        let Some(connection) = self.connections.get_mut(id) else { return };
+        match (message, &mut self.leadership) {
+            (ForagerMessage::Log(log), _) => connection.on_log(&log),
+            (message, Some(leadership)) => leadership.on_message(connection, message),
+            (ForagerMessage::Hello(_), None) => connection.queue(welcome::from_follower(&self.shared)),
+            (ForagerMessage::Heartbeat(heartbeat), None) => {
+                let sequence = heartbeat.sequence;
+                connection.queue(HeartbeatAck { epoch: None, incarnation: None, sequence, lease_ms: None });
+            }
+            // A report to a former leader. The forager resends it to the next one.
+            (report, None) => self.shared.metrics.stale_message(report.type_name()),
+        }
+    }
+
+    fn announce_leader(&mut self) {
+        let welcome = match &self.leadership {
+            Some(leadership) => welcome::from_leader(&self.shared, leadership.epoch(), None),
+            None => welcome::from_follower(&self.shared),
+        };
+        for connection in self.connections.iter_mut() {
+            connection.queue(welcome.clone());
+        }
+        self.send();
+    }
+
+    /// Foragers connect to the members listed in their latest welcome. A leader skips unregistered foragers, which get
+    /// the list when they register.
+    fn announce_members(&mut self) {
+        for connection in self.connections.iter_mut() {
+            match &self.leadership {
+                Some(leadership) => {
+                    if let Some(incarnation) = leadership.incarnation_of(connection.id()) {
+                        connection.queue(welcome::from_leader(&self.shared, leadership.epoch(), Some(incarnation)));
+                    }
+                }
+                None => connection.queue(welcome::from_follower(&self.shared)),
+            }
+        }
+        self.send();
+    }
+
+    async fn flush(&mut self) {
+        if let Some(leadership) = &mut self.leadership
+            && let Err(loss) = leadership.flush(&mut self.connections).await
+        {
+            self.lose(&loss);
+        }
+        self.send();
+    }
+
+    /// The only place where messages leave for foragers.
+    fn send(&mut self) {
+        self.step_down_if_failed();
+        for id in self.connections.send() {
+            tracing::warn!("forager is not reading its messages; closing the session");
+            self.close(id);
+        }
+    }
+}

@@ -8,6 +8,7 @@ use std::time::Duration;
 use antfarm_env::{Env, Net};
 use antfarm_model::Limits;
 use antfarm_storage::{DataFolderLock, Disk};
+use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::config::ForagerConfig;
@@ -48,6 +49,28 @@ impl Forager {
     ///
     /// `disk` holds journal, epoch and ledgers; the keeper and programs get folders of the operating system's under `data_dir`.
     pub async fn start(
+        env: Env,
+        disk: Arc<dyn Disk>,
+        net: Net,
+        host: Host,
+        config: ForagerConfig,
+    ) -> Result<ForagerHandle, StartError> {
+        Self::start_boxed(env, disk, net, host, config).await
+    }
+
+    /// Keeps the forager's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
+    #[inline(never)]
+    fn start_boxed(
+        env: Env,
+        disk: Arc<dyn Disk>,
+        net: Net,
+        host: Host,
+        config: ForagerConfig,
+    ) -> BoxFuture<'static, Result<ForagerHandle, StartError>> {
+        Box::pin(Self::recover_and_spawn(env, disk, net, host, config))
+    }
+
+    async fn recover_and_spawn(
         env: Env,
         disk: Arc<dyn Disk>,
         net: Net,

@@ -8,6 +8,7 @@ use antfarm_model::MemberId;
 use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine};
+use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
 
 use crate::api;
@@ -76,7 +77,21 @@ impl Queen {
         let (replicated, theirs, peers) = (config.replica(), consensus.clone(), net.clone());
         let replica = consensus
             .within(async move { Replica::start::<R>(replicated, theirs, peers, engine, disk, &snapshots).await });
-        let replica = replica.await?;
+        start_services(env, net, log, replica.await?, config).await
+    }
+}
+
+/// Starts the leader task and the HTTP server. The future is boxed so that their code is generated in this crate only:
+/// the body of an `async fn` is compiled in every crate that polls it.
+#[inline(never)]
+fn start_services(
+    env: Env,
+    net: Net,
+    log: Arc<dyn LogEngine>,
+    replica: Replica,
+    config: QueenConfig,
+) -> BoxFuture<'static, Result<QueenHandle, StartError>> {
+    Box::pin(async move {
         let listener = net
             .listen(&config.http)
             .await
@@ -109,7 +124,7 @@ impl Queen {
         });
         env.spawn(api::serve(shared.clone(), listener, stop.subscribe()));
         Ok(QueenHandle { shared, http_address, stop, leader_ended })
-    }
+    })
 }
 
 impl QueenHandle {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use antfarm_env::{Env, Stream};
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
+use futures_util::future::BoxFuture;
 use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::{mpsc, watch};
 
@@ -48,6 +49,16 @@ const REPORTS: usize = 1_024;
 /// It makes a session of its own and becomes the parent of all orphans below it. When this returns, the process has to end:
 /// with it ends everything that it keeps.
 pub async fn run_keeper(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
+    run_boxed(env, data, exit_with).await
+}
+
+/// Keeps the keeper's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
+#[inline(never)]
+fn run_boxed(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> BoxFuture<'static, Result<(), KeeperError>> {
+    Box::pin(run(env, data, exit_with))
+}
+
+async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
     let parent = match exit_with.map(Held::marked) {
         None => None,
         Some(Some(parent)) => Some(parent),

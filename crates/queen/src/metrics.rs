@@ -109,21 +109,34 @@ impl Metrics {
         let status = replica.status();
         let counters = &self.0;
         let mut page = Page::default();
-        page.counter("antfarm_leader_changes_total", "Leaderships that this queen has seen begin.");
+        page.counter("antfarm_leader_changes_total", "Times this queen became leader.");
         page.value(&[], counters.leader_changes.load(Ordering::Relaxed));
         page.family("antfarm_elections_total", "Elections that this queen won.", "cause", &counters.elections);
-        page.family("antfarm_assignments_total", "Attempts that were opened.", "class", &counters.assignments);
-        page.family("antfarm_results_total", "Instances that came to an end.", "outcome", &counters.results);
-        page.family("antfarm_rejects_total", "Attempts that foragers would not run.", "reason", &counters.rejects);
-        page.family("antfarm_reissues_total", "Instances that got another attempt.", "cause", &counters.reissues);
-        page.family("antfarm_stale_messages_total", "Messages that were too old.", "type", &counters.stale_messages);
-        page.histogram("antfarm_assign_latency_seconds", "From ready to sent.", &counters.assign_latency);
-        page.histogram("antfarm_commit_latency_seconds", "From proposed to applied.", &counters.commit_latency);
-        page.gauge("antfarm_is_leader", "Whether this queen leads, as a quorum confirmed.");
+        page.family("antfarm_assignments_total", "Attempts assigned to foragers.", "class", &counters.assignments);
+        page.family("antfarm_results_total", "Instances that finished.", "outcome", &counters.results);
+        page.family("antfarm_rejects_total", "Attempts rejected by foragers.", "reason", &counters.rejects);
+        page.family("antfarm_reissues_total", "Instances reissued as a new attempt.", "cause", &counters.reissues);
+        page.family(
+            "antfarm_stale_messages_total",
+            "Stale forager messages ignored.",
+            "type",
+            &counters.stale_messages,
+        );
+        page.histogram(
+            "antfarm_assign_latency_seconds",
+            "Time from an instance becoming ready to its assignment being sent.",
+            &counters.assign_latency,
+        );
+        page.histogram(
+            "antfarm_commit_latency_seconds",
+            "Time from proposing a log entry to applying it.",
+            &counters.commit_latency,
+        );
+        page.gauge("antfarm_is_leader", "1 if a quorum confirmed this queen as leader, otherwise 0.");
         page.value(&[], u64::from(self.leads(replica.read(|state| state.epoch(status.term)))));
         log_metrics(&mut page, log);
         replication_gauges(&mut page, &status);
-        page.gauge("antfarm_state_bytes", "Bytes of memory that the replicated state takes on this queen.");
+        page.gauge("antfarm_state_bytes", "Memory used by the replicated state, in bytes.");
         page.value(&[], state_bytes);
         replica.read(|state| state_gauges(&mut page, state, &status));
         page.finish()
@@ -131,36 +144,35 @@ impl Metrics {
 }
 
 fn log_metrics(page: &mut Page, log: &dyn LogEngine) {
-    page.gauge("antfarm_log_bytes", "Bytes of the entries in the log of this queen.");
+    page.gauge("antfarm_log_bytes", "Size of the entries in the Raft log, in bytes.");
     page.value(&[], log.log_bytes());
     let syncs = log.sync_times();
-    page.sync_times("antfarm_fsync_seconds", "Syncs of the log to the disk.", &syncs);
-    page.counter("antfarm_fsync_bytes_total", "Bytes of the log that were synced to the disk.");
+    page.sync_times("antfarm_fsync_seconds", "Duration of Raft log fsyncs.", &syncs);
+    page.counter("antfarm_fsync_bytes_total", "Raft log bytes synced to disk.");
     page.value(&[], syncs.bytes);
 }
 
 fn replication_gauges(page: &mut Page, status: &ReplicaStatus) {
-    page.gauge("antfarm_commit_index", "The last entry that this queen knows to be committed.");
+    page.gauge("antfarm_commit_index", "Highest log index known to be committed.");
     page.value(&[], status.commit_index.0);
-    page.gauge("antfarm_applied_index", "The last entry that this queen applied.");
+    page.gauge("antfarm_applied_index", "Highest log index applied to the state.");
     page.value(&[], status.applied_index.0);
-    page.gauge("antfarm_log_entries", "Entries in the log of this queen.");
+    page.gauge("antfarm_log_entries", "Number of entries in the Raft log.");
     page.value(&[], status.last_index.0.saturating_sub(status.purged_index.0));
-    page.summary("antfarm_snapshot_seconds", "Snapshots that this queen has written.", status.snapshots);
-    let meaning =
-        "Entries that this queen has applied, and copies of its state for snapshots: no other entry is meanwhile.";
+    page.summary("antfarm_snapshot_seconds", "Time spent writing snapshots.", status.snapshots);
+    let meaning = "Time spent applying entries or copying the state for a snapshot. Both block further entries.";
     page.summary("antfarm_apply_seconds", meaning, status.stalls);
-    page.gauge("antfarm_apply_longest_seconds", "The longest of these since this queen started.");
+    page.gauge("antfarm_apply_longest_seconds", "Longest apply or state copy since this queen started.");
     page.value(&[], status.stalls.longest.as_secs_f64());
 }
 
 /// O(foragers).
 fn state_gauges(page: &mut Page, state: &State, status: &ReplicaStatus) {
-    page.gauge("antfarm_epoch", "The epoch of the term that this queen is in.");
+    page.gauge("antfarm_epoch", "Epoch of this queen's current Raft term.");
     page.value(&[], state.epoch(status.term).0);
-    page.gauge("antfarm_graphs", "Graphs that have not been removed.");
+    page.gauge("antfarm_graphs", "Stored graphs, including finished ones.");
     page.value(&[], state.graph_count() as u64);
-    page.gauge("antfarm_ready_nodes", "Instances that could run.");
+    page.gauge("antfarm_ready_nodes", "Instances ready to be assigned.");
     for class in CostClass::ALL {
         page.value(&[("class", class.as_str())], state.ready_count(class));
     }
@@ -185,11 +197,11 @@ fn state_gauges(page: &mut Page, state: &State, status: &ReplicaStatus) {
             taken += u64::from(forager.open_count());
         }
     }
-    page.gauge("antfarm_open_attempts", "Attempts that are open.");
+    page.gauge("antfarm_open_attempts", "Attempts that are assigned or running.");
     for (class, number) in CostClass::ALL.iter().zip(open) {
         page.value(&[("class", class.as_str())], number);
     }
-    page.gauge("antfarm_foragers", "Foragers that have registered.");
+    page.gauge("antfarm_foragers", "Registered foragers.");
     for (state, number) in states.iter().zip(foragers) {
         page.value(&[("state", state.as_str())], number);
     }

@@ -45,7 +45,7 @@ pub enum StartError {
     #[error(transparent)]
     Replica(#[from] antfarm_replication::StartError),
     /// It cannot take connections.
-    #[error("cannot listen at {address} for clients and foragers: {error}; is another process using the port?")]
+    #[error("cannot listen on {address} for clients and foragers: {error}; is another process using the port?")]
     Listen {
         /// Where.
         address: String,

@@ -38,7 +38,7 @@ fn bounds(config: &QueenConfig, faults: &mut Vec<String>) {
             }
         };
         if !inside {
-            faults.push(format!("{} is {text}, and must be from {least} to {most}", setting.key));
+            faults.push(format!("{} is {text}, but must be from {least} to {most}", setting.key));
         }
     }
 }
@@ -65,21 +65,21 @@ fn times(config: &QueenConfig, faults: &mut Vec<String>) {
     refuse(
         raft.election_timeout_max <= raft.election_timeout_min,
         format!(
-            "raft.election_timeout_max ({}) must be longer than raft.election_timeout_min ({}), or candidates start together",
+            "raft.election_timeout_max ({}) must be longer than raft.election_timeout_min ({}), or elections may end in split votes",
             raft.election_timeout_max, raft.election_timeout_min
         ),
     );
     refuse(
         lease.ttl.0 < 3 * lease.heartbeat.0,
         format!(
-            "lease.ttl ({}) must be at least three times lease.heartbeat ({}), or a single lost message ends leases",
+            "lease.ttl ({}) must be at least three times lease.heartbeat ({}), or a single lost message can expire leases",
             lease.ttl, lease.heartbeat
         ),
     );
     refuse(
         lease.ttl.0 < 2 * raft.election_timeout_max.0,
         format!(
-            "lease.ttl ({}) must be at least twice raft.election_timeout_max ({}), or an election ends leases",
+            "lease.ttl ({}) must be at least twice raft.election_timeout_max ({}), or an election can expire leases",
             lease.ttl, raft.election_timeout_max
         ),
     );
@@ -89,13 +89,13 @@ fn sizes(config: &QueenConfig, faults: &mut Vec<String>) {
     let limits = &config.limits;
     if limits.frame_bytes.0 < limits.entry_bytes.0.saturating_add(FRAME_OVERHEAD.0) {
         faults.push(format!(
-            "limits.frame_bytes ({}) must be at least {FRAME_OVERHEAD} more than limits.entry_bytes ({}), or an entry does not fit a frame",
+            "limits.frame_bytes ({}) must be at least {FRAME_OVERHEAD} more than limits.entry_bytes ({}), or an entry does not fit in a frame",
             limits.frame_bytes, limits.entry_bytes
         ));
     }
     if limits.result_bytes.0.saturating_mul(2) > limits.entry_bytes.0 {
         faults.push(format!(
-            "limits.result_bytes ({}) must be at most half of limits.entry_bytes ({}), or a result does not fit an entry",
+            "limits.result_bytes ({}) must be at most half of limits.entry_bytes ({}), or a result does not fit in an entry",
             limits.result_bytes, limits.entry_bytes
         ));
     }
@@ -106,12 +106,12 @@ fn members(config: &QueenConfig, faults: &mut Vec<String>) {
     let mut ids = BTreeSet::new();
     for member in &config.initial_members {
         if !ids.insert(member.id) {
-            faults.push(format!("initial_members names member {} twice: each id stands once", member.id));
+            faults.push(format!("initial_members lists member {} twice: ids must be unique", member.id));
         }
         for address in [&member.http, &member.raft] {
             if let Some(other) = addresses.insert(address.as_str(), member.id) {
                 faults.push(format!(
-                    "initial_members gives the address {address} to member {other} and to member {}: each needs its own, and two of them",
+                    "initial_members gives the address {address} to member {other} and to member {}: all http and raft addresses must be distinct",
                     member.id
                 ));
             }
@@ -121,12 +121,12 @@ fn members(config: &QueenConfig, faults: &mut Vec<String>) {
         (false, true) => {}
         (true, false) => return join(config, faults),
         (true, true) => {
-            return faults.push("one of initial_members and join is needed: which cluster is it?".to_owned());
+            return faults.push("set initial_members to create a cluster, or join to join an existing one".to_owned());
         }
         (false, false) => {
             return faults.push(
-                "initial_members and join exclude each other: a cluster begins with the first, and a queen that comes \
-                 later has the second"
+                "initial_members and join are mutually exclusive: use initial_members to create a cluster, \
+                 and join to add a queen later"
                     .to_owned(),
             );
         }
@@ -139,8 +139,9 @@ fn members(config: &QueenConfig, faults: &mut Vec<String>) {
         [("advertise_http", &config.advertise_http, &own.http), ("advertise_raft", &config.advertise_raft, &own.raft)];
     for (key, given, listed) in advertised {
         if let Some(given) = given.as_ref().filter(|given| *given != listed) {
-            faults
-                .push(format!("{key} is {given}, but initial_members says {listed} of this queen: they must be equal"));
+            faults.push(format!(
+                "{key} is {given}, but initial_members lists {listed} for this queen: they must be equal"
+            ));
         }
     }
 }
@@ -148,10 +149,12 @@ fn members(config: &QueenConfig, faults: &mut Vec<String>) {
 fn join(config: &QueenConfig, faults: &mut Vec<String>) {
     for address in &config.join {
         if port(address).is_none() {
-            faults.push(format!("join has {address:?}, and must be a list of host:port, such as [\"10.0.0.1:7201\"]"));
+            faults.push(format!(
+                "join contains {address:?}, but must be a list of host:port, such as [\"10.0.0.1:7201\"]"
+            ));
         }
         if *address == config.raft.address || config.advertise_raft.as_ref() == Some(address) {
-            faults.push(format!("join has {address}, which is this queen's own: name others, which are there already"));
+            faults.push(format!("join contains {address}, which is this queen's own address: list existing members"));
         }
     }
 }
@@ -162,17 +165,17 @@ fn port(address: &str) -> Option<u16> {
 
 /// The fault of a queen that is none of the initial members.
 pub(super) fn not_listed(id: &dyn std::fmt::Display) -> String {
-    format!("initial_members does not name this queen, whose id is {id}: add it, the same list for all")
+    format!("initial_members does not list this queen, whose id is {id}: add it, and use the same list on every queen")
 }
 
 fn exposure(config: &QueenConfig, faults: &mut Vec<String>) {
     for (key, address) in [("http", &config.http), ("raft.address", &config.raft.address)] {
         if port(address).is_none() {
-            faults.push(format!("{key} is {address:?}, and must be host:port, such as 127.0.0.1:7101"));
+            faults.push(format!("{key} is {address:?}, but must be host:port, such as 127.0.0.1:7101"));
         } else if !config.insecure && !is_loopback(address) {
             faults.push(format!(
-                "{key} is {address}, which others can reach, and this version has no TLS: listen at 127.0.0.1, or say \
-                 insecure = true (--insecure) on a network that you trust"
+                "{key} is {address}, which is not a loopback address, and this version has no TLS: listen on 127.0.0.1, or set \
+                 insecure = true (--insecure) on a trusted network"
             ));
         }
     }

@@ -12,11 +12,11 @@ pub struct InvalidConfig(pub Vec<String>);
 
 /// Keys that this version refuses, and what to do without them.
 const NOT_YET: [(&str, &str); 2] = [
-    ("tls", "leave it out, and listen at loopback or set insecure = true on a network that you trust"),
-    ("auth", "leave it out, and let nobody reach the http address whom you do not trust"),
+    ("tls", "remove it, and listen on loopback or set insecure = true on a trusted network"),
+    ("auth", "remove it, and restrict access to the http address to trusted clients"),
 ];
 
-/// The placement policies that INTERFACES knows of and this version does not have.
+/// Placement policies that are planned but not implemented.
 const PLACEMENTS_NOT_YET: [&str; 2] = ["least_loaded", "spread"];
 
 impl QueenConfig {
@@ -94,7 +94,7 @@ fn unsupported(table: &Table) -> Vec<String> {
     let placement = table.get("scheduler").and_then(|scheduler| scheduler.get("placement")).and_then(Value::as_str);
     if let Some(placement) = placement.filter(|name| PLACEMENTS_NOT_YET.contains(name)) {
         faults.push(format!(
-            "scheduler.placement = {placement:?} is not supported yet by this version: leave it out, or say \"registry_order\""
+            "scheduler.placement = {placement:?} is not supported yet by this version: remove it, or use \"registry_order\""
         ));
     }
     faults
@@ -102,7 +102,7 @@ fn unsupported(table: &Table) -> Vec<String> {
 
 impl fmt::Display for InvalidConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the configuration cannot be used:")?;
+        f.write_str("invalid configuration:")?;
         self.0.iter().try_for_each(|fault| write!(f, "\n  {}", fault.replace('\n', "\n  ")))
     }
 }

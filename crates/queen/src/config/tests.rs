@@ -63,7 +63,7 @@ fn a_queen_listens_where_the_members_are_told_that_it_is_unless_it_is_told_other
     let table = format!("{silent}[raft]\nheartbeat = \"20ms\"\n");
     assert_eq!(listens(&table, &[]), addresses("127.0.0.1:7102", "127.0.0.1:7202"));
     let stranger = parse(&silent, &[("id", "9")]).expect_err("nothing says where it listens").to_string();
-    assert!(stranger.contains("initial_members does not name this queen, whose id is 9"), "{stranger}");
+    assert!(stranger.contains("initial_members does not list this queen, whose id is 9"), "{stranger}");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn what_is_printed_is_read_as_the_same() {
 #[test]
 fn what_is_printed_tells_meaning_default_and_bounds() {
     let text = QueenConfig::example().print();
-    let expected = "# How often a leader looks for what only time changes. (default \"250ms\"; from 10ms to 10s)\ntick = \"250ms\"\n";
+    let expected = "# Interval between checks for deadlines, backoff and lost foragers. (default \"250ms\"; from 10ms to 10s)\ntick = \"250ms\"\n";
     assert!(text.contains(expected), "{text}");
     for setting in settings::SETTINGS {
         assert!(text.contains(setting.meaning), "{} is not printed", setting.key);
@@ -136,11 +136,11 @@ fn what_is_planned_is_refused_by_name() {
 
 #[test]
 fn values_out_of_bounds_are_told_with_the_bounds() {
-    assert_eq!(faults(&[("scheduler.tick", "1ms")]), ["scheduler.tick is 1ms, and must be from 10ms to 10s"]);
-    assert_eq!(faults(&[("lease.drift_percent", "90")]), ["lease.drift_percent is 90, and must be from 0 to 50"]);
+    assert_eq!(faults(&[("scheduler.tick", "1ms")]), ["scheduler.tick is 1ms, but must be from 10ms to 10s"]);
+    assert_eq!(faults(&[("lease.drift_percent", "90")]), ["lease.drift_percent is 90, but must be from 0 to 50"]);
     assert_eq!(
         faults(&[("limits.graph_bytes", "1GiB")]),
-        ["limits.graph_bytes is 1GiB, and must be from 1KiB to 128MiB"]
+        ["limits.graph_bytes is 1GiB, but must be from 1KiB to 128MiB"]
     );
 }
 
@@ -159,12 +159,12 @@ fn relations_name_both_values_and_are_told_together() {
 fn members_must_be_told_apart() {
     let members = |list: &str| faults(&[("initial_members", list)]);
     let told = members(r#"[{id = 1, http = "a:1", raft = "a:2"}]"#);
-    assert!(told[0].starts_with("initial_members does not name this queen, whose id is 2"), "{told:?}");
+    assert!(told[0].starts_with("initial_members does not list this queen, whose id is 2"), "{told:?}");
     let told = members(r#"[{id = 2, http = "a:1", raft = "a:1"}, {id = 2, http = "a:3", raft = "a:4"}]"#);
     assert!(told[0].starts_with("initial_members gives the address a:1 to member 2 and to member 2"), "{told:?}");
-    assert!(told[1].starts_with("initial_members names member 2 twice"), "{told:?}");
+    assert!(told[1].starts_with("initial_members lists member 2 twice"), "{told:?}");
     let told = faults(&[("advertise_http", "b:1")]);
-    assert!(told[0].starts_with("advertise_http is b:1, but initial_members says 127.0.0.1:7102"), "{told:?}");
+    assert!(told[0].starts_with("advertise_http is b:1, but initial_members lists 127.0.0.1:7102"), "{told:?}");
 }
 
 #[test]
@@ -178,12 +178,12 @@ fn a_queen_that_joins_says_where_it_is_and_whom_it_joins() {
     assert_eq!(replica.join, ["127.0.0.1:7201"]);
     assert_eq!(QueenConfig::parse(&config.print(), &[]).as_ref(), Ok(&config));
     let told = parse(&text, &[("join", "[\"nowhere\", \"127.0.0.1:7202\"]")]).expect_err("neither is another queen").0;
-    assert!(told[0].starts_with("join has \"nowhere\", and must be a list of host:port"), "{told:?}");
-    assert!(told[1].starts_with("join has 127.0.0.1:7202, which is this queen's own"), "{told:?}");
+    assert!(told[0].starts_with("join contains \"nowhere\", but must be a list of host:port"), "{told:?}");
+    assert!(told[1].starts_with("join contains 127.0.0.1:7202, which is this queen's own"), "{told:?}");
     let told = parse(&MINIMAL[..from], &[]).expect_err("which cluster?").0;
-    assert_eq!(told, ["one of initial_members and join is needed: which cluster is it?"]);
+    assert_eq!(told, ["set initial_members to create a cluster, or join to join an existing one"]);
     let told = faults(&[("join", "[\"127.0.0.1:7201\"]")]);
-    assert!(told[0].starts_with("initial_members and join exclude each other"), "{told:?}");
+    assert!(told[0].starts_with("initial_members and join are mutually exclusive"), "{told:?}");
 }
 
 #[test]
@@ -200,5 +200,5 @@ fn addresses_that_others_reach_need_to_be_called_insecure() {
 #[test]
 fn an_error_lists_every_fault_on_its_own_line() {
     let invalid = InvalidConfig(vec!["one".into(), "two".into()]);
-    assert_eq!(invalid.to_string(), "the configuration cannot be used:\n  one\n  two");
+    assert_eq!(invalid.to_string(), "invalid configuration:\n  one\n  two");
 }

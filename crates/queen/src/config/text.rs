@@ -12,7 +12,7 @@ pub struct Size(pub u64);
 
 /// Why a text is no [`Size`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a size is a whole number with a unit (B, KiB, MiB or GiB), such as 64KiB or 32MiB; {0:?} is not")]
+#[error("invalid size {0:?}: expected a whole number with a unit (B, KiB, MiB or GiB), such as 64KiB or 32MiB")]
 pub struct InvalidSize(String);
 
 const UNITS: [(&str, u64); 4] = [("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];

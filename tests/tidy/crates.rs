@@ -6,7 +6,7 @@ use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
-const MAY_DEPEND_ON: [(&str, &[&str]); 16] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 18] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
@@ -19,7 +19,12 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 16] = [
     ("queen", &["env", "model", "planted", "protocol", "replication", "scheduler", "storage"]),
     ("forager", &["binary", "env", "model", "planted", "protocol", "storage"]),
     ("client", &["env", "model", "planted", "protocol"]),
-    ("cli", &["client", "env", "forager", "model", "queen", "replication", "scheduler", "storage"]),
+    ("cli-support", &["client", "env", "forager", "model", "queen"]),
+    ("bench", &["cli-support", "client", "env", "forager", "model", "queen", "scheduler"]),
+    (
+        "cli",
+        &["bench", "cli-support", "client", "env", "forager", "model", "queen", "replication", "scheduler", "storage"],
+    ),
     ("testkit", &["client", "env", "forager", "model", "queen"]),
     ("tests", &[]),
     (

@@ -1,9 +1,9 @@
 //! The command line as a whole: what every command has, and which command runs.
 
-use antfarm_model::Span;
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use antfarm_bench::Bench;
+pub(crate) use antfarm_cli_support::Global;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use crate::bench::Bench;
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
     forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, node::Node, queen::Queen, submit::Submit,
@@ -28,30 +28,6 @@ pub(crate) struct Cli {
     global: Global,
     #[command(subcommand)]
     command: Command,
-}
-
-/// Where the help lists what every command takes.
-const EVERYWHERE: &str = "Options of every command";
-
-/// What every command that talks to a cluster needs to know.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Global {
-    /// Queens of the cluster; any of them will do, and more are better
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
-    #[arg(default_value = "http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103")]
-    pub(crate) server: Vec<String>,
-    /// A token that says who asks
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
-    pub(crate) token: Option<String>,
-    /// Write results as JSON: one document, or one per line for streams
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
-    pub(crate) json: bool,
-    /// Show no progress
-    #[arg(long, short, global = true, help_heading = EVERYWHERE)]
-    pub(crate) quiet: bool,
-    /// Give up if no leader answered for this long
-    #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "TIME", default_value = "10s")]
-    pub(crate) timeout: Span,
 }
 
 #[derive(Debug, Subcommand)]

@@ -4,6 +4,8 @@ use std::io::{IsTerminal, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use antfarm_cli_support::logging::{LOG, LOG_MONOTONIC};
+pub(crate) use antfarm_cli_support::runtime::block_on;
 use antfarm_env::{Env, SystemClocks, SystemEnvironment};
 use antfarm_forager::ProcessMark;
 use anyhow::Context;
@@ -125,14 +127,6 @@ impl Orphaned {
     }
 }
 
-/// What the log has where `RUST_LOG` does not say otherwise. openraft tells much at `info` that only its authors need, and
-/// warns of a peer that is away at every heartbeat; that the connection is lost, and is there again, is told once by us.
-pub(crate) const LOG: &str = "info,openraft=error";
-
-/// With this variable in the environment, each line of the log begins with the microseconds of `CLOCK_MONOTONIC`, so that the
-/// logs of several processes of a machine can be held against each other.
-pub(crate) const LOG_MONOTONIC: &str = "ANTFARM_LOG_MONOTONIC";
-
 /// Starts the log on standard error.
 pub(crate) fn start_log() {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
@@ -158,16 +152,6 @@ pub(crate) fn raise_open_files() -> u64 {
     let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
     let now = if setrlimit(Resource::Nofile, raised).is_ok() { limit.maximum } else { limit.current };
     now.unwrap_or(u64::MAX)
-}
-
-/// Runs a process on the threads that it needs. What is still under way at its end is left behind, such as a write to a
-/// disk that hangs.
-pub(crate) fn block_on<T>(process: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let runtime = Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.context("the threads of the process cannot be started")?;
-    let end = runtime.block_on(process);
-    runtime.shutdown_background();
-    end
 }
 
 /// The threads of a queen's consensus. The state machine may hold up one, a snapshot another; the third goes on. Each more

@@ -1,15 +1,11 @@
 //! The binary `antfarm`: a cluster's daemons, and all that people do with it from a shell.
 
-mod bench;
 mod body;
 mod cli;
 mod commands;
-mod connection;
-mod console;
 mod conversion_args;
 mod daemon;
 mod dev;
-mod exit;
 mod fate;
 mod faults;
 mod fence;
@@ -22,13 +18,14 @@ mod huge_pages;
 mod interrupts;
 mod programs;
 mod source;
-mod table;
 mod tools_file;
 mod watch;
 mod wfformat;
 mod words;
 
 use std::process::ExitCode;
+
+use antfarm_cli_support::{connection, console, exit, table};
 
 use cli::Cli;
 use exit::Exit;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+pub(crate) use antfarm_cli_support::Tool;
 use antfarm_model::document::{BackoffDocument, ManifestDocument};
 use antfarm_model::{CostClass, EffectClass, Manifest, Name};
 use serde::Deserialize;
@@ -16,15 +17,6 @@ const EXAMPLE: &str = r#"a tool looks like this:
   command = ["tr", "a-z", "A-Z"]   # a program and its arguments; ./NAME stands beside this file
   cost_class = "cpu"               # or "io", "model"
   effects = "pure"                 # or "idempotent", "guarded", "irrevocable""#;
-
-/// A tool: what the cluster must know of it, and what a forager runs for it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Tool {
-    /// What nodes call it, what it costs, what its repetition does.
-    pub(crate) manifest: Manifest,
-    /// The program and its arguments; none, if the file only describes the tool.
-    pub(crate) command: Option<Vec<String>>,
-}
 
 /// What may stand in the file: one manifest, or tools by name.
 #[derive(Deserialize)]

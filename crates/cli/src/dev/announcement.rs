@@ -1,9 +1,9 @@
 //! Tells where everything of a development cluster is.
 
+use antfarm_cli_support::local_cluster::child::Spec;
+use antfarm_cli_support::local_cluster::layout::Layout;
 use serde_json::{Value, json};
 
-use super::child::Spec;
-use super::layout::Layout;
 use super::supervise::Pids;
 use crate::console::Console;
 use crate::table::Table;

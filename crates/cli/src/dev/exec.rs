@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
+use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_client::views::GraphView;
 use antfarm_client::{Client, Page};
 use antfarm_model::document::ManifestDocument;
 use serde_json::{Value, json};
 
-use super::child::Spec;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::fate;

@@ -6,14 +6,13 @@
 //! ```
 
 mod announcement;
-pub(crate) mod child;
 mod exec;
-pub(crate) mod layout;
 mod leader;
 mod supervise;
 
 use std::path::{Path, PathBuf};
 
+use antfarm_cli_support::local_cluster::layout::Layout;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::DEFAULT_PREFETCH;
 use anyhow::Context;
@@ -31,7 +30,6 @@ use crate::programs;
 use crate::tools_file::{self, Tool};
 
 use announcement::Cluster;
-use layout::Layout;
 use supervise::{Group, Pids, Surroundings};
 
 /// Run a whole cluster on this machine, to try things

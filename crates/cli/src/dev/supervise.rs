@@ -6,10 +6,10 @@ use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use antfarm_cli_support::local_cluster::child::{Running, Spec, how, was_told_to_end};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::child::{Running, Spec, how, was_told_to_end};
 use crate::console::Console;
 use crate::interrupts::Interrupts;
 

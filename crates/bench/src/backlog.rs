@@ -1,0 +1,25 @@
+//! Nodes that stay open, since the first of each graph waits for a tool that no forager has.
+
+use antfarm_cli_support::console::Console;
+use antfarm_client::Client;
+use antfarm_model::document::ManifestDocument;
+use antfarm_model::{CostClass, Manifest, Name};
+use anyhow::Context;
+
+use super::core::linked;
+
+/// Nodes in each graph, and the tool of all of them.
+const NODES_OF_ONE: u32 = 10_000;
+const NOBODYS_TOOL: &str = "nobodys";
+
+/// Submits so many.
+pub(super) async fn submit(client: &Client, nodes: u32, console: &Console) -> anyhow::Result<()> {
+    let name = Name::new(NOBODYS_TOOL).context("it has the form of a name")?;
+    client.put_tool(&ManifestDocument::from(&Manifest::new(name, CostClass::Io))).await?;
+    for graph in 0..nodes.div_ceil(NODES_OF_ONE) {
+        let before = graph * NODES_OF_ONE;
+        console.progress(&format!("{before} of {nodes} nodes submitted"));
+        client.submit(linked(graph, NODES_OF_ONE.min(nodes - before), NOBODYS_TOOL), "application/x-ndjson").await?;
+    }
+    Ok(())
+}

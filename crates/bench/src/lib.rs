@@ -1,0 +1,70 @@
+//! `antfarm bench`: measurements on this machine: of the scheduler alone, and of whole clusters of real processes.
+//!
+//! ```text
+//!  antfarm bench ──┬── Farm: antfarm queen run × 3, antfarm forager run × N      real processes, default settings
+//!                  ├── Load: submits graphs at a constant rate                   a client like any other
+//!                  └── one module for each measurement; times are taken here, from outside, on CLOCK_MONOTONIC
+//! ```
+
+mod backlog;
+mod core;
+mod cpu;
+mod failover;
+mod farm;
+mod fault;
+mod idle;
+mod latency;
+mod load;
+mod range;
+mod relays;
+mod scale;
+mod schedule;
+mod sightings;
+mod spread;
+mod usage;
+mod writer;
+
+use antfarm_cli_support::Global;
+use antfarm_cli_support::console::Console;
+use antfarm_cli_support::exit::Exit;
+use clap::{Args, Subcommand};
+
+use self::core::Core;
+use failover::Failover;
+use idle::Idle;
+use latency::Latency;
+use scale::Scale;
+use schedule::Schedule;
+
+/// Measure the scheduler, or a cluster that is started for it, on this machine
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("help/bench.txt"))]
+pub struct Bench {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    Core(Core),
+    Failover(Failover),
+    Idle(Idle),
+    Latency(Latency),
+    Scale(Scale),
+    Schedule(Schedule),
+}
+
+impl Bench {
+    /// Runs the benchmark and prints its report. The current executable must be `antfarm`: it is started as the daemons.
+    #[inline(never)]
+    pub fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+        match &self.command {
+            Command::Core(core) => core.run(console),
+            Command::Failover(failover) => failover.run(global, console),
+            Command::Idle(idle) => idle.run(global, console),
+            Command::Latency(latency) => latency.run(global, console),
+            Command::Scale(scale) => scale.run(global, console),
+            Command::Schedule(schedule) => schedule.run(global, console),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! `antfarm bench scale`: what a great many open nodes cost real queens, in memory, at a snapshot, and at a restart.
+
+use std::time::Duration;
+
+use antfarm_cli_support::Global;
+use antfarm_cli_support::console::Console;
+use antfarm_cli_support::exit::Exit;
+use antfarm_cli_support::logging;
+use antfarm_cli_support::runtime;
+use antfarm_client::Ask;
+use anyhow::Context;
+use clap::Args;
+use rustix::process::Signal;
+use serde::Serialize;
+use serde_json::json;
+use tokio::time::{Instant, interval, sleep, timeout};
+
+use super::backlog;
+use super::farm::{Farm, Shape};
+use super::load::Load;
+use super::range::Range;
+use super::usage::{metrics, resident_kib, value};
+
+/// The work that goes on while snapshots are taken, in nodes per second.
+const RATE: u32 = 2_000;
+
+/// The log is filled by graphs of so many nodes, each with so many bytes of arguments, so often.
+const FILLING_NODES: u32 = 4;
+const FILLING_BYTES: usize = 60_000;
+const FILL_EVERY: Duration = Duration::from_millis(20);
+
+/// Snapshots, and each restart, are done within this time.
+const DONE_WITHIN: Duration = Duration::from_mins(5);
+
+/// How often a queen is asked whether it serves again.
+const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
+/// Measure what many open nodes cost
+///
+/// Starts three queens and three foragers on this machine, with default settings, and submits nodes that wait: each has a
+/// name of 20 characters, two references and 100 bytes of arguments. Then 2,000 nodes per second run, and the log is filled
+/// until every queen has written a snapshot of it all. At last one queen after the other is killed and started again.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("help/bench-scale.txt"))]
+pub(super) struct Scale {
+    /// Nodes that wait, in graphs of 10,000
+    #[arg(long, value_name = "N", default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
+    open: u32,
+}
+
+/// Each range is over the queens.
+#[derive(Debug, Serialize)]
+struct Report {
+    open: u32,
+    resident_bytes_per_node: Range,
+    counted_bytes_per_node: Range,
+    longest_apply_ms: Range,
+    restart_seconds: Range,
+    /// Terms that passed before the restarts.
+    elections: u64,
+}
+
+impl Scale {
+    pub(super) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+        let report = runtime::block_on(self.measure(global, console))?;
+        console.end_progress();
+        console.result(&report, || report.text())?;
+        Ok(Exit::Done)
+    }
+
+    async fn measure(&self, global: &Global, console: &Console) -> anyhow::Result<Report> {
+        let prefetch = antfarm_forager::DEFAULT_PREFETCH;
+        let shape = Shape { queens: 3, foragers: 3, slots: 32, prefetch, log: Some(logging::LOG), relayed: false };
+        let mut farm = Farm::start(shape, &[], global).await?;
+        let first = farm.whole().await?;
+        backlog::submit(&farm.client, self.open, console).await?;
+        let counted = of_each(&farm, "antfarm_state_bytes").await?;
+        let resident = farm.queen_pids().into_iter().map(|pid| Ok(f64::from(resident_kib(pid)?) * 1_024.0));
+        let resident = resident.collect::<anyhow::Result<_>>()?;
+
+        console.progress("the log is filled until every queen has written a snapshot");
+        timeout(DONE_WITHIN, cause_snapshots(&farm)).await.context("a queen writes no snapshot")??;
+        let longest = of_each(&farm, "antfarm_apply_longest_seconds").await?;
+        let elections = farm.whole().await?.term - first.term;
+
+        let mut restarts = Vec::new();
+        for queen in 1..=u64::from(shape.queens) {
+            console.progress(&format!("queen {queen} is killed and started again"));
+            let took =
+                timeout(DONE_WITHIN, restart(&mut farm, queen)).await.context("a queen does not come back")??;
+            restarts.push(took.as_secs_f64());
+        }
+        farm.stop().await;
+        let per_node = |bytes: Vec<f64>| Range::of(bytes.iter().map(|bytes| bytes / f64::from(self.open)));
+        Ok(Report {
+            open: self.open,
+            resident_bytes_per_node: per_node(resident),
+            counted_bytes_per_node: per_node(counted),
+            longest_apply_ms: Range::of(longest.iter().map(|seconds| seconds * 1_000.0)),
+            restart_seconds: Range::of(restarts),
+            elections,
+        })
+    }
+}
+
+impl Report {
+    fn text(&self) -> String {
+        let shown =
+            |Range { median, min, max }, digits| format!("median {median:.digits$}, {min:.digits$} to {max:.digits$}");
+        format!(
+            "{} open nodes, on each of three queens\n\
+             bytes per node, resident  {}\n\
+             bytes per node, counted   {}\n\
+             longest apply, ms         {}\n\
+             restart to serving, s     {}\n\
+             elections                 {}\n",
+            self.open,
+            shown(self.resident_bytes_per_node, 0),
+            shown(self.counted_bytes_per_node, 0),
+            shown(self.longest_apply_ms, 1),
+            shown(self.restart_seconds, 2),
+            self.elections,
+        )
+    }
+}
+
+/// A metric, as each queen has it.
+async fn of_each(farm: &Farm, metric: &str) -> anyhow::Result<Vec<f64>> {
+    let mut values = Vec::new();
+    for client in farm.each() {
+        values.push(value(&metrics(client).await?, metric)?);
+    }
+    Ok(values)
+}
+
+/// Fills the log, and not the state, until every queen has written two more snapshots: the first may have been begun before.
+async fn cause_snapshots(farm: &Farm) -> anyhow::Result<()> {
+    let written = || of_each(farm, "antfarm_snapshot_seconds_count");
+    let before = written().await?;
+    let _load = Load::start(farm.client.clone(), RATE);
+    let node = |number| (format!("n{number}"), json!({"tool": "noop", "args": "x".repeat(FILLING_BYTES)}));
+    let nodes: serde_json::Map<_, _> = (0..FILLING_NODES).map(node).collect();
+    let (mut step, mut number) = (interval(FILL_EVERY), 0);
+    while written().await?.iter().zip(&before).any(|(now, before)| now - before < 2.0) {
+        step.tick().await;
+        number += 1;
+        let graph = json!({"id": format!("filling-{number}"), "nodes": nodes});
+        let submitted = farm.client.submit(graph.to_string(), "application/json").await?;
+        let ended = farm.client.watch_submitted(submitted).ended().await?;
+        farm.client.delete_graph(&ended.id).await?;
+    }
+    Ok(())
+}
+
+/// Kills a queen; tells how long it takes from there until its next process says that it is ready.
+async fn restart(farm: &mut Farm, queen: u64) -> anyhow::Result<Duration> {
+    farm.whole().await?;
+    let (client, began) = (farm.client_of(queen)?, Instant::now());
+    farm.signal(queen, Signal::KILL)?;
+    farm.restart(queen).await?;
+    while client.ask(&Ask::read("/readyz")).await.is_err() {
+        sleep(LOOK_AGAIN).await;
+    }
+    Ok(began.elapsed())
+}

@@ -1,0 +1,14 @@
+//! Code shared by the `antfarm` binary and its `bench` subcommand. It is internal to them and has no stable API.
+
+pub mod connection;
+pub mod console;
+pub mod exit;
+mod global;
+pub mod local_cluster;
+pub mod logging;
+pub mod runtime;
+pub mod table;
+mod tool;
+
+pub use global::Global;
+pub use tool::Tool;

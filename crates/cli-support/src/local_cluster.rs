@@ -1,0 +1,4 @@
+//! Configures and starts the processes of a loopback cluster, for `antfarm dev` and `antfarm bench`.
+
+pub mod child;
+pub mod layout;

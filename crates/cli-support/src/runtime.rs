@@ -1,0 +1,14 @@
+//! Runs a command on a tokio runtime.
+
+use anyhow::Context;
+use tokio::runtime::Builder;
+
+/// Runs a process on the threads that it needs. What is still under way at its end is left behind, such as a write to a
+/// disk that hangs.
+pub fn block_on<T>(process: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = Builder::new_multi_thread().enable_all().build();
+    let runtime = runtime.context("the threads of the process cannot be started")?;
+    let end = runtime.block_on(process);
+    runtime.shutdown_background();
+    end
+}

@@ -1,4 +1,4 @@
-//! The running replica behind the handle: openraft with its runtime, hidden behind an object.
+//! The running replica behind the handle: openraft behind a trait object.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
 use openraft::impls::OneshotResponder;
-use openraft::{AsyncRuntime, Raft, ReadPolicy};
+use openraft::{Raft, ReadPolicy};
 use tokio::sync::{Semaphore, watch};
 
 use crate::bootstrap::Initialise;
@@ -47,7 +47,8 @@ pub(crate) const TERM_BITS: u32 = 48;
 const LEASE_RETRIES: u32 = 250;
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(1);
 
-/// What the handle asks of a replica, whatever its runtime.
+/// The operations behind the handle. The futures are boxed because the body of an `async fn` is compiled in every crate
+/// that awaits it, along with the openraft code that it calls.
 pub(crate) trait Core: Send + Sync {
     fn leadership(&self) -> watch::Receiver<Leadership>;
     fn members(&self) -> watch::Receiver<BTreeMap<MemberId, Member>>;
@@ -66,11 +67,11 @@ pub(crate) trait Core: Send + Sync {
     fn failed(&self) -> BoxFuture<'_, Failure>;
 }
 
-/// A replica on the runtime `R`.
-pub(crate) struct RaftCore<R: AsyncRuntime> {
+/// A running replica.
+pub(crate) struct RaftCore {
     pub(crate) config: ReplicaConfig,
-    pub(crate) raft: Raft<Types<R>, StateMachine>,
-    pub(crate) metrics: Metrics<R>,
+    pub(crate) raft: Raft<Types, StateMachine>,
+    pub(crate) metrics: Metrics,
     pub(crate) feed: Feed,
     pub(crate) engine: Arc<dyn LogEngine>,
     pub(crate) peers: Arc<Peers>,
@@ -87,7 +88,7 @@ pub(crate) struct RaftCore<R: AsyncRuntime> {
     pub(crate) removed: Removed,
 }
 
-impl<R: AsyncRuntime> Core for RaftCore<R> {
+impl Core for RaftCore {
     fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.subscribe()
     }
@@ -186,7 +187,7 @@ impl<R: AsyncRuntime> Core for RaftCore<R> {
     }
 }
 
-impl<R: AsyncRuntime> RaftCore<R> {
+impl RaftCore {
     pub(crate) fn seems_to_lead(&self) -> bool {
         matches!(*self.leadership.borrow(), Leadership::Leading { .. })
     }
@@ -220,7 +221,7 @@ impl<R: AsyncRuntime> RaftCore<R> {
     }
 
     /// Who leads instead of this member.
-    pub(crate) fn other(&self, forward: &ForwardToLeader<Types<R>>) -> Option<MemberId> {
+    pub(crate) fn other(&self, forward: &ForwardToLeader<Types>) -> Option<MemberId> {
         forward.leader_id.map(MemberId).filter(|leader| *leader != self.config.member)
     }
 
@@ -282,7 +283,7 @@ impl<R: AsyncRuntime> RaftCore<R> {
     }
 }
 
-impl<R: AsyncRuntime> Initialise for Raft<Types<R>, StateMachine> {
+impl Initialise for Raft<Types, StateMachine> {
     async fn is_initialised(&self) -> Option<bool> {
         self.is_initialized().await.ok()
     }
@@ -298,8 +299,8 @@ impl<R: AsyncRuntime> Initialise for Raft<Types<R>, StateMachine> {
 
 /// Keeps the hints of leadership and members up to date, and notices when the replica stops by itself. Whose disk stands
 /// still does not lead, whatever consensus says, which may be waiting for that disk.
-pub(crate) async fn watch_metrics<R: AsyncRuntime>(
-    metrics: Metrics<R>,
+pub(crate) async fn watch_metrics(
+    metrics: Metrics,
     mut still: watch::Receiver<bool>,
     (leadership, members): (watch::Sender<Leadership>, watch::Sender<BTreeMap<MemberId, Member>>),
     failure: watch::Sender<Option<Failure>>,

@@ -22,6 +22,7 @@ mod membership;
 mod metrics;
 mod record;
 mod replica;
+mod runtime;
 mod simulated_runtime;
 mod snapshot;
 mod start;

@@ -14,7 +14,7 @@ use antfarm_env::Env;
 use antfarm_planted::{Bug, planted};
 use antfarm_storage::{Fact, LogEngine, OnDurable, Record, StorageError};
 use openraft::storage::{IOFlushed, RaftLogStorage};
-use openraft::{AsyncRuntime, LogState, OptionalSend, RaftLogReader};
+use openraft::{LogState, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use crate::record::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
@@ -82,7 +82,7 @@ pub(crate) async fn durable(change: impl FnOnce(OnDurable)) -> Result<(), Storag
     wait.await.expect("an engine calls back for every change, or the process has ended")
 }
 
-impl<R: AsyncRuntime> RaftLogReader<Types<R>> for LogStore {
+impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -100,10 +100,10 @@ impl<R: AsyncRuntime> RaftLogReader<Types<R>> for LogStore {
     }
 }
 
-impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for LogStore {
+impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> io::Result<LogState<Types<R>>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let last_purged_log_id = self.purged()?;
         let last = match self.engine.bounds().last {
             Some(last) => self.read(last, last + 1, usize::MAX)?.pop().map(|entry| entry.log_id),
@@ -144,7 +144,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for LogStore {
         }
     }
 
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types<R>>) -> io::Result<()>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = RaftEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -203,7 +203,6 @@ mod tests {
     use antfarm_env::SystemEnvironment;
     use antfarm_storage::{MemoryDisk, SegmentEngine};
     use futures_util::FutureExt as _;
-    use openraft_rt_tokio::TokioRuntime;
 
     use super::*;
 
@@ -211,7 +210,7 @@ mod tests {
 
     /// Whether saving a vote waits for the disk, which writes it then.
     fn waits(log: &mut LogStore, engine: &antfarm_storage::QueuedEngine, vote: Vote) -> bool {
-        let mut saved = RaftLogStorage::<Types<TokioRuntime>>::save_vote(log, &vote).boxed();
+        let mut saved = RaftLogStorage::<Types>::save_vote(log, &vote).boxed();
         let waits = match (&mut saved).now_or_never() {
             Some(saved) => {
                 saved.expect("it is queued");

@@ -7,7 +7,7 @@ use antfarm_model::{LogIndex, MemberId};
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::{AsyncRuntime, Instant, RaftMetrics, ServerState};
+use openraft::{Instant, RaftMetrics, ServerState};
 
 use crate::durations::Timed;
 use crate::error::Failure;
@@ -15,31 +15,26 @@ use crate::member::Member;
 use crate::status::{Leadership, MemberStatus, ReplicaStatus};
 use crate::types::{LogId, Types};
 
-type Receiver<R> = WatchReceiverOf<Types<R>, RaftMetrics<Types<R>>>;
+type Receiver = WatchReceiverOf<Types, RaftMetrics<Types>>;
 
 /// The latest metrics of a replica. They lag behind the truth: hints, never authority.
-pub(crate) struct Metrics<R: AsyncRuntime> {
+#[derive(Clone)]
+pub(crate) struct Metrics {
     member: MemberId,
-    receiver: Receiver<R>,
+    receiver: Receiver,
 }
 
-impl<R: AsyncRuntime> Clone for Metrics<R> {
-    fn clone(&self) -> Self {
-        Self { member: self.member, receiver: self.receiver.clone() }
-    }
-}
-
-impl<R: AsyncRuntime> Metrics<R> {
-    pub(crate) fn new(member: MemberId, receiver: Receiver<R>) -> Self {
+impl Metrics {
+    pub(crate) fn new(member: MemberId, receiver: Receiver) -> Self {
         Self { member, receiver }
     }
 
     /// To wait for changes.
-    pub(crate) fn receiver(&self) -> Receiver<R> {
+    pub(crate) fn receiver(&self) -> Receiver {
         self.receiver.clone()
     }
 
-    fn read<T>(&self, f: impl FnOnce(&RaftMetrics<Types<R>>) -> T) -> T {
+    fn read<T>(&self, f: impl FnOnce(&RaftMetrics<Types>) -> T) -> T {
         f(&self.receiver.borrow_watched())
     }
 
@@ -140,16 +135,16 @@ impl<R: AsyncRuntime> Metrics<R> {
 }
 
 /// Who leads, as far as this member knows. That a quorum voted for itself in an earlier life does not make it lead now.
-fn leader<R: AsyncRuntime>(metrics: &RaftMetrics<Types<R>>) -> Option<MemberId> {
+fn leader(metrics: &RaftMetrics<Types>) -> Option<MemberId> {
     let leads = metrics.state == ServerState::Leader;
     metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(MemberId)
 }
 
-fn is_alone<R: AsyncRuntime>(metrics: &RaftMetrics<Types<R>>) -> bool {
+fn is_alone(metrics: &RaftMetrics<Types>) -> bool {
     metrics.membership_config.voter_ids().all(|id| id == metrics.id)
 }
 
-fn quorum_acked<R: AsyncRuntime>(metrics: &RaftMetrics<Types<R>>) -> Option<Duration> {
+fn quorum_acked(metrics: &RaftMetrics<Types>) -> Option<Duration> {
     if metrics.state != ServerState::Leader {
         return None;
     }
@@ -159,12 +154,12 @@ fn quorum_acked<R: AsyncRuntime>(metrics: &RaftMetrics<Types<R>>) -> Option<Dura
     metrics.last_quorum_acked.as_ref().map(|acked| acked.elapsed())
 }
 
-fn matched<R: AsyncRuntime>(metrics: &RaftMetrics<Types<R>>, id: MemberId) -> Option<LogIndex> {
+fn matched(metrics: &RaftMetrics<Types>, id: MemberId) -> Option<LogIndex> {
     let replication = metrics.replication.as_ref()?;
     replication.get(&id.0).copied().flatten().map(|matched| LogIndex(matched.index))
 }
 
-fn heard<R: AsyncRuntime>(metrics: &RaftMetrics<Types<R>>, id: u64) -> Option<Duration> {
+fn heard(metrics: &RaftMetrics<Types>, id: u64) -> Option<Duration> {
     let heartbeat = metrics.heartbeat.as_ref()?;
     heartbeat.get(&id)?.as_ref().map(|heard| heard.elapsed())
 }

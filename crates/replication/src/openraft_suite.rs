@@ -14,7 +14,6 @@ use openraft::errors::ErrorSource;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{OptionalSend, StorageError};
-use openraft_rt_tokio::TokioRuntime;
 use tempfile::TempDir;
 
 use crate::feed::Feed;
@@ -24,7 +23,7 @@ use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
 use crate::state_machine::StateMachine;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
 
-type C = Types<TokioRuntime>;
+type C = Types;
 
 const ENTRIES_BYTES: usize = 1 << 20;
 const OUTCOMES_KEPT: usize = 16;

@@ -19,6 +19,7 @@ use crate::error::{ChangeError, Failure, NotLeading, ProposeError, StartError, T
 use crate::feed::{Feed, Outcomes};
 use crate::member::Member;
 use crate::membership::{Change, Changed};
+use crate::runtime::Hooks;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::succession::ElectionCause;
 
@@ -48,7 +49,8 @@ impl Replica {
     ///
     /// Returns when the state is as it was, at least as of the last commit that was noted; the cluster may still have no
     /// leader, or not exist yet: it is initialised in the background, when all initial members say that they are empty.
-    /// `snapshots` is the folder for snapshot files on `disk`.
+    /// `snapshots` is the folder for snapshot files on `disk`. `R` spawns the consensus tasks and supplies their random
+    /// numbers; timers and channels are always tokio's.
     pub async fn start<R: AsyncRuntime>(
         config: ReplicaConfig,
         env: Env,
@@ -57,7 +59,7 @@ impl Replica {
         disk: Arc<dyn Disk>,
         snapshots: &Path,
     ) -> Result<Self, StartError> {
-        let (core, feed) = crate::start::start::<R>(config, env, net, engine, disk, snapshots).await?;
+        let (core, feed) = crate::start::start(Hooks::of::<R>(), config, env, net, engine, disk, snapshots).await?;
         Ok(Self { core, feed })
     }
 

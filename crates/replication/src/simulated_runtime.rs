@@ -7,7 +7,6 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use openraft::rt::deterministic_rng::DeterministicRng;
-use openraft::rt::{Select2, Select3, Select4};
 use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use tokio::task::JoinHandle;
@@ -65,42 +64,6 @@ impl<O: TaskOwner> AsyncRuntime for Owned<O> {
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {
         Tokio::timeout_at(deadline, future)
-    }
-
-    fn select2<A, B>(a: A, b: B) -> impl Future<Output = Select2<A::Output, B::Output>> + OptionalSend
-    where
-        A: Future + OptionalSend,
-        B: Future + OptionalSend,
-    {
-        Tokio::select2(a, b)
-    }
-
-    fn select3<A, B, C>(
-        a: A,
-        b: B,
-        c: C,
-    ) -> impl Future<Output = Select3<A::Output, B::Output, C::Output>> + OptionalSend
-    where
-        A: Future + OptionalSend,
-        B: Future + OptionalSend,
-        C: Future + OptionalSend,
-    {
-        Tokio::select3(a, b, c)
-    }
-
-    fn select4<A, B, C, D>(
-        a: A,
-        b: B,
-        c: C,
-        d: D,
-    ) -> impl Future<Output = Select4<A::Output, B::Output, C::Output, D::Output>> + OptionalSend
-    where
-        A: Future + OptionalSend,
-        B: Future + OptionalSend,
-        C: Future + OptionalSend,
-        D: Future + OptionalSend,
-    {
-        Tokio::select4(a, b, c, d)
     }
 
     fn is_panic(join_error: &Self::JoinError) -> bool {

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use antfarm_env::Env;
 use antfarm_scheduler::{LoadError, Snapshot, State};
 use antfarm_storage::{SnapshotFile, SnapshotFiles, SnapshotReader, SnapshotWriter};
-use openraft::{AsyncRuntime, RaftSnapshotBuilder};
+use openraft::RaftSnapshotBuilder;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, Kind};
@@ -148,7 +148,7 @@ pub(crate) struct SnapshotBuilder {
     pub(crate) times: Durations,
 }
 
-impl<R: AsyncRuntime> RaftSnapshotBuilder<Types<R>> for SnapshotBuilder {
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = SnapshotContent;
 
     async fn build_snapshot(&mut self) -> io::Result<RaftSnapshot> {

@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex};
 use antfarm_env::{Env, Net};
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine, SnapshotFiles};
-use openraft::{AsyncRuntime, Raft};
+use openraft::Raft;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::bootstrap::{Bootstrap, Joining};
 use crate::config::ReplicaConfig;
-use crate::core::{Core, RaftCore, watch_metrics};
+use crate::core::{BoxFuture, Core, RaftCore, watch_metrics};
 use crate::disk_watch::DiskWatch;
 use crate::error::StartError;
 use crate::feed::Feed;
@@ -21,6 +21,7 @@ use crate::log_store::LogStore;
 use crate::membership::{Removed, expelled};
 use crate::metrics::Metrics;
 use crate::record::decode_vote;
+use crate::runtime::Hooks;
 use crate::state_machine::StateMachine;
 use crate::status::Leadership;
 use crate::succession::{self, Campaigns, Succession};
@@ -29,15 +30,32 @@ use crate::transport::{self, Context, Gate, Handler, Heard, LifeV1, Links, Netwo
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
 
+type Started = (Arc<dyn Core>, Feed);
+
 /// Starts a replica; [`Replica::start`](crate::Replica::start) says what is true when this returns.
-pub(crate) async fn start<R: AsyncRuntime>(
+///
+/// Boxed, not generic and never inlined, so that openraft is compiled in this crate only.
+#[inline(never)]
+pub(crate) fn start(
+    hooks: Hooks,
     config: ReplicaConfig,
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     snapshots: &Path,
-) -> Result<(Arc<dyn Core>, Feed), StartError> {
+) -> BoxFuture<'_, Result<Started, StartError>> {
+    Box::pin(hooks.scope(assemble(config, env, net, engine, disk, snapshots)))
+}
+
+async fn assemble(
+    config: ReplicaConfig,
+    env: Env,
+    net: Net,
+    engine: Arc<dyn LogEngine>,
+    disk: Arc<dyn Disk>,
+    snapshots: &Path,
+) -> Result<Started, StartError> {
     config.check()?;
     let raft_config = Arc::new(config.to_openraft()?);
     let failure = watch::Sender::new(None);
@@ -75,7 +93,7 @@ pub(crate) async fn start<R: AsyncRuntime>(
     let env = context.env.clone();
     let machine = StateMachine::new(feed.clone(), files.clone(), env, config.snapshot_floor_bytes, removed.clone());
     let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
-    let raft = Raft::<Types<R>, _>::build(config.member.0, raft_config, network, log, machine);
+    let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
     let listener = net.listen(&config.raft_listen).await;
     let listener = listener.map_err(|source| StartError::Listen { address: config.raft_listen.clone(), source })?;
@@ -134,7 +152,7 @@ pub(crate) async fn start<R: AsyncRuntime>(
 
 /// Lets the cluster begin in the background, or joins it, if that has not happened yet; and watches for the end of this
 /// membership.
-fn begin<R: AsyncRuntime>(core: &RaftCore<R>) {
+fn begin(core: &RaftCore) {
     let (member, removed, failure) = (core.config.member, core.removed.clone(), core.failure.clone());
     let refusals = core.context.refusals.clone();
     core.tasks.spawn(async move {

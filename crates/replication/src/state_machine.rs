@@ -12,7 +12,7 @@ use antfarm_scheduler::{Entry, Position};
 use antfarm_storage::SnapshotFiles;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
-use openraft::{AsyncRuntime, EntryPayload, OptionalSend};
+use openraft::{EntryPayload, OptionalSend};
 
 use crate::drafts::Drafting;
 use crate::durations::Durations;
@@ -173,7 +173,7 @@ impl StateMachine {
     }
 }
 
-impl<R: AsyncRuntime> RaftStateMachine<Types<R>> for StateMachine {
+impl RaftStateMachine<Types> for StateMachine {
     type SnapshotData = SnapshotContent;
     type SnapshotBuilder = SnapshotBuilder;
 
@@ -183,7 +183,7 @@ impl<R: AsyncRuntime> RaftStateMachine<Types<R>> for StateMachine {
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        S: Stream<Item = io::Result<EntryResponder<Types<R>>>> + Unpin + OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
         // What this task woke last runs next on this thread, unless that is kept busy: it runs now.
         tokio::task::yield_now().await;

@@ -1,25 +1,22 @@
-//! openraft's type parameters: one leader per term, bytes in, outcomes out, generic over the runtime.
+//! openraft's type parameters: one leader per term, bytes in, outcomes out.
 
-use std::cmp::Ordering;
 use std::fmt;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use antfarm_scheduler::Outcome;
 use bytes::Bytes;
 use openraft::impls::leader_id_std;
 use openraft::vote::leader_id_std::CommittedLeaderId;
-use openraft::{AsyncRuntime, EntryPayload, OptionalSend, RaftTypeConfig};
+use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
 
 use crate::member::Member;
+use crate::runtime::Runtime;
 
-/// The types of a Raft group on the runtime `R`.
-///
-/// Generic, because the runtime of a deterministic simulation cannot serve production. The traits are written by hand,
-/// because derived ones would ask them of `R`.
-pub(crate) struct Types<R>(PhantomData<fn() -> R>);
+/// The types of the Raft group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Types;
 
-impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
+impl RaftTypeConfig for Types {
     type D = Payload;
     type R = Answer;
     type NodeId = u64;
@@ -29,7 +26,7 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type Vote = openraft::Vote<Self::LeaderId>;
     type Payload = EntryPayload<Payload, u64, Member>;
     type Entry = openraft::Entry<CommittedLeaderId<u64>, Self::Payload>;
-    type AsyncRuntime = R;
+    type AsyncRuntime = Runtime;
     type Responder<T>
         = openraft::impls::OneshotResponder<Self, T>
     where
@@ -70,45 +67,5 @@ impl fmt::Debug for Payload {
 impl fmt::Display for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
-    }
-}
-
-impl<R> fmt::Debug for Types<R> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Types")
-    }
-}
-
-impl<R> Clone for Types<R> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
-
-impl<R> Copy for Types<R> {}
-
-impl<R> Default for Types<R> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
-
-impl<R> PartialEq for Types<R> {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl<R> Eq for Types<R> {}
-
-impl<R> PartialOrd for Types<R> {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<R> Ord for Types<R> {
-    fn cmp(&self, _: &Self) -> Ordering {
-        Ordering::Equal
     }
 }

@@ -20,11 +20,11 @@ use std::time::Duration;
 use antfarm_model::{LogIndex, MemberId};
 use antfarm_planted::{Bug, planted};
 use futures_util::future::join_all;
+use openraft::EntryPayload;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, PreconditionFailed, RaftError};
 use openraft::raft::Precondition;
 use openraft::vote::leader_id_std::CommittedLeaderId;
-use openraft::{AsyncRuntime, EntryPayload};
 use tokio::time::{sleep, timeout};
 
 use crate::core::{Core as _, RaftCore, TERM_BITS};
@@ -81,7 +81,7 @@ pub struct Changed {
     pub new: bool,
 }
 
-impl<R: AsyncRuntime> RaftCore<R> {
+impl RaftCore {
     /// Makes a change, or finds it made, such as by the same request that came another way.
     pub(crate) async fn change(&self, change: &Change) -> Result<Changed, ChangeError> {
         let mut met_another = false;

@@ -21,9 +21,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::MemberId;
+use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
-use openraft::{AsyncRuntime, Raft};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -52,10 +52,10 @@ const PROBES: u32 = 5;
 const PROBE_AGAIN: Duration = Duration::from_millis(2);
 
 /// The task that looks for leaders that are gone.
-pub(crate) struct Succession<R: AsyncRuntime> {
+pub(crate) struct Succession {
     context: Arc<Context>,
     peers: Arc<Peers>,
-    raft: Raft<Types<R>, StateMachine>,
+    raft: Raft<Types, StateMachine>,
     member: u64,
     inquest: Inquest,
     heard: mpsc::Receiver<(MemberId, StatementV1)>,
@@ -66,12 +66,12 @@ pub(crate) struct Succession<R: AsyncRuntime> {
     told: Option<(Vote, Duration)>,
 }
 
-impl<R: AsyncRuntime> Succession<R> {
+impl Succession {
     /// `spacing` is the least time between two elections on proof.
     pub(crate) fn new(
         context: Arc<Context>,
         peers: Arc<Peers>,
-        raft: Raft<Types<R>, StateMachine>,
+        raft: Raft<Types, StateMachine>,
         heard: mpsc::Receiver<(MemberId, StatementV1)>,
         campaigns: Campaigns,
         spacing: Duration,

@@ -2,7 +2,6 @@
 
 use std::io;
 
-use openraft::AsyncRuntime;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
@@ -12,7 +11,7 @@ use crate::record::{decode_entry, encode_entry};
 use crate::transport::wire::{AppendAnswerV1, AppendV1, TransferAnswerV1, TransferV1, VoteAnswerV1, VoteRequestV1};
 use crate::types::Types;
 
-pub(super) fn append_to_wire<R: AsyncRuntime>(request: &AppendEntriesRequest<Types<R>>) -> AppendV1 {
+pub(super) fn append_to_wire(request: &AppendEntriesRequest<Types>) -> AppendV1 {
     AppendV1 {
         vote: request.vote.into(),
         previous: request.prev_log_id.map(Into::into),
@@ -22,7 +21,7 @@ pub(super) fn append_to_wire<R: AsyncRuntime>(request: &AppendEntriesRequest<Typ
     }
 }
 
-pub(super) fn append_from_wire<R: AsyncRuntime>(request: &AppendV1) -> io::Result<AppendEntriesRequest<Types<R>>> {
+pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRequest<Types>> {
     let entries = (request.first_index..).zip(&request.entries).map(|(index, bytes)| decode_entry(index, bytes));
     Ok(AppendEntriesRequest {
         vote: request.vote.into(),
@@ -32,7 +31,7 @@ pub(super) fn append_from_wire<R: AsyncRuntime>(request: &AppendV1) -> io::Resul
     })
 }
 
-pub(super) fn append_answer_to_wire<R: AsyncRuntime>(answer: &AppendEntriesResponse<Types<R>>) -> AppendAnswerV1 {
+pub(super) fn append_answer_to_wire(answer: &AppendEntriesResponse<Types>) -> AppendAnswerV1 {
     match answer {
         AppendEntriesResponse::Success => AppendAnswerV1::Success,
         AppendEntriesResponse::PartialSuccess(upto) => AppendAnswerV1::PartialSuccess(upto.map(Into::into)),
@@ -41,7 +40,7 @@ pub(super) fn append_answer_to_wire<R: AsyncRuntime>(answer: &AppendEntriesRespo
     }
 }
 
-pub(super) fn append_answer_from_wire<R: AsyncRuntime>(answer: AppendAnswerV1) -> AppendEntriesResponse<Types<R>> {
+pub(super) fn append_answer_from_wire(answer: AppendAnswerV1) -> AppendEntriesResponse<Types> {
     match answer {
         AppendAnswerV1::Success => AppendEntriesResponse::Success,
         AppendAnswerV1::PartialSuccess(upto) => AppendEntriesResponse::PartialSuccess(upto.map(Into::into)),
@@ -50,7 +49,7 @@ pub(super) fn append_answer_from_wire<R: AsyncRuntime>(answer: AppendAnswerV1) -
     }
 }
 
-pub(super) fn vote_to_wire<R: AsyncRuntime>(request: &VoteRequest<Types<R>>) -> VoteRequestV1 {
+pub(super) fn vote_to_wire(request: &VoteRequest<Types>) -> VoteRequestV1 {
     VoteRequestV1 {
         vote: request.vote.into(),
         last: request.last_log_id.map(Into::into),
@@ -58,7 +57,7 @@ pub(super) fn vote_to_wire<R: AsyncRuntime>(request: &VoteRequest<Types<R>>) -> 
     }
 }
 
-pub(super) fn vote_from_wire<R: AsyncRuntime>(request: VoteRequestV1) -> VoteRequest<Types<R>> {
+pub(super) fn vote_from_wire(request: VoteRequestV1) -> VoteRequest<Types> {
     VoteRequest {
         vote: request.vote.into(),
         last_log_id: request.last.map(Into::into),
@@ -66,15 +65,15 @@ pub(super) fn vote_from_wire<R: AsyncRuntime>(request: VoteRequestV1) -> VoteReq
     }
 }
 
-pub(super) fn vote_answer_to_wire<R: AsyncRuntime>(answer: &VoteResponse<Types<R>>) -> VoteAnswerV1 {
+pub(super) fn vote_answer_to_wire(answer: &VoteResponse<Types>) -> VoteAnswerV1 {
     VoteAnswerV1 { vote: answer.vote.into(), granted: answer.vote_granted, last: answer.last_log_id.map(Into::into) }
 }
 
-pub(super) fn vote_answer_from_wire<R: AsyncRuntime>(answer: VoteAnswerV1) -> VoteResponse<Types<R>> {
+pub(super) fn vote_answer_from_wire(answer: VoteAnswerV1) -> VoteResponse<Types> {
     VoteResponse { vote: answer.vote.into(), vote_granted: answer.granted, last_log_id: answer.last.map(Into::into) }
 }
 
-pub(super) fn transfer_to_wire<R: AsyncRuntime>(request: &TransferLeaderRequest<Types<R>>) -> TransferV1 {
+pub(super) fn transfer_to_wire(request: &TransferLeaderRequest<Types>) -> TransferV1 {
     TransferV1 {
         from: (*request.from_leader()).into(),
         to: *request.to_node_id(),
@@ -82,11 +81,11 @@ pub(super) fn transfer_to_wire<R: AsyncRuntime>(request: &TransferLeaderRequest<
     }
 }
 
-pub(super) fn transfer_from_wire<R: AsyncRuntime>(request: TransferV1) -> TransferLeaderRequest<Types<R>> {
+pub(super) fn transfer_from_wire(request: TransferV1) -> TransferLeaderRequest<Types> {
     TransferLeaderRequest::new(request.from.into(), request.to, request.last.map(Into::into))
 }
 
-pub(super) fn transfer_answer_to_wire<R: AsyncRuntime>(answer: &TransferLeaderResponse<Types<R>>) -> TransferAnswerV1 {
+pub(super) fn transfer_answer_to_wire(answer: &TransferLeaderResponse<Types>) -> TransferAnswerV1 {
     match answer {
         Ok(()) => TransferAnswerV1::Accepted,
         Err(TransferLeaderError::VoteChanged { expected, actual }) => {
@@ -98,7 +97,7 @@ pub(super) fn transfer_answer_to_wire<R: AsyncRuntime>(answer: &TransferLeaderRe
     }
 }
 
-pub(super) fn transfer_answer_from_wire<R: AsyncRuntime>(answer: TransferAnswerV1) -> TransferLeaderResponse<Types<R>> {
+pub(super) fn transfer_answer_from_wire(answer: TransferAnswerV1) -> TransferLeaderResponse<Types> {
     match answer {
         TransferAnswerV1::Accepted => Ok(()),
         TransferAnswerV1::VoteChanged { expected, actual } => {

@@ -10,14 +10,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use antfarm_planted::{Bug, planted};
-use openraft::AsyncRuntime;
 use tokio::sync::watch;
 
 use crate::metrics::Metrics;
 
 /// Tells when entries must not be sent. Cheap to clone.
-pub(crate) struct Gate<R: AsyncRuntime> {
-    metrics: Arc<OnceLock<Metrics<R>>>,
+#[derive(Clone)]
+pub(crate) struct Gate {
+    metrics: Arc<OnceLock<Metrics>>,
     election_timeout_max: Duration,
     /// Whether the disk stands still.
     still: watch::Receiver<bool>,
@@ -31,14 +31,14 @@ const SILENT_TIMEOUTS: u32 = 5;
 /// How long it asks in between whether a quorum answers.
 const PROBE_TIMEOUTS: u32 = 1;
 
-impl<R: AsyncRuntime> Gate<R> {
+impl Gate {
     /// A gate that is open until it [`follows`](Self::follow) a replica.
     pub(crate) fn new(election_timeout_max: Duration, still: watch::Receiver<bool>) -> Self {
         Self { metrics: Arc::default(), election_timeout_max, still }
     }
 
     /// Looks at this replica from now on.
-    pub(crate) fn follow(&self, metrics: Metrics<R>) {
+    pub(crate) fn follow(&self, metrics: Metrics) {
         let _ = self.metrics.set(metrics);
     }
 
@@ -57,13 +57,6 @@ impl<R: AsyncRuntime> Gate<R> {
 fn is_quiet(acked: Duration, timeout: Duration) -> bool {
     let (silent, whole) = (timeout * SILENT_TIMEOUTS, timeout * (SILENT_TIMEOUTS + PROBE_TIMEOUTS));
     acked.checked_sub(timeout).is_some_and(|over| over.as_nanos() % whole.as_nanos().max(1) < silent.as_nanos())
-}
-
-impl<R: AsyncRuntime> Clone for Gate<R> {
-    fn clone(&self) -> Self {
-        let (metrics, still) = (self.metrics.clone(), self.still.clone());
-        Self { metrics, election_timeout_max: self.election_timeout_max, still }
-    }
 }
 
 #[cfg(test)]

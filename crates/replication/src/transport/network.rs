@@ -14,7 +14,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
-use openraft::{AsyncRuntime, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
+use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
 
 use crate::member::Member;
 use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
@@ -31,18 +31,18 @@ const CHUNK_WITHIN: Duration = Duration::from_secs(5);
 const INSTALL_WITHIN: Duration = Duration::from_mins(2);
 
 /// Makes a client for each peer and purpose.
-pub(crate) struct NetworkFactory<R: AsyncRuntime> {
+pub(crate) struct NetworkFactory {
     pub(crate) env: Env,
     pub(crate) peers: Arc<Peers>,
     pub(crate) files: SnapshotFiles,
     pub(crate) member: MemberId,
     /// How long a batch of entries may take until it is durable at the peer.
     pub(crate) append_within: Duration,
-    pub(crate) gate: Gate<R>,
+    pub(crate) gate: Gate,
 }
 
 /// openraft's client of one peer.
-pub(crate) struct Network<R: AsyncRuntime> {
+pub(crate) struct Network {
     env: Env,
     peers: Arc<Peers>,
     files: SnapshotFiles,
@@ -51,12 +51,12 @@ pub(crate) struct Network<R: AsyncRuntime> {
     address: String,
     entries_by: Purpose,
     append_within: Duration,
-    gate: Gate<R>,
+    gate: Gate,
     made_at: Duration,
 }
 
-impl<R: AsyncRuntime> NetworkFactory<R> {
-    fn client(&self, target: u64, member: &Member, entries_by: Purpose) -> Network<R> {
+impl NetworkFactory {
+    fn client(&self, target: u64, member: &Member, entries_by: Purpose) -> Network {
         Network {
             env: self.env.clone(),
             peers: self.peers.clone(),
@@ -72,28 +72,28 @@ impl<R: AsyncRuntime> NetworkFactory<R> {
     }
 }
 
-impl<R: AsyncRuntime> RaftNetworkFactory<Types<R>> for NetworkFactory<R> {
-    type Network = Network<R>;
+impl RaftNetworkFactory<Types> for NetworkFactory {
+    type Network = Network;
 
-    async fn new_client(&mut self, target: u64, node: &Member) -> Network<R> {
+    async fn new_client(&mut self, target: u64, node: &Member) -> Network {
         self.client(target, node, Purpose::Append)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Member) -> Network<R> {
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Member) -> Network {
         self.client(target, node, Purpose::Heartbeat)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &Member) -> Network<R> {
+    async fn new_snapshot_client(&mut self, target: u64, node: &Member) -> Network {
         self.client(target, node, Purpose::Snapshot)
     }
 }
 
-impl<R: AsyncRuntime> Network<R> {
+impl Network {
     async fn call(&self, purpose: Purpose, request: &Request, within: Duration) -> Result<Response, CallError> {
         self.peers.call(self.target, &self.address, purpose, request, within).await
     }
 
-    fn error(&self, error: &CallError, action: RPCTypes, within: Duration) -> RPCError<Types<R>> {
+    fn error(&self, error: &CallError, action: RPCTypes, within: Duration) -> RPCError<Types> {
         match error {
             CallError::Unreachable { .. } | CallError::Failed => RPCError::Unreachable(Unreachable::new(error)),
             CallError::Broken => RPCError::Network(NetworkError::new(error)),
@@ -108,7 +108,7 @@ impl<R: AsyncRuntime> Network<R> {
         &self,
         vote: Vote,
         snapshot: RaftSnapshot,
-    ) -> Result<SnapshotResponse<Types<R>>, StreamingError<Types<R>>> {
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let SnapshotContent::File(file) = snapshot.snapshot else {
             return Err(storage_error(io::Error::other("a snapshot that is still arriving cannot be sent")));
         };
@@ -122,24 +122,24 @@ impl<R: AsyncRuntime> Network<R> {
         }
         let end = SnapshotEndV1 { vote: vote.into(), bytes, crc };
         let answer = self.snapshot_step(Request::SnapshotEnd(end), INSTALL_WITHIN).await?;
-        let Response::Installed { vote } = answer else { return Err(unexpected::<R>().into()) };
+        let Response::Installed { vote } = answer else { return Err(unexpected().into()) };
         Ok(SnapshotResponse::new(vote.into()))
     }
 
-    async fn snapshot_step(&self, request: Request, within: Duration) -> Result<Response, StreamingError<Types<R>>> {
+    async fn snapshot_step(&self, request: Request, within: Duration) -> Result<Response, StreamingError<Types>> {
         let answer = self.call(Purpose::Snapshot, &request, within).await;
         answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, within).into())
     }
 }
 
-impl<R: AsyncRuntime> RaftNetworkV2<Types<R>> for Network<R> {
+impl RaftNetworkV2<Types> for Network {
     type SnapshotData = SnapshotContent;
 
     async fn append_entries(
         &mut self,
-        rpc: AppendEntriesRequest<Types<R>>,
+        rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types<R>>, RPCError<Types<R>>> {
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         if self.gate.is_shut(self.env.monotonic().saturating_sub(self.made_at)) {
             let silent =
                 Unreachable::from_string("the quorum is lost, or the disk stands still: this leader is silent");
@@ -152,33 +152,33 @@ impl<R: AsyncRuntime> RaftNetworkV2<Types<R>> for Network<R> {
         let request = Request::Append(convert::append_to_wire(&rpc));
         match self.call(self.entries_by, &request, within).await {
             Ok(Response::Append(answer)) => Ok(convert::append_answer_from_wire(answer)),
-            Ok(_) => Err(unexpected::<R>()),
+            Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::AppendEntries, within)),
         }
     }
 
     async fn vote(
         &mut self,
-        rpc: VoteRequest<Types<R>>,
+        rpc: VoteRequest<Types>,
         option: RPCOption,
-    ) -> Result<VoteResponse<Types<R>>, RPCError<Types<R>>> {
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let within = option.soft_ttl();
         match self.call(Purpose::Control, &Request::Vote(convert::vote_to_wire(&rpc)), within).await {
             Ok(Response::Vote(answer)) => Ok(convert::vote_answer_from_wire(answer)),
-            Ok(_) => Err(unexpected::<R>()),
+            Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
         }
     }
 
     async fn pre_vote(
         &mut self,
-        rpc: VoteRequest<Types<R>>,
+        rpc: VoteRequest<Types>,
         option: RPCOption,
-    ) -> Result<VoteResponse<Types<R>>, RPCError<Types<R>>> {
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let within = option.soft_ttl();
         match self.call(Purpose::Control, &Request::PreVote(convert::vote_to_wire(&rpc)), within).await {
             Ok(Response::Vote(answer)) => Ok(convert::vote_answer_from_wire(answer)),
-            Ok(_) => Err(unexpected::<R>()),
+            Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
         }
     }
@@ -189,7 +189,7 @@ impl<R: AsyncRuntime> RaftNetworkV2<Types<R>> for Network<R> {
         snapshot: RaftSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
-    ) -> Result<SnapshotResponse<Types<R>>, StreamingError<Types<R>>> {
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         tokio::select! {
             biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
@@ -199,24 +199,24 @@ impl<R: AsyncRuntime> RaftNetworkV2<Types<R>> for Network<R> {
 
     async fn transfer_leader(
         &mut self,
-        rpc: TransferLeaderRequest<Types<R>>,
+        rpc: TransferLeaderRequest<Types>,
         option: RPCOption,
-    ) -> Result<TransferLeaderResponse<Types<R>>, RPCError<Types<R>>> {
+    ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let within = option.soft_ttl();
         match self.call(Purpose::Control, &Request::Transfer(convert::transfer_to_wire(&rpc)), within).await {
             Ok(Response::Transfer(answer)) => Ok(convert::transfer_answer_from_wire(answer)),
-            Ok(_) => Err(unexpected::<R>()),
+            Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::TransferLeader, within)),
         }
     }
 }
 
 /// The peer answered something else: its program is not this one.
-fn unexpected<R: AsyncRuntime>() -> RPCError<Types<R>> {
+fn unexpected() -> RPCError<Types> {
     RPCError::Unreachable(Unreachable::from_string("the peer answered something else than it was asked"))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is given to map_err")]
-fn storage_error<R: AsyncRuntime>(error: io::Error) -> StreamingError<Types<R>> {
+fn storage_error(error: io::Error) -> StreamingError<Types> {
     StreamingError::StorageError(StorageError::read_snapshot(None, ErrorSource::from_error(&error)))
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 use antfarm_env::{Listener, Stream};
 use antfarm_model::MemberId;
 use antfarm_storage::{LogEngine, SnapshotFiles};
+use openraft::Raft;
 use openraft::raft::AppendEntriesResponse;
-use openraft::{AsyncRuntime, Raft};
 use tokio::io::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -41,9 +41,9 @@ const STILL_INSTALLING: Duration = Duration::from_secs(1);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Answers the requests of peers.
-pub(crate) struct Handler<R: AsyncRuntime> {
+pub(crate) struct Handler {
     pub(crate) context: Arc<Context>,
-    pub(crate) raft: Raft<Types<R>, StateMachine>,
+    pub(crate) raft: Raft<Types, StateMachine>,
     pub(crate) files: SnapshotFiles,
     pub(crate) engine: Arc<dyn LogEngine>,
     /// With which members it was told to begin; none if it joins.
@@ -76,7 +76,7 @@ async fn reply(writer: &mut WriteHalf<Stream>, response: &Response) -> Result<()
 }
 
 /// Takes connections for ever.
-pub(crate) async fn serve<R: AsyncRuntime>(mut listener: Box<dyn Listener>, handler: Arc<Handler<R>>) {
+pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>) {
     let unknown = Arc::new(Semaphore::new(UNKNOWN_CONNECTIONS));
     loop {
         let Ok(permit) = unknown.clone().acquire_owned().await else { return };
@@ -99,7 +99,7 @@ pub(crate) async fn serve<R: AsyncRuntime>(mut listener: Box<dyn Listener>, hand
     }
 }
 
-impl<R: AsyncRuntime> Handler<R> {
+impl Handler {
     async fn greeted(self: Arc<Self>, stream: Stream, from: &str) -> Option<(MemberId, Purpose, Connection)> {
         let Context { identity, disks, frame_bytes, .. } = self.context.as_ref();
         match timeout(hello::TIMEOUT, hello::receive(stream, identity, disks, *frame_bytes)).await {

@@ -9,13 +9,13 @@ use openraft::raft::{
 
 use crate::record::{decode_entry, encode_entry};
 use crate::transport::wire::{AppendAnswerV1, AppendV1, TransferAnswerV1, TransferV1, VoteAnswerV1, VoteRequestV1};
-use crate::types::Types;
+use crate::types::{LogId, Types, Vote};
 
 pub(super) fn append_to_wire(request: &AppendEntriesRequest<Types>) -> AppendV1 {
     AppendV1 {
         vote: request.vote.into(),
         previous: request.prev_log_id.map(Into::into),
-        committed: request.leader_commit.map(Into::into),
+        committed: commit_within_term(request.vote, request.leader_commit).map(Into::into),
         first_index: request.entries.first().map_or(0, |entry| entry.log_id.index),
         entries: request.entries.iter().map(encode_entry).collect(),
     }
@@ -26,9 +26,19 @@ pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRe
     Ok(AppendEntriesRequest {
         vote: request.vote.into(),
         prev_log_id: request.previous.map(Into::into),
-        leader_commit: request.committed.map(Into::into),
+        leader_commit: commit_within_term(request.vote.into(), request.committed.map(Into::into)),
         entries: entries.collect::<io::Result<_>>()?,
     })
+}
+
+/// Drops a commit point from a later term than the request's own.
+///
+/// openraft's replication task checks that it still leads and then reads the commit point. If its thread stalls in between
+/// while the member is deposed and re-elected, the request pairs old entries with the new commit point, and a follower
+/// still in the old term would apply entries that were overwritten. A leader publishes only commit points of its own term,
+/// so comparing terms finds every such request. Both ends check, because the peer may be a build that does not.
+fn commit_within_term(vote: Vote, commit: Option<LogId>) -> Option<LogId> {
+    commit.filter(|commit| commit.leader_id.term <= vote.leader_id.term)
 }
 
 pub(super) fn append_answer_to_wire(answer: &AppendEntriesResponse<Types>) -> AppendAnswerV1 {
@@ -107,5 +117,29 @@ pub(super) fn transfer_answer_from_wire(answer: TransferAnswerV1) -> TransferLea
             expected: expected.map(Into::into),
             actual: actual.map(Into::into),
         }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::log_id;
+
+    #[test]
+    fn a_commit_point_from_a_later_term_is_neither_sent_nor_accepted() {
+        for (term, is_kept) in [(4, true), (5, true), (6, false)] {
+            let commit = log_id(term, 9);
+            let expected = is_kept.then_some(commit);
+            let sent = append_to_wire(&AppendEntriesRequest {
+                vote: Vote::new_committed(5, 1),
+                prev_log_id: Some(log_id(5, 10)),
+                leader_commit: Some(commit),
+                entries: Vec::new(),
+            });
+            assert_eq!(sent.committed.map(LogId::from), expected, "sent, term {term}");
+            let unchecked = AppendV1 { committed: Some(commit.into()), ..sent };
+            let received = append_from_wire(&unchecked).expect("the request is valid");
+            assert_eq!(received.leader_commit, expected, "received, term {term}");
+        }
     }
 }

@@ -4,7 +4,7 @@ use antfarm_model::MemberId;
 
 use crate::harness::{Cluster, eventually};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_begins_only_when_all_initial_members_are_there() {
     let mut cluster = Cluster::new(3);
     cluster.start(1).await.expect("a member starts");
@@ -28,7 +28,7 @@ fn met(cluster: &Cluster, member: u64, other: u64) -> bool {
     cluster.storages[&member].engine.fact(Fact::PeerDisk(other)).is_some()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn members_that_were_told_of_other_initial_members_do_not_begin() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {

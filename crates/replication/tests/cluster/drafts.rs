@@ -24,7 +24,7 @@ fn uploads() -> Vec<Command> {
     vec![part(1, second), part(0, first)]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_upload_is_read_on_every_replica_and_its_submission_comes_to_the_same_also_after_a_restart() {
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
@@ -46,7 +46,7 @@ async fn an_upload_is_read_on_every_replica_and_its_submission_comes_to_the_same
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_upload_that_comes_out_of_a_snapshot_is_read_when_it_is_submitted() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| {

@@ -1,15 +1,11 @@
 //! Who leads, and in which term.
 
-use std::sync::Arc;
-
-use antfarm_env::{Net, TcpNetwork};
 use antfarm_model::MemberId;
-use antfarm_replication::{Leadership, Member, NotLeading, ProposeError, ReplicaConfig, TransferError};
-use antfarm_storage::{SledEngine, SystemDisk};
+use antfarm_replication::{Leadership, NotLeading, ProposeError, TransferError};
 
-use crate::harness::{Cluster, PATIENCE, address, eventually, name, propose, start};
+use crate::harness::{Cluster, PATIENCE, address, eventually, propose};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn three_replicas_elect_a_leader_and_agree() {
     let cluster = Cluster::running(3).await;
     let mut last = cluster.commit().await;
@@ -27,32 +23,7 @@ async fn three_replicas_elect_a_leader_and_agree() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn replicas_on_sled_and_tcp_agree() {
-    let folders: Vec<_> = (0..3).map(|_| tempfile::tempdir().expect("a folder")).collect();
-    let mut members = std::collections::BTreeMap::new();
-    for id in 1..=3 {
-        let free = Net::new(TcpNetwork).listen("127.0.0.1:0").await.expect("a free port").local_address();
-        members.insert(MemberId(id), Member { raft: free.clone(), http: free });
-    }
-    let mut cluster = Cluster::new(0);
-    for (id, folder) in (1..=3).zip(&folders) {
-        let listen = members[&MemberId(id)].raft.clone();
-        let config = ReplicaConfig::new(name("ants"), MemberId(id), listen, members.clone());
-        let engine = Arc::new(SledEngine::open(&folder.path().join("log")).expect("a new database"));
-        let snapshots = folder.path().join("snapshots");
-        let replica = start(config, Net::new(TcpNetwork), engine, Arc::new(SystemDisk), &snapshots).await;
-        cluster.replicas.insert(id, replica.expect("a member starts"));
-    }
-    let mut last = cluster.commit().await;
-    for _ in 0..20 {
-        last = cluster.commit().await;
-    }
-    cluster.agree(last).await;
-    cluster.shutdown().await;
-}
-
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_restarts_at_once_leads_in_a_higher_term() {
     let mut cluster = Cluster::running(1).await;
     let (_, first) = cluster.leader().await;
@@ -66,7 +37,7 @@ async fn a_leader_that_restarts_at_once_leads_in_a_higher_term() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_of_three_that_restarts_at_once_never_resumes_its_term() {
     let mut cluster = Cluster::running(3).await;
     let (leader, before) = cluster.leader().await;
@@ -78,7 +49,7 @@ async fn a_leader_of_three_that_restarts_at_once_never_resumes_its_term() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_whose_answers_are_lost_is_replaced_although_its_heartbeats_arrive() {
     let cluster = Cluster::running(3).await;
     let committed = cluster.commit().await;
@@ -106,7 +77,7 @@ async fn a_leader_whose_answers_are_lost_is_replaced_although_its_heartbeats_arr
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_isolated_follower_does_not_raise_the_term() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
@@ -126,7 +97,7 @@ async fn an_isolated_follower_does_not_raise_the_term() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn leadership_is_handed_over_on_request() {
     let cluster = Cluster::running(3).await;
     let (old, before) = cluster.leader().await;
@@ -141,7 +112,7 @@ async fn leadership_is_handed_over_on_request() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn without_a_quorum_nothing_is_confirmed() {
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;

@@ -5,18 +5,17 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_env::{Env, Net, SystemEnvironment};
+use antfarm_env::Env;
 use antfarm_model::{Elapsed, Epoch, LogIndex, MemberId, Name, WallTime};
-use antfarm_replication::{
-    Change, ChangeError, Changed, Member, Office, Pending, Replica, ReplicaConfig, StartError, SystemRuntime,
-};
+use antfarm_replication::{Change, ChangeError, Changed, Member, Office, Pending, Replica, ReplicaConfig, StartError};
 use antfarm_scheduler::{Entry, State};
-use antfarm_storage::{Disk, LogEngine, MemoryDisk, MemoryEngine};
+use antfarm_storage::{MemoryDisk, MemoryEngine};
 
 use crate::switch::Switch;
+use crate::virtual_time::{Runtime, VirtualTime};
 
 /// Longer than anything that a test waits for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 const ASK_AGAIN: Duration = Duration::from_millis(5);
 
@@ -41,6 +40,7 @@ impl Storage {
 
 /// Members on a [`Switch`], each with storage in memory.
 pub(crate) struct Cluster {
+    env: Env,
     pub(crate) switch: Switch,
     pub(crate) replicas: BTreeMap<u64, Replica>,
     pub(crate) storages: BTreeMap<u64, Storage>,
@@ -64,21 +64,11 @@ pub(crate) fn name(text: &str) -> Name {
     Name::new(text).expect("tests use valid names")
 }
 
-pub(crate) async fn start(
-    config: ReplicaConfig,
-    net: Net,
-    engine: Arc<dyn LogEngine>,
-    disk: Arc<dyn Disk>,
-    snapshots: &Path,
-) -> Result<Replica, StartError> {
-    let env = Env::new(SystemEnvironment::current());
-    Replica::start::<SystemRuntime>(config, env, net, engine, disk, snapshots).await
-}
-
 impl Cluster {
     /// No member runs yet.
     pub(crate) fn new(members: u64) -> Self {
         Self {
+            env: Env::new(VirtualTime::new()),
             switch: Switch::default(),
             replicas: BTreeMap::new(),
             storages: (1..=members).map(|id| (id, Storage::empty())).collect(),
@@ -113,11 +103,18 @@ impl Cluster {
     }
 
     pub(crate) async fn start(&mut self, id: u64) -> Result<(), StartError> {
-        let Storage { engine, disk } = self.storages.entry(id).or_insert_with(Storage::empty).clone();
-        let net = self.switch.at(&address(id));
-        let replica = start(self.config(id), net, engine, Arc::new(disk), Path::new("/snapshots")).await?;
+        let storage = self.storages.entry(id).or_insert_with(Storage::empty).clone();
+        let replica = self.start_replica(self.config(id), storage).await?;
         self.replicas.insert(id, replica);
         Ok(())
+    }
+
+    /// Starts a replica on the cluster's network without adding it to `replicas`.
+    pub(crate) async fn start_replica(&self, config: ReplicaConfig, storage: Storage) -> Result<Replica, StartError> {
+        let (env, net) = (self.env.clone(), self.switch.at(&config.raft_listen));
+        let Storage { engine, disk } = storage;
+        let start = Replica::start::<Runtime>(config, env, net, engine, Arc::new(disk), Path::new("/snapshots"));
+        Runtime::scope(self.env.random(), start).await
     }
 
     /// Ends a member as a crash would, and keeps what was durable.

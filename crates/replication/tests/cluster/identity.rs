@@ -1,14 +1,11 @@
 //! Members without their memory, and members of other clusters.
 
-use std::path::Path;
-use std::sync::Arc;
-
 use antfarm_model::MemberId;
 use antfarm_replication::{Failure, ReplicaConfig, StartError};
 
-use crate::harness::{Cluster, PATIENCE, Storage, address, eventually, members, name, start};
+use crate::harness::{Cluster, PATIENCE, Storage, address, eventually, members, name};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_lost_its_disk_is_refused_and_says_what_to_do() {
     let mut cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
@@ -29,7 +26,7 @@ async fn a_member_that_lost_its_disk_is_refused_and_says_what_to_do() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_without_memory_cannot_make_a_quorum() {
     let mut cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
@@ -46,16 +43,13 @@ async fn a_member_without_memory_cannot_make_a_quorum() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_replica_of_another_cluster_is_refused() {
     let cluster = Cluster::running(3).await;
-    let stranger = Storage::empty();
     let mut all = members(4);
     all.retain(|id, _| *id == MemberId(1) || *id == MemberId(4));
     let config = ReplicaConfig::new(name("bees"), MemberId(4), address(4), all);
-    let net = cluster.switch.at(&address(4));
-    let replica = start(config, net, stranger.engine, Arc::new(stranger.disk), Path::new("/snapshots")).await;
-    let replica = replica.expect("it starts");
+    let replica = cluster.start_replica(config, Storage::empty()).await.expect("it starts");
     let failure = tokio::time::timeout(PATIENCE, replica.failed()).await;
     let Ok(Failure::Refused { member, reason }) = failure else { panic!("it must be refused: {failure:?}") };
     assert_eq!((member, reason.as_str()), (MemberId(1), "it belongs to cluster bees, this one to ants"));
@@ -64,7 +58,7 @@ async fn a_replica_of_another_cluster_is_refused() {
     cluster.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_data_folder_serves_only_its_own_cluster_and_member() {
     let mut cluster = Cluster::running(1).await;
     cluster.crash(1).await;

@@ -1,4 +1,6 @@
 //! Several replicas in one process: what holds among them.
+//!
+//! All tests but those in `system` run in virtual time, and every duration in them is virtual.
 
 mod begin;
 mod drafts;
@@ -14,3 +16,5 @@ mod snapshot;
 mod stop;
 mod succession;
 mod switch;
+mod system;
+mod virtual_time;

@@ -11,7 +11,7 @@ async fn failure(cluster: &Cluster, id: u64) -> Failure {
     failed.unwrap_or_else(|_| panic!("member {id} does not stop"))
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_queen_that_lost_its_disk_comes_back_under_a_new_id() {
     let mut cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
@@ -35,7 +35,7 @@ async fn a_queen_that_lost_its_disk_comes_back_under_a_new_id() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn three_grow_to_five_and_shrink_to_one() {
     let mut cluster = Cluster::running(3).await;
     cluster.grow(4).await;
@@ -56,7 +56,7 @@ async fn three_grow_to_five_and_shrink_to_one() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_is_removed_hands_over_first() {
     let cluster = Cluster::running(3).await;
     let (old, before) = cluster.leader().await;
@@ -70,7 +70,7 @@ async fn a_leader_that_is_removed_hands_over_first() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_queen_that_missed_its_removal_deposes_nobody_and_stops() {
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
@@ -99,7 +99,7 @@ async fn a_queen_that_missed_its_removal_deposes_nobody_and_stops() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn the_ids_of_removed_members_are_remembered_by_who_comes_later() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| {
@@ -127,7 +127,7 @@ async fn the_ids_of_removed_members_are_remembered_by_who_comes_later() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_learner_that_is_behind_or_away_is_not_promoted() {
     let mut cluster = Cluster::running(3).await;
     cluster.change(add(4)).await.expect("it need not run yet");
@@ -149,7 +149,7 @@ async fn a_learner_that_is_behind_or_away_is_not_promoted() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_change_that_leaves_no_quorum_is_refused_unless_forced() {
     let mut cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
@@ -169,7 +169,7 @@ async fn a_change_that_leaves_no_quorum_is_refused_unless_forced() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_change_is_made_once_however_often_it_is_asked_for() {
     let mut cluster = Cluster::running(1).await;
     for new in [true, false, false] {
@@ -190,7 +190,7 @@ async fn a_change_is_made_once_however_often_it_is_asked_for() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn of_changes_at_the_same_time_one_is_made_and_the_others_are_refused() {
     let cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
@@ -208,7 +208,7 @@ async fn of_changes_at_the_same_time_one_is_made_and_the_others_are_refused() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_queen_that_joins_restarts_safely_at_any_time_and_is_told_when_it_waits_in_vain() {
     let mut cluster = Cluster::running(1).await;
     cluster.start(2).await.expect("it starts");

@@ -16,7 +16,7 @@ fn large(epoch: antfarm_model::Epoch, bytes: usize) -> Entry {
     Entry { epoch, wall: WallTime(1), elapsed: Elapsed(1), commands: vec![command] }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn large_entries_replicate_and_too_large_ones_are_refused() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {
@@ -40,7 +40,7 @@ async fn large_entries_replicate_and_too_large_ones_are_refused() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn more_proposals_than_may_be_under_way_wait() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| config.proposals_in_flight = 2;
@@ -65,7 +65,7 @@ async fn entry_waits(replica: &antfarm_replication::Replica, epoch: antfarm_mode
     tokio::time::timeout(Duration::from_millis(50), replica.propose(&entry)).await.is_err()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reader_of_outcomes_that_is_too_slow_is_told() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| config.outcomes_kept = 4;
@@ -80,7 +80,7 @@ async fn a_reader_of_outcomes_that_is_too_slow_is_told() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_stranger_that_sends_nonsense_is_dropped_and_disturbs_nobody() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;

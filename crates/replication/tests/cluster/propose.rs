@@ -7,7 +7,7 @@ use antfarm_replication::ProposeError;
 
 use crate::harness::{Cluster, entry, propose};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_proposal_in_another_epoch_is_refused_and_nothing_is_appended() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
@@ -23,7 +23,7 @@ async fn a_proposal_in_another_epoch_is_refused_and_nothing_is_appended() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_refuses_proposals_and_names_the_leader() {
     let cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
@@ -36,7 +36,7 @@ async fn a_follower_refuses_proposals_and_names_the_leader() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn proposals_are_pipelined_in_order_and_their_outcomes_are_seen_everywhere() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;

@@ -10,7 +10,7 @@ use crate::harness::{Cluster, PATIENCE, eventually};
 /// Many heartbeats.
 const SILENT: Duration = Duration::from_secs(1);
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn only_the_leader_knows_when_a_quorum_last_answered() {
     let cluster = Cluster::running(3).await;
     cluster.agree(cluster.commit().await).await;
@@ -25,7 +25,7 @@ async fn only_the_leader_knows_when_a_quorum_last_answered() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_knows_how_long_the_leader_has_been_silent() {
     let mut cluster = Cluster::running(3).await;
     cluster.agree(cluster.commit().await).await;
@@ -42,14 +42,14 @@ async fn a_follower_knows_how_long_the_leader_has_been_silent() {
     cluster.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_single_member_is_a_quorum_at_any_time() {
     let cluster = Cluster::running(1).await;
     assert_eq!(cluster.replicas[&1].quorum_acked(), Some(Duration::ZERO));
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn the_wall_clocks_of_all_voters_are_asked_and_a_silent_one_has_none() {
     let mut cluster = Cluster::running(3).await;
     cluster.agree(cluster.commit().await).await;
@@ -68,7 +68,7 @@ async fn the_wall_clocks_of_all_voters_are_asked_and_a_silent_one_has_none() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn leadership_is_told_as_it_changes() {
     let mut cluster = Cluster::running(3).await;
     let (old, _) = cluster.leader().await;

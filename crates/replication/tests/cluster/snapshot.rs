@@ -4,7 +4,7 @@ use antfarm_replication::Gap;
 
 use crate::harness::{Cluster, PATIENCE, eventually, propose};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_that_was_down_catches_up_by_snapshot() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {

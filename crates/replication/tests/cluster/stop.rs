@@ -9,7 +9,7 @@ use antfarm_storage::StorageError;
 
 use crate::harness::{Cluster, PATIENCE, entry, eventually, propose};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_failing_disk_stops_the_replica_and_the_others_go_on() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
@@ -43,7 +43,7 @@ async fn impatient() -> Cluster {
     cluster
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_gives_up_office_and_follows_when_it_goes_on() {
     let cluster = impatient().await;
     let (leader, office) = cluster.leader().await;
@@ -60,7 +60,7 @@ async fn a_leader_whose_disk_hangs_gives_up_office_and_follows_when_it_goes_on()
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn where_all_disks_hang_nobody_leads_and_terms_stay() {
     let cluster = impatient().await;
     let (leader, office) = cluster.leader().await;
@@ -86,7 +86,7 @@ async fn where_all_disks_hang_nobody_leads_and_terms_stay() {
     cluster.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn after_a_shutdown_nothing_is_answered() {
     let cluster = Cluster::running(1).await;
     let replica = cluster.replicas[&1].clone();

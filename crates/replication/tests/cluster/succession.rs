@@ -11,7 +11,7 @@ use crate::harness::{Cluster, address, eventually};
 /// Longer than a test takes: nobody is elected because of silence.
 const NEVER: Duration = Duration::from_mins(2);
 
-/// An election on proof between members of one process is over within this time, whatever else the machine does.
+/// An election on proof completes within this much virtual time.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
 /// A cluster in which silence elects nobody.
@@ -45,17 +45,17 @@ async fn a_crashed_leader_is_replaced_at_once(members: u64) {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_crashed_leader_of_three_is_replaced_at_once() {
     a_crashed_leader_is_replaced_at_once(3).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_crashed_leader_of_five_is_replaced_at_once() {
     a_crashed_leader_is_replaced_at_once(5).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_whose_next_life_answers_at_its_address_is_replaced_at_once() {
     let mut cluster = patient(3).await;
     let (former, before) = cluster.leader().await;
@@ -69,7 +69,7 @@ async fn a_leader_whose_next_life_answers_at_its_address_is_replaced_at_once() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_box_that_resets_between_the_leader_and_one_voter_deposes_nobody() {
     let cluster = Cluster::running(3).await;
     let (leader, before) = cluster.leader().await;
@@ -90,7 +90,7 @@ async fn a_box_that_resets_between_the_leader_and_one_voter_deposes_nobody() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_resets_cut_off_from_all_costs_one_election() {
     let cluster = patient(3).await;
     let (former, before) = cluster.leader().await;
@@ -105,7 +105,7 @@ async fn a_leader_that_resets_cut_off_from_all_costs_one_election() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn elections_on_proof_keep_their_distance() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(5);
@@ -123,7 +123,7 @@ async fn elections_on_proof_keep_their_distance() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leadership_that_has_lasted_the_distance_ends_at_once_however_quietly_it_began() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(3);
@@ -148,7 +148,7 @@ async fn a_leadership_that_has_lasted_the_distance_ends_at_once_however_quietly_
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn silence_is_no_proof() {
     let cluster = Cluster::running(3).await;
     let (former, before) = cluster.leader().await;
@@ -166,7 +166,7 @@ async fn silence_is_no_proof() {
     cluster.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_office_says_that_it_was_handed_over() {
     let cluster = patient(3).await;
     let (former, _) = cluster.leader().await;

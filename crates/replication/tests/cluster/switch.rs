@@ -12,7 +12,7 @@ use antfarm_env::{Listener, Net, Network, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, duplex, split};
 use tokio::sync::{mpsc, watch};
 
-type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
+pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 const BUFFER_BYTES: usize = 64 << 10;
 const WAITING_CONNECTIONS: usize = 16;

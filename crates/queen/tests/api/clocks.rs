@@ -1,16 +1,22 @@
-//! Clocks that a test sets forward; time goes on by itself as well.
+//! Clocks that a test sets forward; otherwise they follow tokio's clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_env::{Environment, SystemEnvironment, Task, Work};
+use tokio::time::Instant;
+
+/// What the monotonic clock shows when a test starts.
+const UPTIME: Duration = Duration::from_hours(1);
 
 /// The environment of queens. A clone shares its clocks.
 #[derive(Clone)]
 pub(crate) struct Clocks {
     system: SystemEnvironment,
-    /// By how many milliseconds both clocks are ahead of the system's.
+    origin: Instant,
+    origin_wall_ms: u64,
+    /// By how many milliseconds both clocks are ahead of tokio's.
     passed: Arc<AtomicU64>,
     /// By how many more the clock is ahead that counts suspension.
     slept: Arc<AtomicU64>,
@@ -18,7 +24,14 @@ pub(crate) struct Clocks {
 
 impl Clocks {
     pub(crate) fn new() -> Self {
-        Self { system: SystemEnvironment::current(), passed: Arc::default(), slept: Arc::default() }
+        let system = SystemEnvironment::current();
+        Self {
+            origin: Instant::now(),
+            origin_wall_ms: system.wall_ms(),
+            system,
+            passed: Arc::default(),
+            slept: Arc::default(),
+        }
     }
 
     /// The processes did not run for so long, while the machine did.
@@ -34,16 +47,15 @@ impl Clocks {
 
 impl Environment for Clocks {
     fn monotonic(&self) -> Duration {
-        self.system.monotonic() + Duration::from_millis(self.passed.load(Ordering::SeqCst))
+        UPTIME + self.origin.elapsed() + Duration::from_millis(self.passed.load(Ordering::SeqCst))
     }
 
     fn boot_time(&self) -> Duration {
-        let ahead = self.passed.load(Ordering::SeqCst) + self.slept.load(Ordering::SeqCst);
-        self.system.boot_time() + Duration::from_millis(ahead)
+        self.monotonic() + Duration::from_millis(self.slept.load(Ordering::SeqCst))
     }
 
     fn wall_ms(&self) -> u64 {
-        self.system.wall_ms()
+        self.origin_wall_ms + u64::try_from(self.origin.elapsed().as_millis()).expect("tests are short")
     }
 
     fn random(&self) -> u64 {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use antfarm_client::views::{ClusterView, GraphView};
 use antfarm_client::{Answer, Ask, Client, ClientError, Problem};
-use antfarm_env::{Env, Net, SystemEnvironment};
+use antfarm_env::{Env, Net};
 use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, Manifest, Name};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle};
@@ -33,6 +33,11 @@ pub(crate) struct Cluster {
     queens: Vec<Option<QueenHandle>>,
 }
 
+/// Lets time pass in a polling loop: the paused clock advances only while every task waits.
+pub(crate) async fn tick() {
+    tokio::time::sleep(Duration::from_millis(5)).await;
+}
+
 pub(crate) fn http(id: usize) -> String {
     format!("127.0.0.1:{}", 7100 + id)
 }
@@ -45,7 +50,7 @@ impl Cluster {
     /// Starts that many queens, and waits until one leads and knows the tool `echo`.
     pub(crate) async fn of(number: usize, overrides: &[(&str, &str)]) -> Self {
         let network = MemoryNetwork::default();
-        let (env, clocks) = (Env::new(SystemEnvironment::current()), Clocks::new());
+        let (env, clocks) = (Env::new(Clocks::new()), Clocks::new());
         let overrides: Vec<(String, String)> =
             overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let config = |id| QueenConfig::parse(&text(id, number), &overrides).expect("it is valid");
@@ -92,7 +97,7 @@ impl Cluster {
                 return usize::try_from(leader).expect("ids are small");
             }
             assert!(began.elapsed() < PATIENCE, "none leads");
-            tokio::task::yield_now().await;
+            tick().await;
         }
     }
 

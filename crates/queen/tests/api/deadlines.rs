@@ -1,8 +1,7 @@
 //! What cannot run before its deadline expires once, and nothing is sent for its sake.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use antfarm_client::Page;
+use antfarm_env::Environment as _;
 use antfarm_model::WallTime;
 
 use crate::cluster::{Cluster, read};
@@ -10,16 +9,15 @@ use crate::cluster::{Cluster, read};
 const NODES: usize = 10_000;
 
 /// A moment so many milliseconds from now.
-fn soon(millis: u64) -> WallTime {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later than 1970").as_millis();
-    WallTime(u64::try_from(now).expect("it is earlier than the year 500,000,000") + millis)
+fn soon(cluster: &Cluster, millis: u64) -> WallTime {
+    WallTime(cluster.clocks.wall_ms() + millis)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn ten_thousand_nodes_expire_once_each_by_the_clock_of_the_cluster() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
-    let deadline = soon(3_000);
+    let deadline = soon(&cluster, 3_000);
     let node = |number: usize| format!("\"n{number}\": {{\"tool\": \"echo\", \"deadline\": \"{deadline}\"}}");
     let nodes = (0..NODES).map(node).collect::<Vec<_>>().join(",");
     let document = format!(
@@ -27,7 +25,7 @@ async fn ten_thousand_nodes_expire_once_each_by_the_clock_of_the_cluster() {
     );
     client.submit(document, "application/json").await.expect("it is valid");
     let ended = client.watch_graph("g").await.expect("it is there").ended().await.expect("it ends");
-    assert!(soon(0) >= deadline, "nothing expires before its time");
+    assert!(soon(&cluster, 0) >= deadline, "nothing expires before its time");
     assert_eq!((ended.state.as_str(), ended.nodes.expired as usize, ended.nodes.skipped), ("expired", NODES, 1));
     let metrics = read(&client, "/metrics").await.expect("it is there").text();
     let line = format!("antfarm_results_total{{outcome=\"expired\"}} {NODES}\n");
@@ -43,10 +41,10 @@ async fn ten_thousand_nodes_expire_once_each_by_the_clock_of_the_cluster() {
     assert_eq!((skipped.reason.as_str(), skipped.explanation.as_str()), ("skipped", "n7 expired, and this needs it"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_graph_that_cannot_keep_its_deadline_by_its_own_time_outs_is_told_so_and_taken() {
     let cluster = Cluster::of(1, &[]).await;
-    let deadline = soon(3_600_000);
+    let deadline = soon(&cluster, 3_600_000);
     let document = format!(
         "{{\"id\": \"g\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"timeout\": \"50m\"}}, \"b\": {{\"tool\": \"echo\", \"timeout\": \"20m\", \"after\": [\"a\"], \"deadline\": \"{deadline}\"}}}}}}"
     );

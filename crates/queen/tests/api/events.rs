@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_client::{ClientError, EventStream, WatchedEvent};
 use tokio::time::timeout;
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, PATIENCE, tick};
 
 /// Events up to the one that says that the graph has ended.
 async fn until_ended(stream: &mut EventStream, graph: &str) -> Vec<WatchedEvent> {
@@ -20,7 +20,7 @@ async fn until_ended(stream: &mut EventStream, graph: &str) -> Vec<WatchedEvent>
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn events_of_a_graph_come_in_log_order() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
@@ -40,7 +40,7 @@ async fn events_of_a_graph_come_in_log_order() {
     assert_eq!(states.last(), Some(&("graph", "cancelled")));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn all_queens_tell_the_same_from_the_same_position() {
     let cluster = Cluster::of(3, &[]).await;
     let client = cluster.client();
@@ -57,7 +57,7 @@ async fn all_queens_tell_the_same_from_the_same_position() {
     assert_eq!(told[0], told[2]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_position_that_is_gone_is_said_so() {
     let mut cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
@@ -70,7 +70,7 @@ async fn a_position_that_is_gone_is_said_so() {
     assert_eq!((problem.status, problem.kind()), (410, "gone"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stream_goes_on_at_another_queen() {
     let mut cluster = Cluster::of(3, &[]).await;
     let first = cluster.followers().await[0];
@@ -95,7 +95,7 @@ async fn a_stream_goes_on_at_another_queen() {
     assert_eq!(after[0].document["state"], "running");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stream_with_nothing_to_tell_says_where_it_is_whatever_others_do() {
     let cluster = Cluster::of(1, &[]).await;
     let start = cluster.client().cluster().await.expect("it answers").applied_index;
@@ -103,6 +103,7 @@ async fn a_stream_with_nothing_to_tell_says_where_it_is_whatever_others_do() {
     let moves = async {
         for number in 0.. {
             cluster.submit(&format!("other-{number}")).await;
+            tick().await;
         }
     };
     let listens = async {
@@ -117,7 +118,7 @@ async fn a_stream_with_nothing_to_tell_says_where_it_is_whatever_others_do() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queen_that_lost_the_others_ends_its_streams_and_begins_none() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);

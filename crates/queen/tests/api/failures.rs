@@ -8,12 +8,12 @@ use antfarm_protocol::QueenMessage;
 use axum::http::Method;
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, http, read};
+use crate::cluster::{Cluster, http, read, tick};
 use crate::forager::{Forager, hello};
 
 const GRAPH: &str = r#"{"id": "late", "nodes": {"a": {"tool": "echo"}}}"#;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_follower_has_the_leader_answer() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
@@ -28,7 +28,7 @@ async fn a_follower_has_the_leader_answer() {
     assert_eq!(answer.leader, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_forwarded_request_is_not_forwarded_again() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
@@ -38,7 +38,7 @@ async fn a_forwarded_request_is_not_forwarded_again() {
     assert!(matches!(&error, ClientError::NoLeader(why) if why.contains("does not lead")), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn requests_go_on_after_the_leader_is_gone() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
@@ -47,9 +47,11 @@ async fn requests_go_on_after_the_leader_is_gone() {
     assert!(client.submit(GRAPH, "application/json").await.expect("another one leads").new);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_a_majority_submissions_are_refused_in_time() {
     let mut cluster = Cluster::of(3, &[]).await;
+    cluster.client().transfer(Some(3)).await.expect("queen 3 takes over");
+    cluster.submit("g").await;
     for id in [1, 2] {
         cluster.stop(id).await;
     }
@@ -63,7 +65,7 @@ async fn without_a_majority_submissions_are_refused_in_time() {
     assert_eq!(view.members.iter().map(|member| member.reachable).collect::<Vec<_>>(), [false, false, true]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_falls_silent_towards_clients_does_not_hold_them() {
     let cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
@@ -74,7 +76,7 @@ async fn a_leader_that_falls_silent_towards_clients_does_not_hold_them() {
     assert!(began.elapsed() < Duration::from_secs(4), "it took {:?}", began.elapsed());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn leadership_is_handed_over_on_request() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0] as u64;
@@ -82,7 +84,7 @@ async fn leadership_is_handed_over_on_request() {
     assert_eq!(cluster.leader().await as u64, follower);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_request_to_hand_over_that_is_sent_again_moves_nothing() {
     let cluster = Cluster::of(3, &[]).await;
     let former = cluster.leader().await;
@@ -100,7 +102,7 @@ async fn a_request_to_hand_over_that_is_sent_again_moves_nothing() {
     assert_eq!(term().await, before + 1, "one election was enough");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_follower_tells_foragers_of_a_new_leader_unasked() {
     let cluster = Cluster::of(3, &[]).await;
     let former = cluster.leader().await;
@@ -117,7 +119,7 @@ async fn a_follower_tells_foragers_of_a_new_leader_unasked() {
     says(next).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn replicas_with_the_same_index_have_the_same_digest() {
     let cluster = Cluster::of(3, &[]).await;
     cluster.submit("g").await;
@@ -134,10 +136,11 @@ async fn replicas_with_the_same_index_have_the_same_digest() {
             return;
         }
         assert!(started.elapsed() < crate::cluster::PATIENCE, "the replicas never met");
+        tick().await;
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stale_read_needs_no_leader() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.submit("g").await;
@@ -148,7 +151,7 @@ async fn a_stale_read_needs_no_leader() {
     assert!(read(&client, "/v1/graphs?consistency=stale").await.expect("it answers").text().contains("\"graphs\""));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_silent_queen_costs_a_client_only_a_moment() {
     let cluster = Cluster::of(3, &[]).await;
     let (leader, silent) = (cluster.leader().await, cluster.followers().await[0]);

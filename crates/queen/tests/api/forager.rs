@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 
-use crate::cluster::{Cluster, PATIENCE, http};
+use crate::cluster::{Cluster, PATIENCE, http, tick};
 
 const FRAME_BYTES: usize = 4 << 20;
 
@@ -56,6 +56,7 @@ impl Forager {
                 if ack.epoch.is_some() {
                     return leader;
                 }
+                tick().await;
             }
         };
         Self::connect_to(cluster, timeout(PATIENCE, in_office).await.expect("somebody takes office")).await

@@ -26,7 +26,7 @@ async fn heard_ms_ago(cluster: &Cluster) -> u64 {
     ago.and_then(|ago| ago.parse().ok()).unwrap_or_default()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_heartbeat_is_answered_with_a_lease_of_the_incarnation() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
@@ -38,7 +38,7 @@ async fn a_heartbeat_is_answered_with_a_lease_of_the_incarnation() {
     assert_eq!((ack.epoch.is_some(), ack.incarnation, ack.lease_ms), (true, None, None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_suspension_that_is_too_short_to_matter_shortens_leases_all_the_same() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
@@ -47,7 +47,7 @@ async fn a_suspension_that_is_too_short_to_matter_shortens_leases_all_the_same()
     assert!(ack.lease_ms.is_some_and(|lease| lease <= LEASE_MS - 400), "{ack:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_leader_whose_machine_was_suspended_gives_up_office() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
@@ -63,7 +63,7 @@ async fn a_leader_whose_machine_was_suspended_gives_up_office() {
     assert_eq!(ack.lease_ms, None, "and knows nobody");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn for_as_long_as_a_leader_stood_still_nobody_was_silent() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
@@ -83,4 +83,22 @@ async fn for_as_long_as_a_leader_stood_still_nobody_was_silent() {
     }
     let counted = Duration::from_millis(silent_ms) + silent_since.elapsed();
     assert!(counted >= Duration::from_millis(LEASE_MS), "it was lost after {counted:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_forager_is_lost_within_a_second_after_its_lease() {
+    for failover in [false, true] {
+        let cluster = Cluster::of(3, &[]).await;
+        let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+        forager.beat().await;
+        if failover {
+            cluster.client().transfer(None).await.expect("a follower takes over");
+        }
+        let silent_since = Instant::now();
+        while state(&cluster).await != "lost" {
+            assert!(silent_since.elapsed() <= Duration::from_millis(LEASE_MS + 1_000), "it is not lost yet");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        assert!(silent_since.elapsed() >= Duration::from_millis(LEASE_MS), "lost after {:?}", silent_since.elapsed());
+    }
 }

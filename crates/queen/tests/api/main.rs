@@ -1,4 +1,6 @@
 //! The HTTP API and the forager protocol over real queens in one process, on a network in memory.
+//!
+//! Tests run on tokio's paused clock, so load causes no elections and time bounds are exact.
 
 mod clocks;
 mod cluster;

@@ -7,7 +7,7 @@ use antfarm_client::{Ask, ClientError};
 use antfarm_protocol::{QueenMessage, Welcome};
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, PATIENCE, http, raft, read, refused};
+use crate::cluster::{Cluster, PATIENCE, http, raft, read, refused, tick};
 use crate::forager::{Forager, hello};
 
 /// Asks until a queen that joins is a member and has everything.
@@ -20,6 +20,7 @@ async fn caught_up(cluster: &Cluster, id: usize) -> ClusterView {
             return view;
         }
         assert!(began.elapsed() < PATIENCE, "it does not catch up: {view:?}");
+        tick().await;
     }
 }
 
@@ -27,7 +28,7 @@ fn member(view: &ClusterView, id: usize) -> Option<&MemberView> {
     view.members.iter().find(|member| member.id == id as u64)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queen_is_added_promoted_and_removed_through_any_queen() {
     let mut cluster = Cluster::of(3, &[]).await;
     let new = cluster.join().await;
@@ -51,7 +52,7 @@ async fn a_queen_is_added_promoted_and_removed_through_any_queen() {
     assert!(view.members.iter().all(|member| member.voter));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_changed_is_refused_with_its_reason() {
     let mut cluster = Cluster::of(2, &[]).await;
     let client = cluster.client();
@@ -80,7 +81,7 @@ async fn what_cannot_be_changed_is_refused_with_its_reason() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queen_that_joins_is_not_ready_before_it_is_a_member() {
     let mut cluster = Cluster::of(1, &[]).await;
     let new = cluster.join().await;
@@ -92,7 +93,7 @@ async fn a_queen_that_joins_is_not_ready_before_it_is_a_member() {
     read(&cluster.client_of(&[new]), "/readyz").await.expect("it is ready");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn foragers_are_told_of_queens_that_come_and_go() {
     let mut cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;

@@ -5,7 +5,7 @@ use antfarm_model::{CostClass, EffectClass, Manifest, Name};
 use antfarm_protocol::{Assign, Hello, QueenMessage};
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, PATIENCE, tick};
 use crate::forager::{Forager, hello};
 
 const GRAPH: &str = r#"{"id": "g", "nodes": {"pay": {"tool": "pay"}, "write": {"tool": "write"}}}"#;
@@ -38,11 +38,11 @@ async fn becomes(cluster: &Cluster, node: &str, state: &str) {
             return;
         }
         assert!(began.elapsed() < PATIENCE, "{node} is {}", view.state);
-        tokio::task::yield_now().await;
+        tick().await;
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_may_have_started_before_is_of_unknown_fate_and_not_never_started() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;
@@ -60,7 +60,7 @@ async fn what_may_have_started_before_is_of_unknown_fate_and_not_never_started()
     assert_eq!(attempts.iter().map(|one| one.state.as_str()).collect::<Vec<_>>(), ["interrupted", "open"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_forager_that_kept_its_journal_says_itself_what_never_started() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;

@@ -15,7 +15,7 @@ async fn cluster_with_graph() -> Cluster {
     cluster
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn graphs_are_listed_page_by_page() {
     let cluster = Cluster::of(1, &[]).await;
     for id in ["one", "two", "three"] {
@@ -29,7 +29,7 @@ async fn graphs_are_listed_page_by_page() {
     assert_eq!((ids, second.next), (vec!["one", "two", "three"], None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nodes_are_listed_as_wholes_and_by_state_as_instances() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
@@ -45,7 +45,7 @@ async fn nodes_are_listed_as_wholes_and_by_state_as_instances() {
     assert_eq!((ids, second.next), (vec!["a", "fan[0]", "fan[1]", "fan[2]", "fan[3]", "fan[4]"], None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_node_is_shown_with_what_it_needs() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
@@ -60,7 +60,7 @@ async fn a_node_is_shown_with_what_it_needs() {
     assert_eq!((third.node.as_str(), third.index), ("fan", Some(3)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_instance_is_explained() {
     let cluster = cluster_with_graph().await;
     let explained = cluster.client().explain("g", "b").await.expect("it is there");
@@ -69,7 +69,7 @@ async fn an_instance_is_explained() {
     assert_eq!((explained.id.as_str(), explained.reason.as_str()), ("fan[0]", "no_forager_with_tool"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_not_there_is_said_so() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
@@ -89,7 +89,7 @@ async fn what_is_not_there_is_said_so() {
     assert_eq!(problem.status, 409);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_understood_is_refused() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
@@ -109,7 +109,7 @@ async fn what_cannot_be_understood_is_refused() {
     assert_eq!(problem.expect_err("nothing is to be decided").status, 409);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_answer_tells_its_index() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
@@ -123,7 +123,7 @@ async fn every_answer_tells_its_index() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn metrics_tell_what_is_ready() {
     let cluster = cluster_with_graph().await;
     let text = read(&cluster.client(), "/metrics").await.expect("it is there").text();
@@ -133,7 +133,7 @@ async fn metrics_tell_what_is_ready() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_wait_ends_when_the_graph_ends() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();

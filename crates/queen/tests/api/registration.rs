@@ -4,7 +4,7 @@ use antfarm_model::Incarnation;
 use antfarm_protocol::{Assign, AttemptRef, Hello, QueenMessage};
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, PATIENCE, tick};
 use crate::forager::{Forager, hello};
 
 /// Short, for who waits until it is over; and a long one.
@@ -24,7 +24,7 @@ async fn is_dismissed(forager: &mut Forager) {
     assert!(welcome.leading && welcome.incarnation.is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent() {
     let cluster = Cluster::of(1, &SHORT_LEASE).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
@@ -53,7 +53,7 @@ async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent()
     first.refused().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn with_the_journal_another_process_takes_over_at_once_and_the_first_gets_nothing_more() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
@@ -72,7 +72,7 @@ async fn with_the_journal_another_process_takes_over_at_once_and_the_first_gets_
     assert_eq!(ack.incarnation, Some(next));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_session_gets_nothing_that_is_meant_for_an_incarnation_that_said_hello_and_went() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
@@ -83,12 +83,13 @@ async fn a_session_gets_nothing_that_is_meant_for_an_incarnation_that_said_hello
     let began = Instant::now();
     while first.beat().await.0.lease_ms.is_some() {
         assert!(began.elapsed() < PATIENCE, "the registration is never committed");
+        tick().await;
     }
     first.next().await; // the greeting
     is_dismissed(&mut first).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_process_that_was_never_answered_has_the_incarnation_that_it_was_given() {
     let cluster = Cluster::of(1, &[]).await;
     let of_it = || Hello { process: Some(7), ..hello("f") };
@@ -103,7 +104,7 @@ async fn a_process_that_was_never_answered_has_the_incarnation_that_it_was_given
     assert!(other.refused().await.retry);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_forager_holds_unstarted_is_sent_again_or_taken_back() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;

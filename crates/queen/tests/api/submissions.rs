@@ -7,7 +7,7 @@ use crate::cluster::{Cluster, refused};
 const GRAPH: &str =
     r#"{"id": "g", "nodes": {"a": {"tool": "echo"}, "b": {"tool": "echo", "args": {"x": {"$ref": "a"}}}}}"#;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_same_graph_again_is_the_same_submission() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
@@ -18,7 +18,7 @@ async fn the_same_graph_again_is_the_same_submission() {
     assert_eq!(first.graph.digest, again.graph.digest);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_graph_under_the_same_id_is_a_conflict() {
     let cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
@@ -26,7 +26,7 @@ async fn another_graph_under_the_same_id_is_a_conflict() {
     assert_eq!((problem.status, problem.kind()), (409, "conflict"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn all_faults_are_told_with_their_places() {
     let cluster = Cluster::of(1, &[]).await;
     let yaml = "id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [nobody]}\n";
@@ -37,7 +37,7 @@ async fn all_faults_are_told_with_their_places() {
     assert_eq!(places, [("nodes.a.tool", Some(3)), ("nodes.b.after[0]", Some(4))]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn lines_are_a_graph_too() {
     let cluster = Cluster::of(1, &[]).await;
     let lines = "{\"id\": \"lines\"}\n{\"id\": \"a\", \"tool\": \"echo\"}\n{\"id\": \"b\", \"tool\": \"echo\", \"after\": [\"a\"]}\n";
@@ -45,7 +45,7 @@ async fn lines_are_a_graph_too() {
     assert_eq!(submitted.graph.nodes.total, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_graph_larger_than_an_entry_appears_whole() {
     let cluster = Cluster::of(1, &[("limits.entry_bytes", "64KiB"), ("limits.result_bytes", "1KiB")]).await;
     let nodes: Vec<String> =
@@ -57,7 +57,7 @@ async fn a_graph_larger_than_an_entry_appears_whole() {
     assert!(!cluster.client().submit(document, "application/json").await.expect("it is the same").new);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_body_that_is_too_large_is_refused() {
     let cluster = Cluster::of(1, &[("limits.graph_bytes", "1KiB")]).await;
     let document =
@@ -66,7 +66,7 @@ async fn a_body_that_is_too_large_is_refused() {
     assert_eq!((problem.status, problem.kind()), (413, "too-large"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_graph_is_paused_resumed_cancelled_and_removed() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();

@@ -6,7 +6,7 @@ use antfarm_model::{CostClass, Manifest, Name};
 
 use crate::cluster::{Cluster, refused};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_manifest_is_declared_changed_and_withdrawn() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
@@ -22,7 +22,7 @@ async fn a_manifest_is_declared_changed_and_withdrawn() {
     assert!(client.tool("score").await.is_err_and(|error| error.is_not_found()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_tool_in_use_cannot_be_withdrawn() {
     let cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;

@@ -16,7 +16,7 @@ async fn check<T: Serialize + DeserializeOwned>(cluster: &Cluster, path: &str) {
     assert_eq!(serde_json::to_value(typed).expect("it can be written"), answer, "{path}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_views_of_the_client_are_those_of_the_queens() {
     let cluster = Cluster::of(1, &[]).await;
     let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "args": {"x": 1}}, "fan": {"tool": "echo", "array": {"count": 2}}}}"#;

@@ -28,34 +28,39 @@ fn burst() -> Value {
     json!({"id": "burst", "nodes": nodes})
 }
 
-#[test]
-fn a_burst_of_nodes_and_clients_that_ask_without_a_pause_elect_nobody() {
-    let cluster = Cluster::spec().default_timeouts().exclusive().start();
-    let (leader, term) = (cluster.leader().id(), cluster.leader().epoch());
-    let (is_over, answers) = (AtomicBool::new(false), AtomicUsize::new(0));
-    thread::scope(|scope| {
-        for queen in cluster.queens() {
-            for _ in 0..CLIENTS {
-                scope.spawn(|| {
-                    while !is_over.load(Ordering::Relaxed) {
-                        let answered = queen.http().get(QUESTION).is_ok();
-                        answers.fetch_add(usize::from(answered), Ordering::Relaxed);
-                    }
-                });
-            }
-        }
-        let work = scope.spawn(|| {
-            cluster.submit(&burst());
-            cluster.wait_for_success("burst", GRAPH_WITHIN);
-            wait_until("a thousand answers", GRAPH_WITHIN, || {
-                ensure!(answers.load(Ordering::Relaxed) > 1_000, "there are {answers:?}");
-                Ok(())
-            });
-        });
-        let ended = work.join();
-        is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would ask for ever
-        ended.expect("the burst succeeds");
-    });
+mod long_check {
+    use super::*;
 
-    assert_eq!((cluster.leader().id(), cluster.leader().epoch()), (leader, term), "somebody was elected");
+    #[test]
+    #[ignore = "long: saturates the machine with 40,000 nodes"]
+    fn a_burst_of_nodes_and_clients_that_ask_without_a_pause_elect_nobody() {
+        let cluster = Cluster::spec().default_timeouts().exclusive().start();
+        let (leader, term) = (cluster.leader().id(), cluster.leader().epoch());
+        let (is_over, answers) = (AtomicBool::new(false), AtomicUsize::new(0));
+        thread::scope(|scope| {
+            for queen in cluster.queens() {
+                for _ in 0..CLIENTS {
+                    scope.spawn(|| {
+                        while !is_over.load(Ordering::Relaxed) {
+                            let answered = queen.http().get(QUESTION).is_ok();
+                            answers.fetch_add(usize::from(answered), Ordering::Relaxed);
+                        }
+                    });
+                }
+            }
+            let work = scope.spawn(|| {
+                cluster.submit(&burst());
+                cluster.wait_for_success("burst", GRAPH_WITHIN);
+                wait_until("a thousand answers", GRAPH_WITHIN, || {
+                    ensure!(answers.load(Ordering::Relaxed) > 1_000, "there are {answers:?}");
+                    Ok(())
+                });
+            });
+            let ended = work.join();
+            is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would ask for ever
+            ended.expect("the burst succeeds");
+        });
+
+        assert_eq!((cluster.leader().id(), cluster.leader().epoch()), (leader, term), "somebody was elected");
+    }
 }

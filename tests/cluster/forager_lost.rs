@@ -17,7 +17,7 @@ const FOUND_WITHIN_MS: u64 = 1_000;
 
 fn cluster() -> Cluster {
     let lease = format!("[lease]\nttl = \"{LEASE_MS}ms\"\nheartbeat = \"{HEARTBEAT_MS}ms\"\n");
-    Cluster::spec().default_timeouts().foragers(2).queen_settings(&lease).start()
+    Cluster::spec().foragers(2).queen_settings(&lease).start()
 }
 
 /// The arguments of an `append` node that writes its end only if nobody else has a higher fence.
@@ -135,7 +135,7 @@ fn a_forager_that_is_restarted_within_a_heartbeat_takes_over_from_itself_at_once
 
 #[test]
 fn a_result_that_a_leader_took_with_it_is_told_to_the_next_one() {
-    let cluster = cluster();
+    let cluster = Cluster::spec().default_timeouts().foragers(2).start();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 700);
     let leader = cluster.leader();

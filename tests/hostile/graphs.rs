@@ -177,25 +177,6 @@ fn more_than_a_million_nodes_are_refused() {
 }
 
 #[test]
-fn a_million_nodes_are_taken_and_depose_no_leader() {
-    /// The text, its tree, the graph, its parts in the log and its state, some of it at the same time.
-    const MILLION_NODES_MIB: u64 = 2_048;
-    let cluster = patient().exclusive().start();
-    let http = cluster.leader().http();
-    // No forager has it, so that the others' work has no queue to wait in.
-    let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
-    cluster.put_tool("rare", manifest);
-    let lines = nodes(1_000_000, "rare");
-    unharmed_within(MILLION_NODES_MIB, &cluster, || {
-        let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
-        assert_eq!(answer.status, 201, "{}", answer.body);
-        assert_eq!(cluster.graph("many").expect("it is there")["nodes"]["ready"], 1_000_000);
-        let cancelled = http.post("/v1/graphs/many/cancel", "").and_then(|answer| answer.ok()).expect("it answers");
-        assert_eq!(cancelled["state"], "cancelled");
-    });
-}
-
-#[test]
 fn invalid_utf_8_is_refused_at_its_place() {
     let cluster = cluster();
     for bytes in [&b"\xff"[..], b"\xc3", b"\xed\xa0\x80", b"\xf8\x88\x80\x80\x80"] {
@@ -288,20 +269,46 @@ fn an_array_of_four_billion_is_refused() {
     }
 }
 
-#[test]
-fn many_graphs_of_many_values_are_not_read_all_at_once() {
-    const AT_ONCE: usize = 12;
-    let text = format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "noop", "args": [{}0]}}}}}}"#, "0,".repeat(4_000_000));
-    let cluster = patient().exclusive().start();
-    unharmed(&cluster, || {
-        std::thread::scope(|scope| {
-            let clients: Vec<_> =
-                (0..AT_ONCE).map(|_| scope.spawn(|| post(cluster.leader(), JSON, text.as_bytes()))).collect();
-            for client in clients {
-                let answer = client.join().expect("it does not panic");
-                let refused = [(422, Some("invalid")), (429, Some("overloaded"))];
-                assert!(refused.contains(&(answer.status, answer.problem().as_deref())), "{}", answer.body);
-            }
+mod long_check {
+    use super::*;
+
+    #[test]
+    #[ignore = "long: replicates a million nodes"]
+    fn a_million_nodes_are_taken_and_depose_no_leader() {
+        /// The text, its tree, the graph, its parts in the log and its state, some of it at the same time.
+        const MILLION_NODES_MIB: u64 = 2_048;
+        let cluster = patient().exclusive().start();
+        let http = cluster.leader().http();
+        // No forager has it, so that the others' work has no queue to wait in.
+        let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
+        cluster.put_tool("rare", manifest);
+        let lines = nodes(1_000_000, "rare");
+        unharmed_within(MILLION_NODES_MIB, &cluster, || {
+            let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
+            assert_eq!(answer.status, 201, "{}", answer.body);
+            assert_eq!(cluster.graph("many").expect("it is there")["nodes"]["ready"], 1_000_000);
+            let cancelled = http.post("/v1/graphs/many/cancel", "").and_then(|answer| answer.ok()).expect("it answers");
+            assert_eq!(cancelled["state"], "cancelled");
         });
-    });
+    }
+
+    #[test]
+    #[ignore = "long: parses twelve graphs of 8 MB"]
+    fn many_graphs_of_many_values_are_not_read_all_at_once() {
+        const AT_ONCE: usize = 12;
+        let text =
+            format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "noop", "args": [{}0]}}}}}}"#, "0,".repeat(4_000_000));
+        let cluster = patient().exclusive().start();
+        unharmed(&cluster, || {
+            std::thread::scope(|scope| {
+                let clients: Vec<_> =
+                    (0..AT_ONCE).map(|_| scope.spawn(|| post(cluster.leader(), JSON, text.as_bytes()))).collect();
+                for client in clients {
+                    let answer = client.join().expect("it does not panic");
+                    let refused = [(422, Some("invalid")), (429, Some("overloaded"))];
+                    assert!(refused.contains(&(answer.status, answer.problem().as_deref())), "{}", answer.body);
+                }
+            });
+        });
+    }
 }

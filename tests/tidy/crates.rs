@@ -6,19 +6,20 @@ use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
-const MAY_DEPEND_ON: [(&str, &[&str]); 18] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 19] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
     ("model", &[]),
+    ("api", &["model"]),
     ("env", &[]),
     ("scheduler", &["binary", "model", "planted"]),
     ("protocol", &["binary", "model"]),
     ("storage", &["model", "planted"]),
     ("replication", &["binary", "env", "model", "planted", "scheduler", "storage"]),
-    ("queen", &["env", "model", "planted", "protocol", "replication", "scheduler", "storage"]),
+    ("queen", &["api", "env", "model", "planted", "protocol", "replication", "scheduler", "storage"]),
     ("forager", &["binary", "env", "model", "planted", "protocol", "storage"]),
-    ("client", &["env", "model", "planted", "protocol"]),
+    ("client", &["api", "env", "model", "planted", "protocol"]),
     ("cli-support", &["client", "env", "forager", "model", "queen"]),
     ("bench", &["cli-support", "client", "env", "forager", "model", "queen", "scheduler"]),
     (
@@ -50,7 +51,7 @@ const ONLY_IN: [(&str, &str); 4] =
     [("bincode", "binary"), ("openraft", "replication"), ("openraft-rt-tokio", "replication"), ("sled", "storage")];
 
 /// Crates that are pure.
-const PURE: [&str; 4] = ["binary", "model", "protocol", "scheduler"];
+const PURE: [&str; 5] = ["api", "binary", "model", "protocol", "scheduler"];
 
 /// What a pure crate has no use for: libraries…
 const IMPURE_LIBRARIES: [&str; 8] = ["axum", "hyper", "openraft", "rand", "rustix", "sled", "tokio", "tracing"];

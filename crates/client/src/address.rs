@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use antfarm_api::Operation;
+
 use crate::error::ClientError;
 
 /// `http://host:port` or `host:port`, as `host:port`.
@@ -17,9 +19,9 @@ pub(crate) fn server(text: &str) -> Result<String, ClientError> {
     Ok(rest.to_owned())
 }
 
-/// A path with a name in the place of each `{}`, escaped where an address needs it.
-pub(crate) fn path(template: &str, names: &[&str]) -> String {
-    let mut pieces = template.split("{}");
+/// The path of an operation, with its parameters replaced by the percent-encoded `names`.
+pub(crate) fn path(operation: Operation, names: &[&str]) -> String {
+    let mut pieces = operation.path().split(['{', '}']).step_by(2);
     let mut path = pieces.next().unwrap_or_default().to_owned();
     for (name, piece) in names.iter().zip(pieces) {
         escape(name, &mut path);
@@ -75,7 +77,7 @@ mod tests {
 
     #[test]
     fn names_are_escaped() {
-        assert_eq!(path("/v1/graphs/{}/nodes/{}", &["a/b?", "fan[3]"]), "/v1/graphs/a%2Fb%3F/nodes/fan%5B3%5D");
+        assert_eq!(path(Operation::ShowNode, &["a/b?", "fan[3]"]), "/v1/graphs/a%2Fb%3F/nodes/fan%5B3%5D");
         let pairs = [("state", None), ("after", Some("a b".to_owned())), ("limit", Some("3".to_owned()))];
         assert_eq!(with_query("/v1/graphs", &pairs), "/v1/graphs?after=a%20b&limit=3");
     }

@@ -1,10 +1,11 @@
 //! An answer that arrived whole.
 
+use antfarm_api::Problem;
 use bytes::Bytes;
 use hyper::StatusCode;
 use serde::de::DeserializeOwned;
 
-use crate::error::{ClientError, Problem};
+use crate::error::ClientError;
 
 /// An answer that arrived whole.
 #[derive(Debug, Clone)]

@@ -1,8 +1,6 @@
 //! Why a request has no good answer, and with which code the command line ends because of it.
 
-use std::fmt;
-
-use serde::{Deserialize, Serialize};
+use antfarm_api::Problem;
 
 /// Why a request has no good answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -45,66 +43,5 @@ impl ClientError {
     /// Whether a queen said that there is no such thing.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused(problem) if problem.status == 404)
-    }
-}
-
-/// An RFC 9457 problem document.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Problem {
-    /// Which problem it is, such as `urn:antfarm:problem:conflict`.
-    pub r#type: String,
-    /// The same for people.
-    #[serde(default)]
-    pub title: String,
-    /// The HTTP status.
-    pub status: u16,
-    /// What happened, what it means, and what to do.
-    #[serde(default)]
-    pub detail: String,
-    /// Everything that is wrong with a document.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub faults: Vec<Fault>,
-}
-
-/// A fault in a document, by its place.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fault {
-    /// Where, as a path.
-    pub path: String,
-    /// The line, from 1, where it is known.
-    pub line: Option<u32>,
-    /// The column, from 1, where it is known.
-    pub column: Option<u32>,
-    /// What is wrong, and what would be right.
-    pub message: String,
-}
-
-impl Problem {
-    /// Which problem it is, in one word, such as `conflict`.
-    pub fn kind(&self) -> &str {
-        self.r#type.rsplit(':').next().unwrap_or_default()
-    }
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.faults.is_empty() {
-            // The detail is a whole sentence; the title only says of which kind it is.
-            return f.write_str(if self.detail.is_empty() { &self.title } else { &self.detail });
-        }
-        f.write_str(&self.title)?;
-        self.faults.iter().try_for_each(|fault| write!(f, "\n  {fault}"))
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let (Some(line), Some(column)) = (self.line, self.column) {
-            write!(f, "{line}:{column}: ")?;
-        }
-        if !self.path.is_empty() {
-            write!(f, "{}: ", self.path)?;
-        }
-        f.write_str(&self.message)
     }
 }

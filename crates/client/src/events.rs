@@ -3,8 +3,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use antfarm_api::{Change, Operation, headers};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
@@ -41,6 +43,13 @@ pub struct WatchedEvent {
     pub index: u64,
     /// The document.
     pub document: Value,
+}
+
+impl WatchedEvent {
+    /// The document as a typed change, or `Unrecognized` if this build cannot interpret it.
+    pub fn change(&self) -> Change<'_> {
+        Change::deserialize(&self.document).unwrap_or(Change::Unrecognized)
+    }
 }
 
 /// What changes, each event once and in log order.
@@ -196,8 +205,8 @@ impl EventStream {
 
     async fn open(&self, server: usize) -> Result<Connection, ClientError> {
         let server = &self.client.servers()[server];
-        let mut ask = Ask::read(with_query("/v1/events", &[("graph", self.graph.clone())]));
-        ask.headers.extend(self.since.map(|since| ("last-event-id", since.to_string())));
+        let mut ask = Ask::read(with_query(Operation::Events.path(), &[("graph", self.graph.clone())]));
+        ask.headers.extend(self.since.map(|since| (headers::LAST_EVENT_ID, since.to_string())));
         let response = self.client.transport.open(server, &ask).await;
         let response = response.map_err(|no| ClientError::NoLeader(format!("{server}: {}", no.why)))?;
         let (parts, body) = response.into_parts();

@@ -9,9 +9,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::answer::Answer;
-use crate::error::Problem;
 use crate::sse::{Message, Parser};
 use crate::views::{AttemptPage, ClusterView, ExplanationView, ForagerPage, GraphPage, NodePage, ResultPage, ToolPage};
+use crate::{Problem, WatchedEvent};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -51,6 +51,7 @@ fn event_streams() {
 #[test]
 fn documents_of_events() {
     Target::new(FOLDER, "documents_of_events")
+        .sample(r#"{"type": "node", "graph": "g", "node": "a", "from": "ready", "state": "assigned", "fence": 7}"#)
         .sample(r#"{"type": "instances", "graph": "g", "from": "ready", "ids": [["a", 1], {"b": null}], "n": -1.5e3}"#)
         .tokens(TOKENS)
         .takes(MAP_BYTES / 7 + GROWTH * size_of::<serde_json::Value>() / 2)
@@ -60,6 +61,7 @@ fn documents_of_events() {
             |bytes| serde_json::from_str::<serde_json::Value>(std::str::from_utf8(bytes).ok()?).ok(),
             |_, value| {
                 drop(serde_json::from_str::<serde_json::Value>(&value.to_string()).expect("it was just written"));
+                let _ = WatchedEvent { index: 1, document: value }.change();
             },
         );
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use antfarm_api::{Change, GraphState, InstanceState};
 use tokio::time::Instant;
 
 use crate::client::{Client, Submitted};
@@ -75,17 +75,18 @@ impl GraphWatch {
                 return Ok(None);
             }
             if let Some(event) = self.events.peek() {
-                // What the last look reflects is told, but not counted again.
+                let change = event.change();
+                let finished = matches!(change, Change::Graph { finished: true, .. });
+                // Events that the last read already reflects are returned but not counted again.
                 if event.index > self.index {
-                    if event.document["type"] == "node" {
-                        count(&mut self.graph, &event.document);
+                    if let Change::Node { count, from, state, .. } = change {
+                        recount(&mut self.graph, count.unwrap_or(1), from, state);
                     } else {
                         self.look().await?;
                     }
                 }
-                let event = self.events.pop();
-                self.told_end |= event.as_ref().is_some_and(|event| event.document["finished"] == true);
-                return Ok(event.map(Seen::Event));
+                self.told_end |= finished;
+                return Ok(self.events.pop().map(Seen::Event));
             }
             match self.events.advance().await {
                 Ok(()) => {}
@@ -135,16 +136,14 @@ fn events(client: &Client, graph: &GraphView, index: u64) -> EventStream {
 }
 
 /// Moves the instances that an event is about from one state to another.
-fn count(graph: &mut GraphView, event: &Value) {
-    let number = event["count"].as_u64().and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
+fn recount(graph: &mut GraphView, number: u32, from: InstanceState, to: InstanceState) {
     // What is ready in a paused graph is shown as waiting.
-    let paused = graph.state == "paused";
-    let shown =
-        |field: &str| event[field].as_str().map(|state| if paused && state == "ready" { "waiting" } else { state });
-    if let Some(from) = shown("from").and_then(|state| graph.nodes.of_mut(state)) {
+    let paused = graph.state() == GraphState::Paused;
+    let shown = |state| if paused && state == InstanceState::Ready { InstanceState::Waiting } else { state };
+    if let Some(from) = graph.nodes.of_mut(shown(from)) {
         *from = from.saturating_sub(number);
     }
-    if let Some(to) = shown("state").and_then(|state| graph.nodes.of_mut(state)) {
+    if let Some(to) = graph.nodes.of_mut(shown(to)) {
         *to = to.saturating_add(number);
     }
 }

@@ -16,11 +16,12 @@ mod scripted;
 mod search;
 mod sse;
 mod transport;
-pub mod views;
 
 pub use answer::Answer;
-pub use client::{Client, Page, Submitted};
-pub use error::{ClientError, Fault, Problem};
+pub use antfarm_api::requests::Page;
+pub use antfarm_api::{self as api, Fault, Problem, views};
+pub use client::{Client, Submitted};
+pub use error::ClientError;
 pub use events::{EventStream, WatchedEvent};
 pub use graph_watch::{GraphWatch, Seen};
 pub use transport::Ask;

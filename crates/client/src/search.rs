@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use antfarm_api::{Problem, ProblemType};
 use antfarm_planted::{Bug, planted};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::answer::Answer;
-use crate::error::{ClientError, Problem};
+use crate::error::ClientError;
 use crate::transport::{Ask, NoAnswer, Transport};
 
 /// After how long without an answer the next queen is asked, too.
@@ -100,17 +101,15 @@ impl<'a> Search<'a> {
         }
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "every other problem is final, including future ones")]
     fn note(&mut self, answer: &Answer) -> Verdict {
         let Some(problem) = answer.problem() else { return Verdict::Final };
-        match problem.kind() {
-            "no-quorum" => {
+        match problem.problem_type() {
+            kind @ (ProblemType::NoQuorum | ProblemType::OutcomeUnknown) => {
                 self.first_no_quorum.get_or_insert_with(Instant::now);
+                self.may_have_arrived |= kind == ProblemType::OutcomeUnknown;
             }
-            "outcome-unknown" => {
-                self.first_no_quorum.get_or_insert_with(Instant::now);
-                self.may_have_arrived = true;
-            }
-            "no-leader" | "not-ready" => {}
+            ProblemType::NoLeader | ProblemType::NotReady => {}
             _ => return Verdict::Final,
         }
         let Problem { detail, .. } = problem;

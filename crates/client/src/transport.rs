@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use antfarm_api::headers;
 use antfarm_env::{Env, Net};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
@@ -111,8 +112,8 @@ impl Transport {
             Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|error| NoAnswer::sent(&error))?.to_bytes();
         self.lock_idle().insert(server.to_owned(), sender);
         let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
-        let index = header("antfarm-index").and_then(|index| index.parse().ok());
-        let leader = header("antfarm-leader").map(ToOwned::to_owned);
+        let index = header(headers::INDEX).and_then(|index| index.parse().ok());
+        let leader = header(headers::LEADER).map(ToOwned::to_owned);
         Ok(Answer { server: server.to_owned(), status: parts.status, index, leader, body })
     }
 

@@ -1,12 +1,13 @@
 //! The HTTP API: what clients, dashboards and scrapers ask of any queen.
 //!
-//! `leader.rs` lets the leader answer wherever the request came in; `routes.rs` lists what there is; each of the other
-//! files answers for one kind of thing. Every «no» is a [`Problem`](problem::Problem).
+//! `antfarm-api` defines the routes and types. `routes.rs` maps each route to its handler, and `leader.rs` forwards
+//! requests to the leader. Every error is a [`Problem`](problem::Problem), sent as a problem document.
 
 mod ask;
 mod attempts;
 mod body;
 mod cluster;
+mod convert;
 mod dated;
 mod decide;
 mod digest;
@@ -26,12 +27,12 @@ mod picture;
 mod problem;
 mod propose;
 mod refusal;
+mod rejection;
 mod results;
 mod routes;
 mod server;
 mod submit;
 mod tools;
-mod view;
 
 use std::sync::Arc;
 
@@ -39,6 +40,7 @@ use tokio::sync::Semaphore;
 
 use crate::shared::Shared;
 
+pub(crate) use convert::ToApi;
 pub(crate) use server::serve;
 
 /// Bodies that may be held in memory at the same time, in KiB; more requests with bodies are refused.

@@ -1,17 +1,14 @@
-//! What requests say beside their path: typed queries, typed bodies, pages.
+//! Parses query strings and JSON bodies into the API's request types.
 
+use std::fmt::Display;
+
+use antfarm_api::requests::{CommonQuery, Page};
 use axum::extract::{FromRequestParts, Query};
+use axum::http::Uri;
 use axum::http::request::Parts;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::problem::Problem;
-
-/// Things on a page, unless the request says another number.
-const DEFAULT_LIMIT: usize = 100;
-
-/// The most things on a page.
-const MAX_LIMIT: usize = 1_000;
 
 /// The query of a request, as a type with `deny_unknown_fields`.
 pub(super) struct Asked<T>(pub(super) T);
@@ -20,59 +17,50 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Asked<T> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        match Query::try_from_uri(&parts.uri) {
-            Ok(Query(query)) => Ok(Self(query)),
-            Err(rejection) => Err(Problem::bad_request(format!("the query of the address: {}", rejection.body_text()))),
-        }
+        query(&without_consistency(&parts.uri)?).map(Self)
     }
 }
 
-/// How consistent an answer must be. `leader.rs` sees to it; here it is only read, so that others are refused.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Consistency {
-    #[default]
-    Linearizable,
-    Stale,
+/// Validates and removes `consistency`, which every query accepts and `leader.rs` acts on.
+fn without_consistency(uri: &Uri) -> Result<Uri, Problem> {
+    const KEY: &str = "consistency=";
+    let Some(text) = uri.query().filter(|text| text.contains(KEY)) else { return Ok(uri.clone()) };
+    query::<CommonQuery>(uri)?;
+    let rest: Vec<&str> = text.split('&').filter(|pair| !pair.starts_with(KEY)).collect();
+    format!("/?{}", rest.join("&")).parse().map_err(|error| Problem::bad_request(format!("invalid query: {error}")))
 }
 
-/// A query that asks for nothing special.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Plain {
-    #[serde(default, rename = "consistency")]
-    pub(super) _consistency: Consistency,
+fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
+    Query::try_from_uri(uri).map(|Query(query)| query).map_err(|rejection| Problem::bad_request(rejection.body_text()))
 }
 
-/// A query for a page.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Page {
-    /// What the former page said is `next`.
-    pub(super) after: Option<String>,
-    limit: Option<usize>,
-    /// Only what is in this state, where things have states.
-    pub(super) state: Option<String>,
-    #[serde(default, rename = "consistency")]
-    _consistency: Consistency,
-}
-
-impl Page {
-    /// How many things to answer with.
-    pub(super) fn limit(&self) -> Result<usize, Problem> {
-        let limit = self.limit.unwrap_or(DEFAULT_LIMIT);
-        if (1..=MAX_LIMIT).contains(&limit) {
-            Ok(limit)
-        } else {
-            Err(Problem::bad_request(format!("limit is {limit}, and must be from 1 to {MAX_LIMIT}: ask page by page")))
-        }
+/// The number of items to return.
+pub(super) fn page_limit(page: &Page) -> Result<usize, Problem> {
+    match page.limit.unwrap_or(Page::DEFAULT_LIMIT) {
+        limit @ 1..=Page::MAX_LIMIT => Ok(limit),
+        limit => Err(Problem::bad_request(format!("limit must be from 1 to {}, not {limit}", Page::MAX_LIMIT))),
     }
 }
 
-/// A JSON body; an empty one is an empty object.
+/// The requested state, which must be one of `states`.
+pub(super) fn state_filter<T: Copy + Display>(page: &Page, states: &[T]) -> Result<Option<T>, Problem> {
+    let Some(wanted) = &page.state else { return Ok(None) };
+    let names: Vec<String> = states.iter().map(T::to_string).collect();
+    match names.iter().position(|name| name == wanted) {
+        Some(position) => Ok(Some(states[position])),
+        None => Err(Problem::bad_request(format!("state must be one of {}, not {wanted:?}", names.join(", ")))),
+    }
+}
+
+/// Parses a JSON object. An empty body counts as `{}`.
 pub(super) fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
-    let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
-    serde_json::from_slice(body).map_err(|error| Problem::bad_request(format!("the body: {error}")))
+    let body = match body.trim_ascii_start() {
+        [] => b"{}",
+        [b'{', ..] => body,
+        // serde would fill a struct from an array by position.
+        _ => return Err(Problem::bad_request("the body must be a JSON object")),
+    };
+    serde_json::from_slice(body).map_err(|error| Problem::bad_request(format!("invalid body: {error}")))
 }
 
 #[cfg(test)]
@@ -82,15 +70,15 @@ mod tests {
 
     fn page(query: &str) -> Result<Page, String> {
         let uri = format!("/v1/graphs?{query}").parse().expect("it is an address");
-        Query::try_from_uri(&uri).map(|Query(page)| page).map_err(|rejection| rejection.body_text())
+        without_consistency(&uri).and_then(|uri| super::query(&uri)).map_err(|problem| problem.detail)
     }
 
     #[test]
     fn a_page_has_a_default_size_and_a_greatest() {
-        assert_eq!(page("").expect("fine").limit(), Ok(DEFAULT_LIMIT));
-        assert_eq!(page("limit=1000&after=x").expect("fine").limit(), Ok(1_000));
+        assert_eq!(page_limit(&page("").expect("fine")), Ok(Page::DEFAULT_LIMIT));
+        assert_eq!(page_limit(&page("limit=1000&consistency=stale&after=x").expect("fine")), Ok(1_000));
         for query in ["limit=0", "limit=1001"] {
-            assert_eq!(page(query).expect("fine").limit().map_err(|problem| problem.kind), Err(Kind::BadRequest));
+            assert_eq!(page_limit(&page(query).expect("fine")).map_err(|problem| problem.kind), Err(Kind::BadRequest));
         }
     }
 

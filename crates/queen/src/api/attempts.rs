@@ -1,39 +1,26 @@
 //! The attempts at an instance, and what one of them wrote.
 
+use antfarm_api::AttemptState;
+use antfarm_api::requests::NoQuery;
+use antfarm_api::views::{AttemptPage, AttemptView, DecidedView, OlderView};
 use antfarm_model::Fence;
-use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, InstanceId};
+use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
 use axum::Json;
 use axum::extract::{Path, State};
-use serde::Serialize;
 
 use super::Api;
-use super::ask::{Asked, Plain};
+use super::ask::Asked;
+use super::convert::{ToApi, moment};
 use super::picture::Picture;
 use super::problem::Problem;
-use super::view::{AttemptView, DecidedView, moment};
 use crate::metrics::label;
 use crate::sessions::ForagerLog;
-
-#[derive(Serialize)]
-pub(super) struct AttemptPage {
-    attempts: Vec<AttemptView>,
-    /// Those before, which are no longer kept one by one: how many ended in which way.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    older: Vec<OlderView>,
-}
-
-#[derive(Serialize)]
-struct OlderView {
-    state: &'static str,
-    manner: Option<&'static str>,
-    count: u32,
-}
 
 /// The attempts of one instance that are remembered, the oldest first.
 pub(super) async fn list(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<Json<AttemptPage>, Problem> {
     let picture = api.picture(&id)?;
     let id = picture.instance_id(&node)?;
@@ -41,7 +28,11 @@ pub(super) async fn list(
         return Ok(Json(AttemptPage { attempts: Vec::new(), older: Vec::new() }));
     };
     let older = instance.older.as_deref().map(|older| {
-        let view = |(ending, count)| OlderView { state: label::ending(ending), manner: label::manner(ending), count };
+        let view = |(ending, count): (Ending, u32)| OlderView {
+            state: ending.to_api().into(),
+            manner: label::manner(ending).map(str::to_owned),
+            count,
+        };
         older.endings().map(view).collect()
     });
     let mut attempts: Vec<AttemptView> = instance.closed.iter().map(|attempt| closed(&picture, attempt)).collect();
@@ -56,19 +47,19 @@ fn closed(picture: &Picture, attempt: &ClosedAttempt) -> AttemptView {
         fence: attempt.fence.0,
         epoch: attempt.epoch.0,
         forager: picture.forager(attempt.forager),
-        state: label::ending(attempt.ending),
-        manner: label::manner(attempt.ending),
+        state: attempt.ending.to_api().into(),
+        manner: label::manner(attempt.ending).map(str::to_owned),
         assigned_at: moment(assigned_at),
         started_at: started_at.map(moment),
         closed_at: Some(moment(attempt.closed_at)),
-        message: attempt.message.clone(),
+        message: attempt.message.as_deref().map(str::to_owned),
         decided: attempt.decided.as_deref().map(decided),
     }
 }
 
 fn decided(decided: &Decided) -> DecidedView {
     let Decided { verdict, by, why, at } = decided;
-    DecidedView { verdict: verdict.as_str(), by: by.clone(), why: why.clone(), at: moment(*at) }
+    DecidedView { verdict: verdict.to_api().into(), by: by.to_string(), why: why.to_string(), at: moment(*at) }
 }
 
 impl Api {
@@ -81,7 +72,7 @@ impl Api {
                     fence: open.fence.0,
                     epoch: attempt.epoch.0,
                     forager: picture.forager(open.forager),
-                    state: "open",
+                    state: AttemptState::Open.into(),
                     manner: None,
                     assigned_at: moment(attempt.times.assigned_at),
                     started_at: attempt.times.started_at.map(moment),
@@ -99,7 +90,7 @@ impl Api {
 pub(super) async fn log(
     State(api): State<Api>,
     Path((id, node, fence)): Path<(String, String, u64)>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<String, Problem> {
     let picture = api.picture(&id)?;
     let id = picture.instance_id(&node)?;

@@ -1,63 +1,32 @@
 //! The cluster: its members, its leader, how far it is.
 
+use antfarm_api::Role;
+use antfarm_api::requests::{ClusterQuery, NoQuery, Scope, TransferRequest};
+use antfarm_api::views::{ByClass, ClusterView, Transferred};
 use antfarm_model::MemberId;
 use antfarm_replication::TransferError;
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::Api;
-use super::ask::{Asked, Consistency, Plain, json};
-use super::foragers::ByClass;
-use super::peers::MemberView;
+use super::ask::{Asked, json};
 use super::problem::{Kind, Problem};
 use crate::shared::QUORUM_SILENT;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Scope {
-    #[serde(default)]
-    scope: Extent,
-    #[serde(default, rename = "consistency")]
-    _consistency: Consistency,
-}
-
-#[derive(Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Extent {
-    #[default]
-    Cluster,
-    /// Only what the asked queen says of itself.
-    Member,
-}
-
-#[derive(Serialize)]
-struct ClusterView {
-    cluster_id: String,
-    leader: Option<u64>,
-    term: u64,
-    members: Vec<MemberView>,
-    commit_index: u64,
-    applied_index: u64,
-    /// Of the state at `applied_index`.
-    state_digest: String,
-    ready: ByClass<u64>,
-    open_attempts: usize,
-}
-
 /// Answered by the queen that is asked, so that replicas can be compared.
-pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<Scope>) -> Response {
+pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuery>) -> Response {
     let status = api.shared.replica.status();
-    if query.scope == Extent::Member {
-        return Json(api.own_view(&status)).into_response();
+    if query.scope == Scope::Member {
+        return Json(api.local_status(&status)).into_response();
     }
     let (members, (applied, state_digest)) = tokio::join!(api.member_views(&status), api.digest.of(&api.shared));
     let (ready, open_attempts) =
-        api.shared.replica.read(|state| (ByClass::new(|class| state.ready_count(class)), state.open_count()));
+        api.shared.replica.read(|state| (ByClass::new(|class| state.ready_count(class)), state.open_count() as u64));
     let lost_quorum = api.shared.replica.quorum_acked().is_some_and(|ago| ago > QUORUM_SILENT);
-    let leader = members.iter().find(|member| member.role == "leader" && member.reachable).map(|member| member.id);
+    let leader =
+        members.iter().find(|member| member.role() == Role::Leader && member.reachable).map(|member| member.id);
     let view = ClusterView {
         cluster_id: api.shared.config.cluster_id.to_string(),
         leader: leader.filter(|leader| *leader != status.member.0 || !lost_quorum),
@@ -72,28 +41,14 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<Scope>) -> 
     Json(view).into_response()
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Transfer {
-    /// To whom; if nobody is named, to the voter with the longest log.
-    to: Option<MemberId>,
-    /// From whom. If that member does not lead any more, it has been done.
-    #[serde(default)]
-    from: Option<MemberId>,
-}
-
-#[derive(Serialize)]
-pub(super) struct Transferred {
-    leader: u64,
-}
-
 /// Hands leadership over. Answered by the leader.
 pub(super) async fn transfer(
     State(api): State<Api>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
     body: Bytes,
 ) -> Result<Json<Transferred>, Problem> {
-    let Transfer { to, from } = json(&body)?;
+    let TransferRequest { to, from } = json(&body)?;
+    let (to, from) = (to.map(MemberId), from.map(MemberId));
     let own = api.shared.config.id;
     // A request is sent again when its answer is lost, as it is when the leader that gives it is deposed by it.
     let is_done = to.map_or(from.is_some_and(|from| from != own), |to| to == own);

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
 /// On every answer: a log entry that it reflects, so that nothing is missed by who watches events after it.
-pub(super) const INDEX: HeaderName = HeaderName::from_static("antfarm-index");
+pub(super) const INDEX: HeaderName = HeaderName::from_static(antfarm_api::headers::INDEX);
 
 /// A view, and the very last entry that it reflects: who counts on from it misses nothing and counts nothing twice.
 pub(super) struct Dated<T> {

@@ -3,7 +3,7 @@
 use antfarm_model::LogIndex;
 use tokio::sync::Mutex;
 
-use super::view::hex;
+use super::convert::hex;
 use crate::shared::Shared;
 
 /// The last digest that was computed. One is computed at a time.

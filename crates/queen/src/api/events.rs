@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use antfarm_api::requests::EventsQuery;
 use antfarm_model::LogIndex;
 use axum::body::Body;
 use axum::extract::State;
@@ -10,12 +11,11 @@ use axum::http::{HeaderMap, HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::stream;
-use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use super::Api;
-use super::ask::{Asked, Consistency};
+use super::ask::Asked;
 use super::problem::{Kind, Problem};
 use crate::events::{EventReader, Gone, Published};
 
@@ -25,16 +25,7 @@ const ALIVE_EVERY: Duration = Duration::from_secs(1);
 /// After how many milliseconds to come back when the stream breaks.
 const COME_BACK_AFTER_MS: u64 = 500;
 
-const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct From {
-    since: Option<u64>,
-    graph: Option<String>,
-    #[serde(default, rename = "consistency")]
-    _consistency: Consistency,
-}
+const LAST_EVENT_ID: HeaderName = HeaderName::from_static(antfarm_api::headers::LAST_EVENT_ID);
 
 /// A stream on its way to one client.
 struct Streaming {
@@ -54,7 +45,7 @@ struct Streaming {
 pub(super) async fn stream(
     State(api): State<Api>,
     headers: HeaderMap,
-    Asked(from): Asked<From>,
+    Asked(from): Asked<EventsQuery>,
 ) -> Result<Response, Problem> {
     let permit = api.event_streams.clone().try_acquire_owned();
     let permit = permit.map_err(|_| Problem::overloaded("too many event streams are open here: ask another queen"))?;

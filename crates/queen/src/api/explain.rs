@@ -1,46 +1,22 @@
 //! Why an instance is where it is, as the leader sees it.
 
+use antfarm_api::requests::NoQuery;
+use antfarm_api::views::{ExplanationView, ObstacleView};
 use antfarm_scheduler::{Instance, InstanceId, Obstacle, explain};
 use axum::Json;
 use axum::extract::{Path, State};
-use serde::Serialize;
 
 use super::Api;
-use super::ask::{Asked, Plain};
+use super::ask::Asked;
+use super::convert::{ToApi, moment};
 use super::picture::Place;
 use super::problem::Problem;
-use super::view::moment;
-
-#[derive(Serialize)]
-pub(super) struct ExplanationView {
-    id: String,
-    state: &'static str,
-    /// The reason in one word.
-    reason: &'static str,
-    /// The reason as a sentence.
-    explanation: String,
-    /// What would change it, if anything can.
-    change: Option<String>,
-    /// When the instance expires, if it has not ended.
-    deadline: Option<String>,
-    /// The first foragers in question, with what stands in the way at each.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    foragers: Vec<ObstacleView>,
-}
-
-#[derive(Serialize)]
-struct ObstacleView {
-    name: String,
-    obstacle: &'static str,
-    /// How long it lasts at most, if that is known.
-    left_ms: Option<u64>,
-}
 
 /// Of an array node as a whole, the first instance that has not ended is explained.
 pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<Json<ExplanationView>, Problem> {
     let picture = api.picture(&id)?;
     let place = picture.place(&node)?;
@@ -62,8 +38,8 @@ pub(super) async fn show(
     let foragers = explained.reason.obstacles().into_iter().map(|(name, obstacle)| view(name.to_string(), obstacle));
     Ok(Json(ExplanationView {
         id: picture.name(Place { index: Some(index), ..place }),
-        state: state.as_str(),
-        reason: explained.reason.code(),
+        state: state.to_api().into(),
+        reason: explained.reason.to_api().into(),
         explanation: explained.to_string(),
         change: explained.change(),
         deadline: explained.deadline.map(moment),
@@ -72,5 +48,5 @@ pub(super) async fn show(
 }
 
 fn view(name: String, obstacle: Obstacle) -> ObstacleView {
-    ObstacleView { name, obstacle: obstacle.code(), left_ms: obstacle.left().map(|left| left.0) }
+    ObstacleView { name, obstacle: obstacle.to_api().into(), left_ms: obstacle.left().map(|left| left.0) }
 }

@@ -1,112 +1,33 @@
 //! Foragers: list, look, drain, undrain.
 
-use antfarm_model::{CostClass, Elapsed, ForagerNo};
-use antfarm_scheduler::{Command, Forager, Liveness, Now, RejectReason, Standing, State as Scheduler};
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{
+    BackoffView, ByClass, ForagerPage, ForagerView, HeldView, QuarantineView, ToolQuarantineView,
+};
+use antfarm_model::{Elapsed, ForagerNo};
+use antfarm_scheduler::{Command, Forager, Liveness, Now, Standing, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
-use serde::Serialize;
 
 use super::Api;
-use super::ask::{Asked, Page, Plain};
+use super::ask::{Asked, page_limit};
+use super::convert::ToApi;
 use super::problem::Problem;
 
 /// Open attempts that are listed with a forager.
 const MAX_ATTEMPTS: usize = 1_000;
 
-#[derive(Serialize)]
-pub(super) struct ForagerPage {
-    foragers: Vec<ForagerView>,
-    next: Option<String>,
-}
-
-#[derive(Serialize)]
-pub(super) struct ForagerView {
-    name: String,
-    state: &'static str,
-    incarnation: u64,
-    slots: u32,
-    free_slots: u32,
-    /// By class, where it is limited.
-    class_slots: ByClass<Option<u32>>,
-    prefetch: u32,
-    open_attempts: ByClass<usize>,
-    tools: Vec<String>,
-    draining: bool,
-    /// Decisions in a row of which it rejected something.
-    rejects: u32,
-    /// Why it gets nothing for a while.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    quarantine: Option<QuarantineView>,
-    /// Tools of which it gets nothing for a while, because too much of them failed there at once.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    tool_quarantines: Vec<ToolQuarantineView>,
-    /// Nodes that it would not run and that wait until it is asked again.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    backoffs: Vec<BackoffView>,
-    /// Milliseconds since it was heard; known to the leader only.
-    heard_ms_ago: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    attempts: Option<Vec<HeldView>>,
-}
-
-#[derive(Serialize)]
-pub(super) struct ByClass<T> {
-    pub(super) cpu: T,
-    pub(super) io: T,
-    pub(super) model: T,
-}
-
-/// A quarantine for too many rejections in a row.
-#[derive(Serialize)]
-struct QuarantineView {
-    left_ms: u64,
-    /// Why it rejected last.
-    reason: Option<&'static str>,
-}
-
-#[derive(Serialize)]
-struct ToolQuarantineView {
-    tool: String,
-    left_ms: u64,
-    /// Quick failures in a row.
-    failures: u32,
-}
-
-#[derive(Serialize)]
-struct BackoffView {
-    graph: String,
-    node: String,
-    left_ms: u64,
-}
-
-/// What a forager was told to run.
-#[derive(Serialize)]
-struct HeldView {
-    graph: String,
-    node: String,
-    index: u32,
-    fence: u64,
-    started: bool,
-    /// Whether it is to be cancelled.
-    cancelled: bool,
-}
-
-impl<T> ByClass<T> {
-    pub(super) fn new(of: impl Fn(CostClass) -> T) -> Self {
-        Self { cpu: of(CostClass::Cpu), io: of(CostClass::Io), model: of(CostClass::Model) }
-    }
-}
-
 /// In registry order; `after` is a name.
 pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<ForagerPage>, Problem> {
-    let limit = page.limit()?;
+    let limit = page_limit(&page)?;
     let hearing = api.hearing();
     let (foragers, next) = api.shared.replica.read(|state| {
         let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
             None => Box::new(state.foragers()),
         };
-        let wanted = |forager: &&Forager| page.state.as_deref().is_none_or(|wanted| wanted == forager.state().as_str());
+        let wanted =
+            |forager: &&Forager| page.state.as_deref().is_none_or(|wanted| wanted == forager.state().to_api().as_str());
         let mut foragers = all.filter(wanted);
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
@@ -118,7 +39,7 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
 pub(super) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<Json<ForagerView>, Problem> {
     api.forager_view(&name).map(Json)
 }
@@ -126,7 +47,7 @@ pub(super) async fn show(
 pub(super) async fn drain(
     state: State<Api>,
     name: Path<String>,
-    query: Asked<Plain>,
+    query: Asked<NoQuery>,
 ) -> Result<Json<ForagerView>, Problem> {
     change(state, name, query, |forager| Command::Drain { forager }).await
 }
@@ -134,7 +55,7 @@ pub(super) async fn drain(
 pub(super) async fn undrain(
     state: State<Api>,
     name: Path<String>,
-    query: Asked<Plain>,
+    query: Asked<NoQuery>,
 ) -> Result<Json<ForagerView>, Problem> {
     change(state, name, query, |forager| Command::Undrain { forager }).await
 }
@@ -142,7 +63,7 @@ pub(super) async fn undrain(
 async fn change(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
     command: fn(ForagerNo) -> Command,
 ) -> Result<Json<ForagerView>, Problem> {
     let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
@@ -192,19 +113,19 @@ fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>)
     let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
     ForagerView {
         name: forager.name.to_string(),
-        state: forager.state().as_str(),
+        state: forager.state().to_api().into(),
         incarnation: forager.incarnation.0,
         slots: forager.slots,
         free_slots: forager.slots.saturating_sub(forager.open_count()),
         class_slots: ByClass::new(|class| forager.class_slots[class.index()]),
         prefetch: forager.prefetch,
-        open_attempts: ByClass::new(|class| forager.open[class.index()].len()),
+        open_attempts: ByClass::new(|class| forager.open[class.index()].len() as u64),
         tools: tools.collect(),
         draining: forager.draining,
         rejects: standing.rejects,
         quarantine: standing.quarantined_until.map(|until| QuarantineView {
             left_ms: until.since(elapsed).0,
-            reason: standing.last_reject.map(RejectReason::as_str),
+            reason: standing.last_reject.map(|reason| reason.to_api().into()),
         }),
         tool_quarantines: tool_quarantines(state, standing, elapsed),
         backoffs: backoffs(state, standing, elapsed),

@@ -19,7 +19,7 @@ use super::problem::NOT_LEADING;
 pub(super) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwarded");
 
 /// On answers that came from the leader through another queen: where it can be asked directly.
-const LEADER: HeaderName = HeaderName::from_static("antfarm-leader");
+const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER);
 
 /// How long a connection to another queen may take.
 const CONNECT_WITHIN: Duration = Duration::from_millis(300);

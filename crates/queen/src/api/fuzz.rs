@@ -1,14 +1,12 @@
 //! Hostile bytes for the bodies of requests and for what members answer, and for configurations.
 
+use antfarm_api::requests::{DecideRequest, MemberRequest, TransferRequest};
+use antfarm_api::views::LocalStatus;
 use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Manifest, WallTime, document};
 use serde_json::Value;
 
 use super::ask::json;
-use super::cluster::Transfer;
-use super::decide::Ruling;
-use super::members::Wanted;
-use super::peers::OwnView;
 use super::{submit, tools};
 use crate::config::QueenConfig;
 
@@ -108,7 +106,7 @@ fn bodies_with_a_decision() {
         .dense(|elements| {
             format!("{{\"verdict\":\"fail\",\"fence\":1,\"why\":\"\\n{}\"}}", "x".repeat(elements)).into()
         })
-        .run(|bytes| json::<Ruling>(bytes).ok(), |_, ruling| drop(ruling));
+        .run(|bytes| json::<DecideRequest>(bytes).ok(), |_, ruling| drop(ruling));
 }
 
 #[test]
@@ -118,7 +116,7 @@ fn bodies_with_a_member() {
         .tokens(TOKENS)
         .takes(GROWTH + 1)
         .dense(|elements| format!("{{\"id\":4,\"http\":\"\\n{}\"}}", "x".repeat(elements)).into())
-        .run(|bytes| json::<Wanted>(bytes).ok(), |_, wanted| drop(wanted));
+        .run(|bytes| json::<MemberRequest>(bytes).ok(), |_, wanted| drop(wanted));
 }
 
 #[test]
@@ -131,8 +129,8 @@ fn bodies_with_a_transfer_and_what_members_answer() {
         .dense(|elements| format!("{{\"{}\":0}}", "x".repeat(elements)).into())
         .run(
             |bytes| {
-                let said = serde_json::from_slice::<OwnView>(bytes).is_ok();
-                (json::<Transfer>(bytes).is_ok() || said).then_some(())
+                let said = serde_json::from_slice::<LocalStatus>(bytes).is_ok();
+                (json::<TransferRequest>(bytes).is_ok() || said).then_some(())
             },
             |_, ()| (),
         );

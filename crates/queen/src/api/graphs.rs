@@ -2,20 +2,22 @@
 
 use std::time::Duration;
 
+use antfarm_api::GraphState;
+use antfarm_api::requests::{GraphQuery, NoQuery, Page};
+use antfarm_api::views::{GraphPage, GraphView};
 use antfarm_model::{GraphNo, Span};
-use antfarm_scheduler::{Command, GraphState};
+use antfarm_scheduler::Command;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::Api;
-use super::ask::{Asked, Consistency, Page, Plain};
+use super::ask::{Asked, page_limit, state_filter};
+use super::convert::ToApi;
 use super::dated::Dated;
 use super::picture::graph_view;
 use super::problem::Problem;
-use super::view::GraphView;
 
 /// The longest wait for the end of a graph in one request.
 pub(super) const MAX_WAIT: Span = Span::from_secs(60);
@@ -23,27 +25,13 @@ pub(super) const MAX_WAIT: Span = Span::from_secs(60);
 /// Graphs that are looked at for one page.
 const MAX_SEARCHED: usize = 10_000;
 
-#[derive(Serialize)]
-pub(super) struct GraphPage {
-    graphs: Vec<GraphView>,
-    next: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wait {
-    wait: Option<String>,
-    #[serde(default, rename = "consistency")]
-    _consistency: Consistency,
-}
-
 /// In submission order; `after` is the number of a submission.
 pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<GraphPage>, Problem> {
-    let limit = page.limit()?;
-    let wanted = page.state.as_deref().map(graph_state).transpose()?;
+    let limit = page_limit(&page)?;
+    let wanted = state_filter(&page, GraphState::ALL)?;
     let after: u64 = match &page.after {
         Some(after) => {
-            after.parse().map_err(|_| Problem::bad_request("after must be what the former page said is next"))?
+            after.parse().map_err(|_| Problem::bad_request("after must be the `next` value of the previous page"))?
         }
         None => 0,
     };
@@ -57,7 +45,7 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
             }
             searched += 1;
             last = Some(graph.no.0.to_string());
-            if wanted.is_none_or(|wanted| wanted == graph.state()) {
+            if wanted.is_none_or(|wanted| wanted == graph.state().to_api()) {
                 graphs.push(graph_view(graph));
             }
         }
@@ -70,7 +58,7 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
 pub(super) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(query): Asked<Wait>,
+    Asked(query): Asked<GraphQuery>,
 ) -> Result<Dated<GraphView>, Problem> {
     let picture = api.picture(&id)?;
     if let Some(wait) = query.wait.filter(|_| picture.graph.finished_at.is_none()) {
@@ -82,7 +70,7 @@ pub(super) async fn show(
 pub(super) async fn cancel(
     state: State<Api>,
     id: Path<String>,
-    query: Asked<Plain>,
+    query: Asked<NoQuery>,
 ) -> Result<Dated<GraphView>, Problem> {
     change(state, id, query, |graph| Command::CancelGraph { graph }).await
 }
@@ -90,7 +78,7 @@ pub(super) async fn cancel(
 pub(super) async fn pause(
     state: State<Api>,
     id: Path<String>,
-    query: Asked<Plain>,
+    query: Asked<NoQuery>,
 ) -> Result<Dated<GraphView>, Problem> {
     change(state, id, query, |graph| Command::PauseGraph { graph }).await
 }
@@ -98,7 +86,7 @@ pub(super) async fn pause(
 pub(super) async fn resume(
     state: State<Api>,
     id: Path<String>,
-    query: Asked<Plain>,
+    query: Asked<NoQuery>,
 ) -> Result<Dated<GraphView>, Problem> {
     change(state, id, query, |graph| Command::ResumeGraph { graph }).await
 }
@@ -107,7 +95,7 @@ pub(super) async fn resume(
 pub(super) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     let graph = api.graph_number(&id)?;
     let dedupe_window = api.shared.config.retention.dedupe_window;
@@ -118,7 +106,7 @@ pub(super) async fn delete(
 async fn change(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
     command: fn(GraphNo) -> Command,
 ) -> Result<Dated<GraphView>, Problem> {
     let graph = api.graph_number(&id)?;
@@ -159,20 +147,4 @@ impl Api {
 fn wait_time(text: &str) -> Result<Duration, Problem> {
     let span: Span = text.parse().map_err(|error| Problem::bad_request(format!("wait: {error}")))?;
     Ok(span.min(MAX_WAIT).to_std())
-}
-
-fn graph_state(text: &str) -> Result<GraphState, Problem> {
-    let states = [
-        GraphState::Running,
-        GraphState::Paused,
-        GraphState::Succeeded,
-        GraphState::Failed,
-        GraphState::Cancelled,
-        GraphState::Expired,
-    ];
-    let state = states.into_iter().find(|state| state.as_str() == text);
-    state.ok_or_else(|| {
-        let names: Vec<&str> = states.iter().map(|state| state.as_str()).collect();
-        Problem::bad_request(format!("state is {text:?}, and must be one of {}", names.join(", ")))
-    })
 }

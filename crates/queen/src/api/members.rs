@@ -1,5 +1,7 @@
 //! Members that come and go: added as learners, promoted to voters, removed for ever.
 
+use antfarm_api::requests::{MemberRequest, NoQuery, RemoveMemberQuery};
+use antfarm_api::views::ChangedMember;
 use antfarm_model::MemberId;
 use antfarm_replication::{Change, ChangeError, Changed, Member};
 use axum::Json;
@@ -7,47 +9,14 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::Api;
-use super::ask::{Asked, Consistency, Plain, json};
+use super::ask::{Asked, json};
 use super::problem::{Kind, Problem};
 
-/// A member to add, or a learner that is to vote.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
-    id: u64,
-    /// Where clients and foragers reach it; a learner that is there already need not say it again.
-    http: Option<String>,
-    /// Where its peers reach it.
-    raft: Option<String>,
-    #[serde(default)]
-    voter: bool,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Removal {
-    /// Also if no quorum of the others can be reached.
-    #[serde(default)]
-    force: bool,
-    #[serde(default, rename = "consistency")]
-    _consistency: Consistency,
-}
-
-/// A member as it is after the change.
-#[derive(Serialize)]
-struct MemberDocument {
-    id: u64,
-    voter: bool,
-    http: String,
-    raft: String,
-}
-
 /// Adds a learner, or makes one a voter.
-pub(super) async fn put(State(api): State<Api>, _: Asked<Plain>, body: Bytes) -> Result<Response, Problem> {
-    let Wanted { id, http, raft, voter } = json(&body)?;
+pub(super) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) -> Result<Response, Problem> {
+    let MemberRequest { id, http, raft, voter } = json(&body)?;
     let id = some_id(id)?;
     let addresses = match (http, raft) {
         (Some(http), Some(raft)) => Some(Member { http: address("http", http)?, raft: address("raft", raft)? }),
@@ -57,20 +26,20 @@ pub(super) async fn put(State(api): State<Api>, _: Asked<Plain>, body: Bytes) ->
     if voter {
         api.expect_at(id, addresses.as_ref())?;
         let changed = api.change(Change::Promote { id }).await?;
-        return Ok(api.answer(id, changed));
+        return api.answer(id, changed);
     }
     let Some(member) = addresses else {
         return Err(Problem::bad_request("http and raft are missing: where the queen is reached (host:port)"));
     };
     let changed = api.change(Change::Add { id, member }).await?;
-    Ok(api.answer(id, changed))
+    api.answer(id, changed)
 }
 
 /// Removes a member.
 pub(super) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(removal): Asked<Removal>,
+    Asked(removal): Asked<RemoveMemberQuery>,
 ) -> Result<StatusCode, Problem> {
     let id = id.parse().map_err(|_| Problem::not_found(format!("there is no member {id:?}: ids are numbers")))?;
     api.change(Change::Remove { id: some_id(id)?, forced: removal.force }).await?;
@@ -93,16 +62,17 @@ impl Api {
         }
     }
 
-    fn answer(&self, id: MemberId, changed: Changed) -> Response {
+    fn answer(&self, id: MemberId, changed: Changed) -> Result<Response, Problem> {
         let members = self.shared.replica.status().members;
-        let document = members.get(&id).map(|status| MemberDocument {
+        let status = members.get(&id).ok_or(ChangeError::WasRemoved(id))?;
+        let document = ChangedMember {
             id: id.0,
             voter: status.voter,
             http: status.member.http.clone(),
             raft: status.member.raft.clone(),
-        });
+        };
         let status = if changed.new { StatusCode::CREATED } else { StatusCode::OK };
-        (status, Json(document)).into_response()
+        Ok((status, Json(document)).into_response())
     }
 }
 

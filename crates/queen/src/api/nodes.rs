@@ -1,22 +1,17 @@
 //! Nodes and their instances: list, look.
 
+use antfarm_api::InstanceState;
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{NodePage, NodeView};
 use antfarm_model::Name;
-use antfarm_scheduler::InstanceState;
 use axum::Json;
 use axum::extract::{Path, State};
-use serde::Serialize;
 
 use super::Api;
-use super::ask::{Asked, Page, Plain};
+use super::ask::{Asked, page_limit, state_filter};
+use super::convert::ToApi;
 use super::picture::{Picture, Place};
 use super::problem::Problem;
-use super::view::NodeView;
-
-#[derive(Serialize)]
-pub(super) struct NodePage {
-    nodes: Vec<NodeView>,
-    next: Option<String>,
-}
 
 /// In submission order; with `?state=` single instances, else array nodes as a whole.
 pub(super) async fn list(
@@ -24,8 +19,8 @@ pub(super) async fn list(
     Path(id): Path<String>,
     Asked(page): Asked<Page>,
 ) -> Result<Json<NodePage>, Problem> {
-    let limit = page.limit()?;
-    let wanted = page.state.as_deref().map(instance_state).transpose()?;
+    let limit = page_limit(&page)?;
+    let wanted = state_filter(&page, InstanceState::ALL)?;
     let picture = api.picture(&id)?;
     let after = page.after.as_deref().map(|after| picture.place(after)).transpose()?;
     let (nodes, next) = api
@@ -51,7 +46,7 @@ pub(super) async fn list(
 }
 
 fn in_state(picture: &Picture, state: InstanceState) -> impl Iterator<Item = Place> {
-    picture.instances().filter(move |(_, one)| picture.graph.state_of(one) == state).map(|(place, _)| place)
+    picture.instances().filter(move |(_, one)| picture.graph.state_of(one).to_api() == state).map(|(place, _)| place)
 }
 
 /// The order of places: an array node as a whole comes after its instances.
@@ -62,18 +57,11 @@ fn key(place: Place) -> (u32, u32) {
 pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<Json<NodeView>, Problem> {
     let picture = api.picture(&id)?;
     let place = picture.place(&node)?;
     Ok(Json(api.look(picture, move |picture| picture.detailed_node_view(place)).await))
-}
-
-fn instance_state(text: &str) -> Result<InstanceState, Problem> {
-    InstanceState::ALL.into_iter().find(|state| state.as_str() == text).ok_or_else(|| {
-        let names = InstanceState::ALL.map(InstanceState::as_str).join(", ");
-        Problem::bad_request(format!("state is {text:?}, and must be one of {names}"))
-    })
 }
 
 /// The name in a path as the state machine knows it.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use antfarm_api::Role;
+use antfarm_api::views::{LocalStatus, MemberView};
 use antfarm_model::MemberId;
 use antfarm_replication::{MemberStatus, ReplicaStatus};
 use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::Api;
@@ -20,40 +21,9 @@ const MAX_ANSWER_BYTES: usize = 16 << 10;
 /// Where a member says how it is.
 pub(super) const PATH: &str = "/v1/cluster?scope=member";
 
-/// What a member says of itself.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct OwnView {
-    pub(super) id: u64,
-    /// Who leads, as far as it knows.
-    #[serde(default)]
-    pub(super) leader: Option<u64>,
-    pub(super) term: u64,
-    pub(super) last_log_index: u64,
-    pub(super) commit_index: u64,
-    pub(super) applied_index: u64,
-    /// Its wall clock, in milliseconds since 1970.
-    pub(super) wall_ms: u64,
-}
-
-/// A member of the cluster. What it did not say itself is null, unless the leader knows it.
-#[derive(Debug, Clone, Serialize)]
-pub(super) struct MemberView {
-    pub(super) id: u64,
-    pub(super) role: &'static str,
-    voter: bool,
-    http: String,
-    raft: String,
-    term: Option<u64>,
-    last_log_index: Option<u64>,
-    applied_index: Option<u64>,
-    pub(super) reachable: bool,
-    /// How far its wall clock is ahead of that of the queen that answers.
-    clock_skew_ms: Option<i64>,
-}
-
 impl Api {
-    pub(super) fn own_view(&self, status: &ReplicaStatus) -> OwnView {
-        OwnView {
+    pub(super) fn local_status(&self, status: &ReplicaStatus) -> LocalStatus {
+        LocalStatus {
             id: status.member.0,
             leader: status.leader.map(|leader| leader.0),
             term: status.term,
@@ -68,7 +38,7 @@ impl Api {
     pub(super) async fn member_views(&self, status: &ReplicaStatus) -> Vec<MemberView> {
         let views = status.members.iter().map(async |(id, member)| {
             let (said, skew) = if *id == status.member {
-                (Some(self.own_view(status)), Some(0))
+                (Some(self.local_status(status)), Some(0))
             } else {
                 self.asked_member(*id, &member.member.http).await.unzip()
             };
@@ -78,11 +48,11 @@ impl Api {
     }
 
     /// What another member says, and how far its clock was ahead when it was in the middle of saying so.
-    async fn asked_member(&self, id: MemberId, address: &str) -> Option<(OwnView, i64)> {
+    async fn asked_member(&self, id: MemberId, address: &str) -> Option<(LocalStatus, i64)> {
         let began = self.shared.env.wall_ms();
         let answer = self.ask(address, PATH, ANSWER_WITHIN).await?;
         let body = timeout(ANSWER_WITHIN, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
-        let said: OwnView = serde_json::from_slice(&body.ok()?.to_bytes()).ok()?;
+        let said: LocalStatus = serde_json::from_slice(&body.ok()?.to_bytes()).ok()?;
         let middle = began.midpoint(self.shared.env.wall_ms());
         let skew = i64::try_from(said.wall_ms).ok()? - i64::try_from(middle).ok()?;
         (said.id == id.0).then_some((said, skew))
@@ -93,19 +63,19 @@ fn member_view(
     status: &ReplicaStatus,
     id: MemberId,
     member: &MemberStatus,
-    said: Option<&OwnView>,
+    said: Option<&LocalStatus>,
     clock_skew_ms: Option<i64>,
 ) -> MemberView {
     // After a restart a member knows who led, and not yet whether that one still does.
     let leads = status.leader == Some(id) && said.is_none_or(|said| said.leader == Some(id.0));
     let role = match (leads, member.voter) {
-        (true, _) => "leader",
-        (false, true) => "follower",
-        (false, false) => "learner",
+        (true, _) => Role::Leader,
+        (false, true) => Role::Follower,
+        (false, false) => Role::Learner,
     };
     MemberView {
         id: id.0,
-        role,
+        role: role.into(),
         voter: member.voter,
         http: member.member.http.clone(),
         raft: member.member.raft.clone(),

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, OnDeadline, OnFailure};
+use antfarm_api::views::{CountsView, GraphView, JsonText, NodeView, TroubleView};
+use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
 use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState};
 
 use super::Api;
+use super::convert::{ToApi, hex, moment};
 use super::problem::Problem;
-use super::view::{CountsView, GraphView, NodeDetail, NodeView, Raw, TroubleView, hex, moment};
 
 /// Graphs with more instances are looked at on a thread that may be held up.
 const MAX_INLINE: u32 = 20_000;
@@ -128,9 +129,9 @@ impl Picture {
             node: spec.id.to_string(),
             index: spec.array.and(place.index),
             tool: spec.tool.to_string(),
-            class: tool.class.as_str(),
-            effects: tool.effects.as_str(),
-            state: state.as_str(),
+            class: tool.class.to_api().into(),
+            effects: tool.effects.to_api().into(),
+            state: state.to_api().into(),
             instances,
             attempts: instance.map_or(0, |instance| instance.attempts),
             failures: instance.map_or(0, |instance| instance.failures),
@@ -141,8 +142,13 @@ impl Picture {
             timeout: shape.timeout(place.node).to_string(),
             retries: shape.retries(place.node),
             pin: spec.pin.map(ToString::to_string),
-            reason: instance.filter(|one| one.state != InstanceState::Succeeded).and_then(|one| one.text.clone()),
-            detail: None,
+            reason: instance
+                .filter(|one| one.state != InstanceState::Succeeded)
+                .and_then(|one| one.text.as_deref().map(str::to_owned)),
+            needs: None,
+            needs_count: None,
+            args: None,
+            result: None,
         }
     }
 
@@ -153,13 +159,16 @@ impl Picture {
         needs.extend(spec.references().map(|reference| reference.of));
         needs.sort_unstable();
         needs.dedup();
-        let detail = NodeDetail {
-            needs: needs.iter().take(MAX_NEEDS).map(|of| self.name(Place { node: of.node, index: of.index })).collect(),
-            needs_count: needs.len(),
-            args: self.graph.arguments(place.node).ok().map(|args| Raw(args.into())),
-            result: place.index.and_then(|index| Some(Raw(self.graph.instance(place.node, index)?.result()?.clone()))),
-        };
-        NodeView { detail: Some(detail), ..self.node_view(place) }
+        let names = needs.iter().take(MAX_NEEDS).map(|of| self.name(Place { node: of.node, index: of.index }));
+        let args = self.graph.arguments(place.node).ok().map(Into::into);
+        let result = place.index.and_then(|index| self.graph.instance(place.node, index)?.result().cloned());
+        NodeView {
+            needs: Some(names.collect()),
+            needs_count: Some(needs.len()),
+            args: Some(args.map_or_else(JsonText::null, JsonText::shared)),
+            result: Some(result.map_or_else(JsonText::null, JsonText::shared)),
+            ..self.node_view(place)
+        }
     }
 
     /// The state, and for an array node as a whole the number of instances in each.
@@ -170,19 +179,19 @@ impl Picture {
         }
         let mut counts = CountsView::default();
         let number = self.graph.shape().instances(place.node);
-        (0..number).filter_map(state_of).for_each(|state| counts.count(state));
-        let least_far = LEAST_FAR_FIRST.into_iter().find(|state| counts.of(*state) > 0);
+        (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
+        let least_far = LEAST_FAR_FIRST.into_iter().find(|state| counts.of(state.to_api()) > 0);
         (least_far.unwrap_or_default(), Some(counts))
     }
 
     pub(super) fn graph_view(&self) -> GraphView {
         let mut view = graph_view(&self.graph);
-        if TROUBLED.iter().any(|state| view.nodes.of(*state) > 0) {
+        if TROUBLED.iter().any(|state| view.nodes.of(state.to_api()) > 0) {
             let troubled = self.instances().filter(|(_, one)| TROUBLED.contains(&one.state)).take(MAX_TROUBLES);
             let trouble = |(place, one): (Place, &Instance)| TroubleView {
                 id: self.name(place),
-                state: one.state.as_str(),
-                reason: one.text.clone(),
+                state: one.state.to_api().into(),
+                reason: one.text.as_deref().map(str::to_owned),
             };
             view.troubles = troubled.map(trouble).collect();
         }
@@ -210,17 +219,20 @@ const LEAST_FAR_FIRST: [InstanceState; 10] = [
 /// A graph without a look at its instances.
 pub(super) fn graph_view(graph: &GraphRecord) -> GraphView {
     let spec = graph.shape().graph();
-    let (on_failure, on_deadline): (OnFailure, OnDeadline) = (spec.on_failure, spec.on_deadline);
+    let (counts, mut nodes) = (graph.counts(), CountsView::default());
+    for state in InstanceState::ALL {
+        nodes.count(state.to_api(), counts.of(state));
+    }
     GraphView {
         id: spec.id.to_string(),
-        state: graph.state().as_str(),
+        state: graph.state().to_api().into(),
         submitted_at: moment(graph.submitted_at),
         finished_at: graph.finished_at.map(|(wall, _)| moment(wall)),
-        nodes: CountsView::new(&graph.counts()),
+        nodes,
         number: graph.no.0,
         digest: hex(&graph.digest),
-        on_failure,
-        on_deadline,
+        on_failure: spec.on_failure.to_api().into(),
+        on_deadline: spec.on_deadline.to_api().into(),
         troubles: Vec::new(),
         warnings: Vec::new(),
     }

@@ -1,90 +1,26 @@
-//! RFC 9457 problem documents: every answer that is a «no».
+//! Turns a handler's error into a problem document with its headers.
 
 use antfarm_model::Fault;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde::Serialize;
+
+pub(super) use antfarm_api::ProblemType as Kind;
 
 /// On answers of a queen that was asked as the leader and does not lead: ask another, nothing has happened.
 pub(super) const NOT_LEADING: HeaderName = HeaderName::from_static("antfarm-not-leading");
 
-const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("application/problem+json");
+const CONTENT_TYPE: HeaderValue = HeaderValue::from_static(antfarm_api::Problem::MEDIA_TYPE);
 
 /// After how many seconds a refused client should try again.
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
-/// Which problem it is: stable, for programs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    BadRequest,
-    NotFound,
-    MethodNotAllowed,
-    Conflict,
-    ChangeUnderWay,
-    NotCaughtUp,
-    QuorumAtRisk,
-    Gone,
-    TooLarge,
-    Invalid,
-    Overloaded,
-    NoQuorum,
-    NoLeader,
-    OutcomeUnknown,
-    NotReady,
-}
-
-impl Kind {
-    const fn parts(self) -> (StatusCode, &'static str, &'static str) {
-        match self {
-            Self::BadRequest => (StatusCode::BAD_REQUEST, "bad-request", "The request cannot be understood"),
-            Self::NotFound => (StatusCode::NOT_FOUND, "not-found", "There is no such thing"),
-            Self::MethodNotAllowed => {
-                (StatusCode::METHOD_NOT_ALLOWED, "method-not-allowed", "This cannot be done with that")
-            }
-            Self::Conflict => (StatusCode::CONFLICT, "conflict", "It contradicts what is there"),
-            Self::ChangeUnderWay => (StatusCode::CONFLICT, "change-under-way", "Another change is under way"),
-            Self::NotCaughtUp => (StatusCode::CONFLICT, "not-caught-up", "The member cannot vote yet"),
-            Self::QuorumAtRisk => (StatusCode::CONFLICT, "quorum-at-risk", "The cluster would stand still"),
-            Self::Gone => (StatusCode::GONE, "gone", "The asked position is gone"),
-            Self::TooLarge => (StatusCode::PAYLOAD_TOO_LARGE, "too-large", "The body is too large"),
-            Self::Invalid => (StatusCode::UNPROCESSABLE_ENTITY, "invalid", "The document has faults"),
-            Self::Overloaded => (StatusCode::TOO_MANY_REQUESTS, "overloaded", "Too much waits already"),
-            Self::NoQuorum => (StatusCode::SERVICE_UNAVAILABLE, "no-quorum", "No majority of the queens answers"),
-            Self::NoLeader => (StatusCode::SERVICE_UNAVAILABLE, "no-leader", "This queen does not lead"),
-            Self::OutcomeUnknown => {
-                (StatusCode::SERVICE_UNAVAILABLE, "outcome-unknown", "It may or may not take effect")
-            }
-            Self::NotReady => (StatusCode::SERVICE_UNAVAILABLE, "not-ready", "This queen is not ready"),
-        }
-    }
-}
-
-/// An answer that is a «no»: what happened, what it means, what to do.
+/// The error of a handler, sent as an [`antfarm_api::Problem`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Problem {
     pub(super) kind: Kind,
     pub(super) detail: String,
     pub(super) faults: Vec<Fault>,
-}
-
-/// The document.
-#[derive(Serialize)]
-struct Document<'a> {
-    r#type: String,
-    title: &'static str,
-    status: u16,
-    detail: &'a str,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    faults: Vec<FaultDocument<'a>>,
-}
-
-#[derive(Serialize)]
-struct FaultDocument<'a> {
-    path: &'a str,
-    line: Option<u32>,
-    column: Option<u32>,
-    message: &'a str,
 }
 
 impl Problem {
@@ -111,7 +47,7 @@ impl Problem {
     /// A document with faults; all of them.
     pub(super) fn invalid(faults: Vec<Fault>) -> Self {
         let detail = match faults.as_slice() {
-            [] => "the document has a fault that has no place".to_owned(),
+            [] => "the document is not valid".to_owned(),
             [one] => one.to_string(),
             [first, rest @ ..] => format!("{first} (and {} more)", rest.len()),
         };
@@ -129,52 +65,25 @@ impl Problem {
         )
     }
 
-    fn document(&self) -> String {
-        let (status, slug, title) = self.kind.parts();
-        let faults = self.faults.iter().map(|fault| FaultDocument {
-            path: &fault.path,
-            line: fault.position.map(|(line, _)| line),
-            column: fault.position.map(|(_, column)| column),
-            message: &fault.message,
-        });
-        let document = Document {
-            r#type: format!("urn:antfarm:problem:{slug}"),
-            title,
-            status: status.as_u16(),
-            detail: &self.detail,
-            faults: faults.collect(),
-        };
-        serde_json::to_string(&document).expect("texts and numbers can be written")
+    fn document(self) -> String {
+        let faults = self.faults.into_iter().map(Into::into).collect();
+        let document = antfarm_api::Problem { faults, ..antfarm_api::Problem::new(self.kind, self.detail) };
+        serde_json::to_string(&document).expect("strings and numbers serialize to JSON")
     }
 }
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
+        let kind = self.kind;
         let mut response = Response::new(Body::from(self.document()));
-        *response.status_mut() = self.kind.parts().0;
+        *response.status_mut() = StatusCode::from_u16(kind.status()).expect("problem types have valid statuses");
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, CONTENT_TYPE);
-        match self.kind {
-            Kind::NoLeader => {
-                headers.insert(NOT_LEADING, HeaderValue::from_static("true"));
-                headers.insert(header::RETRY_AFTER, RETRY_AFTER);
-            }
-            Kind::Overloaded
-            | Kind::NoQuorum
-            | Kind::OutcomeUnknown
-            | Kind::NotReady
-            | Kind::ChangeUnderWay
-            | Kind::NotCaughtUp => {
-                headers.insert(header::RETRY_AFTER, RETRY_AFTER);
-            }
-            Kind::BadRequest
-            | Kind::NotFound
-            | Kind::MethodNotAllowed
-            | Kind::Conflict
-            | Kind::QuorumAtRisk
-            | Kind::Gone
-            | Kind::TooLarge
-            | Kind::Invalid => {}
+        if kind == Kind::NoLeader {
+            headers.insert(NOT_LEADING, HeaderValue::from_static("true"));
+        }
+        if kind.is_retryable() {
+            headers.insert(header::RETRY_AFTER, RETRY_AFTER);
         }
         response
     }
@@ -193,7 +102,7 @@ mod tests {
             document,
             serde_json::json!({
                 "type": "urn:antfarm:problem:invalid",
-                "title": "The document has faults",
+                "title": "The document has errors",
                 "status": 422,
                 "detail": "3:5: nodes.a: is wrong (and 1 more)",
                 "faults": [

@@ -1,38 +1,26 @@
 //! Results: of one instance, of an array node, of a graph page by page.
 
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{JsonText, ResultPage, ResultView};
 use antfarm_scheduler::InstanceState;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use serde::Serialize;
 
 use super::Api;
-use super::ask::{Asked, Page, Plain};
+use super::ask::{Asked, page_limit};
 use super::picture::{Picture, Place};
 use super::problem::Problem;
-use super::view::Raw;
 
 /// Results on a page or in a list, in bytes; the first one may be longer.
 const MAX_BYTES: usize = 8 << 20;
-
-#[derive(Serialize)]
-pub(super) struct ResultPage {
-    results: Vec<ResultView>,
-    next: Option<String>,
-}
-
-#[derive(Serialize)]
-struct ResultView {
-    id: String,
-    result: Raw,
-}
 
 /// The result as it is; of an array node as a whole the list by index.
 pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<Response, Problem> {
     let picture = api.picture(&id)?;
     let place = picture.place(&node)?;
@@ -77,7 +65,7 @@ pub(super) async fn list(
     Path(id): Path<String>,
     Asked(page): Asked<Page>,
 ) -> Result<Json<ResultPage>, Problem> {
-    let limit = page.limit()?;
+    let limit = page_limit(&page)?;
     if page.state.is_some() {
         return Err(Problem::bad_request("state cannot be asked for here: only what succeeded has a result"));
     }
@@ -95,7 +83,7 @@ pub(super) async fn list(
                 break;
             }
             bytes += result.len();
-            results.push(ResultView { id: picture.name(place), result: Raw(result.clone()) });
+            results.push(ResultView { id: picture.name(place), result: JsonText::shared(result.clone()) });
         }
         ResultPage { results, next }
     });

@@ -1,15 +1,17 @@
-//! What there is: every path with its methods, who answers it, and how large its body may be.
+//! Builds the router from the route table of `antfarm-api`.
 
+use antfarm_api::{OPENAPI, Operation};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::{MethodRouter, delete, get, post, put};
+use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::dated::INDEX;
 use super::leader::{Care, Certainty, at_leader};
 use super::problem::{Kind, Problem};
+use super::rejection::as_problem;
 use super::{
     Api, attempts, cluster, decide, events, explain, foragers, graphs, health, members, nodes, results, submit, tools,
 };
@@ -17,81 +19,72 @@ use super::{
 /// The longest body of a request that submits no graph.
 const MAX_SMALL_BODY: u64 = 1 << 20;
 
-const OPENAPI: &str = include_str!("openapi.json");
-
 const FRONT_PAGE: &str = include_str!("front_page.html");
-
-/// A path and what may be done with it.
-struct Route {
-    path: &'static str,
-    /// As `openapi.json` names them.
-    #[cfg_attr(not(test), expect(dead_code, reason = "the test of openapi.json compares them"))]
-    methods: &'static [&'static str],
-    handlers: MethodRouter<Api>,
-    /// How the leader answers; nothing if the queen that is asked does.
-    care: Option<Care>,
-}
 
 /// All routes of the API.
 pub(super) fn router(api: Api) -> Router {
     let mut router = Router::new();
-    for route in routes(api.shared.config.limits.graph_bytes.0) {
-        let handlers = match route.care {
-            Some(care) => route.handlers.layer(from_fn_with_state((api.clone(), care), at_leader)),
-            None => route.handlers,
+    for &operation in Operation::ALL {
+        let (handler, care) = handler(operation, api.shared.config.limits.graph_bytes.0);
+        let handler = match care {
+            Some(care) => handler.layer(from_fn_with_state((api.clone(), care), at_leader)),
+            None => handler,
         };
-        router = router.route(route.path, handlers);
+        router = router.route(operation.path(), handler);
     }
     router
-        .fallback(async || Problem::not_found("there is nothing at this address: /openapi.json lists what there is"))
+        .fallback(async || Problem::not_found("unknown path; /openapi.json lists the routes"))
         .method_not_allowed_fallback(async || {
-            Problem::new(Kind::MethodNotAllowed, "this method is not known here: /openapi.json lists what there is")
+            Problem::new(Kind::MethodNotAllowed, "unsupported method; the Allow header lists the methods of this path")
         })
         .layer(DefaultBodyLimit::disable())
-        .layer(from_fn_with_state(api.clone(), with_index))
+        .layer(from_fn_with_state(api.clone(), finish_response))
         .with_state(api)
 }
 
-fn routes(graph_bytes: u64) -> Vec<Route> {
+/// The handler of an operation, and how the leader runs it. Without a `Care`, the receiving queen responds itself.
+fn handler(operation: Operation, graph_bytes: u64) -> (MethodRouter<Api>, Option<Care>) {
     let care = |certainty, body_bytes| Some(Care { certainty, body_bytes });
     let current = care(Certainty::Current, MAX_SMALL_BODY);
     let proposed = care(Certainty::Quorum, MAX_SMALL_BODY);
     let submitted = care(Certainty::Quorum, graph_bytes);
-    let route = |path, methods, handlers, care| Route { path, methods, handlers, care };
-    vec![
-        route("/", &["get"], get(front_page), None),
-        route("/openapi.json", &["get"], get(openapi), None),
-        route("/healthz", &["get"], get(health::alive), None),
-        route("/readyz", &["get"], get(health::ready), None),
-        route("/metrics", &["get"], get(health::metrics), None),
-        route("/v1/events", &["get"], get(events::stream), None),
-        route("/v1/forager", &["get"], get(forager), None),
-        route("/v1/cluster", &["get"], get(cluster::show), None),
-        route("/v1/cluster/members", &["post"], post(members::put), proposed),
-        route("/v1/cluster/members/{id}", &["delete"], delete(members::delete), proposed),
-        route("/v1/cluster/transfer", &["post"], post(cluster::transfer), current),
-        route("/v1/graphs", &["get"], get(graphs::list), current),
-        route("/v1/graphs", &["post"], post(submit::submit), submitted),
-        route("/v1/graphs/{id}", &["get", "delete"], get(graphs::show).delete(graphs::delete), current),
-        route("/v1/graphs/{id}/cancel", &["post"], post(graphs::cancel), current),
-        route("/v1/graphs/{id}/pause", &["post"], post(graphs::pause), current),
-        route("/v1/graphs/{id}/resume", &["post"], post(graphs::resume), current),
-        route("/v1/graphs/{id}/results", &["get"], get(results::list), current),
-        route("/v1/graphs/{id}/nodes", &["get"], get(nodes::list), current),
-        route("/v1/graphs/{id}/nodes/{node}", &["get"], get(nodes::show), current),
-        route("/v1/graphs/{id}/nodes/{node}/result", &["get"], get(results::show), current),
-        route("/v1/graphs/{id}/nodes/{node}/explain", &["get"], get(explain::show), current),
-        route("/v1/graphs/{id}/nodes/{node}/attempts", &["get"], get(attempts::list), current),
-        route("/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log", &["get"], get(attempts::log), current),
-        route("/v1/graphs/{id}/nodes/{node}/decide", &["post"], post(decide::post), current),
-        route("/v1/foragers", &["get"], get(foragers::list), current),
-        route("/v1/foragers/{name}", &["get"], get(foragers::show), current),
-        route("/v1/foragers/{name}/drain", &["post"], post(foragers::drain), current),
-        route("/v1/foragers/{name}/undrain", &["post"], post(foragers::undrain), current),
-        route("/v1/tools", &["get"], get(tools::list), current),
-        route("/v1/tools/{name}", &["get"], get(tools::show), current),
-        route("/v1/tools/{name}", &["put", "delete"], put(tools::put).delete(tools::delete), proposed),
-    ]
+    let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
+    match operation {
+        Operation::FrontPage => (on(method, front_page), None),
+        Operation::OpenApi => (on(method, openapi), None),
+        Operation::Health => (on(method, health::alive), None),
+        Operation::Readiness => (on(method, health::ready), None),
+        Operation::Metrics => (on(method, health::metrics), None),
+        Operation::Events => (on(method, events::stream), None),
+        Operation::ForagerSession => (on(method, forager), None),
+        Operation::ShowCluster => (on(method, cluster::show), None),
+        Operation::PutMember => (on(method, members::put), proposed),
+        Operation::RemoveMember => (on(method, members::delete), proposed),
+        Operation::TransferLeadership => (on(method, cluster::transfer), current),
+        Operation::ListGraphs => (on(method, graphs::list), current),
+        Operation::SubmitGraph => (on(method, submit::submit), submitted),
+        Operation::ShowGraph => (on(method, graphs::show), current),
+        Operation::DeleteGraph => (on(method, graphs::delete), current),
+        Operation::CancelGraph => (on(method, graphs::cancel), current),
+        Operation::PauseGraph => (on(method, graphs::pause), current),
+        Operation::ResumeGraph => (on(method, graphs::resume), current),
+        Operation::ListResults => (on(method, results::list), current),
+        Operation::ListNodes => (on(method, nodes::list), current),
+        Operation::ShowNode => (on(method, nodes::show), current),
+        Operation::ShowResult => (on(method, results::show), current),
+        Operation::ExplainNode => (on(method, explain::show), current),
+        Operation::ListAttempts => (on(method, attempts::list), current),
+        Operation::ShowLog => (on(method, attempts::log), current),
+        Operation::DecideNode => (on(method, decide::post), current),
+        Operation::ListForagers => (on(method, foragers::list), current),
+        Operation::ShowForager => (on(method, foragers::show), current),
+        Operation::DrainForager => (on(method, foragers::drain), current),
+        Operation::UndrainForager => (on(method, foragers::undrain), current),
+        Operation::ListTools => (on(method, tools::list), current),
+        Operation::ShowTool => (on(method, tools::show), current),
+        Operation::PutTool => (on(method, tools::put), proposed),
+        Operation::DeleteTool => (on(method, tools::delete), proposed),
+    }
 }
 
 async fn front_page() -> Html<&'static str> {
@@ -107,60 +100,15 @@ async fn forager(State(api): State<Api>, upgrade: axum::extract::WebSocketUpgrad
     crate::sessions::upgrade(api.shared, upgrade)
 }
 
+/// Makes every error a problem document, and adds the index header.
+///
 /// A read reflects what was applied before it began, and a change what was applied when it was done.
-async fn with_index(State(api): State<Api>, request: Request, next: Next) -> Response {
+async fn finish_response(State(api): State<Api>, request: Request, next: Next) -> Response {
     let applied = || api.shared.replica.read(|state| state.applied().index);
     let before = (request.method() == Method::GET).then(applied);
-    let mut response = next.run(request).await;
+    let mut response = as_problem(next.run(request).await).await;
     if !response.headers().contains_key(INDEX) {
         response.headers_mut().insert(INDEX, HeaderValue::from(before.unwrap_or_else(applied).0));
     }
     response
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use serde_json::Value;
-
-    use super::*;
-
-    #[test]
-    fn openapi_describes_every_route_and_no_other() {
-        let document: Value = serde_json::from_str(OPENAPI).expect("it is JSON");
-        let described: BTreeSet<(String, String)> = document["paths"]
-            .as_object()
-            .expect("paths is a map")
-            .iter()
-            .flat_map(|(path, methods)| {
-                let methods = methods.as_object().expect("methods are a map").keys();
-                methods.filter(|key| *key != "parameters").map(|method| (path.clone(), method.clone()))
-            })
-            .collect();
-        let served: BTreeSet<(String, String)> = routes(1)
-            .iter()
-            .flat_map(|route| route.methods.iter().map(|method| (route.path.to_owned(), (*method).to_owned())))
-            .collect();
-        assert_eq!(described, served);
-    }
-
-    #[test]
-    fn every_reference_in_openapi_leads_somewhere() {
-        fn check(document: &Value, value: &Value) {
-            match value {
-                Value::Object(map) => {
-                    if let Some(Value::String(reference)) = map.get("$ref") {
-                        let pointer = reference.strip_prefix('#').expect("references stay in the document");
-                        assert!(document.pointer(pointer).is_some(), "{reference} leads nowhere");
-                    }
-                    map.values().for_each(|value| check(document, value));
-                }
-                Value::Array(list) => list.iter().for_each(|value| check(document, value)),
-                Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-            }
-        }
-        let document: Value = serde_json::from_str(OPENAPI).expect("it is JSON");
-        check(&document, &document);
-    }
 }

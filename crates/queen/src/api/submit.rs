@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use antfarm_api::requests::NoQuery;
+use antfarm_api::views::{GraphView, WarningView};
 use antfarm_model::document::{self, Tree, Value};
 use antfarm_model::{Fault, Graph, Limits, WallTime};
 use antfarm_scheduler::{Command, GraphSource, Reply};
@@ -15,10 +17,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::Api;
-use super::ask::{Asked, Plain};
+use super::ask::Asked;
 use super::dated::Dated;
 use super::problem::{Kind, Problem};
-use super::view::{GraphView, WarningView};
 
 /// Larger bodies are read on a thread that may be held up.
 const MAX_INLINE_BYTES: usize = 256 << 10;
@@ -40,7 +41,7 @@ const SHARE_OF_AN_ENTRY: u64 = 2;
 pub(super) async fn submit(
     State(api): State<Api>,
     headers: HeaderMap,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
     body: Bytes,
 ) -> Result<Response, Problem> {
     let limits = api.shared.config.limits.limits();

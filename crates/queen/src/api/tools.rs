@@ -1,5 +1,7 @@
 //! Tools: their manifests.
 
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::ToolPage;
 use antfarm_model::document::ManifestDocument;
 use antfarm_model::{Fault, Manifest};
 use antfarm_scheduler::Command;
@@ -7,23 +9,16 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use bytes::Bytes;
-use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::Api;
-use super::ask::{Asked, Page, Plain, json};
+use super::ask::{Asked, json, page_limit};
 use super::nodes::path_name;
 use super::problem::Problem;
 
-#[derive(Serialize)]
-pub(super) struct ToolPage {
-    tools: Vec<ManifestDocument>,
-    next: Option<String>,
-}
-
 /// By name; `after` is one.
 pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<ToolPage>, Problem> {
-    let limit = page.limit()?;
+    let limit = page_limit(&page)?;
     if page.state.is_some() {
         return Err(Problem::bad_request("tools have no state to ask for"));
     }
@@ -40,7 +35,7 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
 pub(super) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<Json<ManifestDocument>, Problem> {
     let manifest = api.shared.replica.read(|state| state.manifest(&name).map(ManifestDocument::from));
     manifest.map(Json).ok_or_else(|| {
@@ -54,7 +49,7 @@ pub(super) async fn show(
 pub(super) async fn put(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
     body: Bytes,
 ) -> Result<Json<ManifestDocument>, Problem> {
     let manifest = manifest(&name, json(&body)?)?;
@@ -67,7 +62,7 @@ pub(super) async fn put(
 pub(super) async fn delete(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<Plain>,
+    _: Asked<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     api.propose(Command::DeleteTool { name: path_name(&name)? }).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -1,40 +1,10 @@
 //! Events as people and programs read them: names instead of numbers.
 
+use antfarm_api::Change;
 use antfarm_model::{LogIndex, Name};
 use antfarm_scheduler::{Event, State};
-use serde::Serialize;
 
-/// One line of the event stream. `type` says which fields there are.
-#[derive(Debug, Default, Serialize)]
-struct Document<'a> {
-    index: u64,
-    r#type: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    graph: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node: Option<&'a str>,
-    /// The first instance and how many, of an array node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    first: Option<u32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    count: Option<u32>,
-    /// The state that all these instances were in before.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    state: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    finished: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    forager: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fence: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    tool: Option<&'a str>,
-    /// Why an attempt was rejected.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<&'static str>,
-}
+use crate::api::ToApi;
 
 /// One event with the names that it needs, so that it can be told when what it is about is gone.
 #[derive(Debug, PartialEq, Eq)]
@@ -74,7 +44,8 @@ impl Published {
 
     /// The document, JSON without a line break.
     pub(crate) fn json(&self) -> String {
-        serde_json::to_string(&self.document()).expect("texts and numbers can be written")
+        let event = antfarm_api::Event { index: self.index.0, change: self.change() };
+        serde_json::to_string(&event).expect("strings and numbers serialize to JSON")
     }
 
     /// The bytes that it takes, without names that it shares.
@@ -82,39 +53,38 @@ impl Published {
         size_of::<Self>() + self.node.as_ref().map_or(0, |(node, _)| node.len())
     }
 
-    fn document(&self) -> Document<'_> {
-        let new = |r#type| Document {
-            index: self.index.0,
-            r#type,
-            graph: self.graph.as_ref().map(Name::as_str),
-            node: self.node.as_ref().map(|(node, _)| node.as_ref()),
-            forager: self.forager.as_ref().map(Name::as_str),
-            ..Document::default()
-        };
-        let of_array = |number| self.node.as_ref().filter(|(_, is_array)| *is_array).map(|_| number);
+    fn change(&self) -> Change<'_> {
+        // `new` resolved every name that the event's type requires.
+        let graph = self.graph.as_ref().map_or("", Name::as_str);
+        let (node, is_array) = self.node.as_ref().map_or(("", false), |(node, is_array)| (node, *is_array));
+        let forager = self.forager.as_ref().map(Name::as_str);
         match &self.event {
-            Event::Graph { state, finished, .. } => {
-                Document { state: Some(state.as_str()), finished: Some(*finished), ..new("graph") }
-            }
-            Event::GraphRemoved { .. } => new("graph_removed"),
-            Event::Instances { instances, from, state, attempt } => Document {
-                first: of_array(instances.start),
-                count: of_array(instances.len),
-                from: Some(from.as_str()),
-                state: Some(state.as_str()),
+            Event::Graph { state, finished, .. } => Change::Graph { graph, state: state.to_api(), finished: *finished },
+            Event::GraphRemoved { .. } => Change::GraphRemoved { graph },
+            Event::Instances { instances, from, state, attempt } => Change::Node {
+                graph,
+                node,
+                first: is_array.then_some(instances.start),
+                count: is_array.then_some(instances.len),
+                from: from.to_api(),
+                state: state.to_api(),
+                forager,
                 fence: attempt.map(|(_, fence)| fence.0),
-                ..new("node")
             },
-            Event::Forager { state, .. } => Document { state: Some(state.as_str()), ..new("forager") },
-            Event::Rejected { attempts, number, reason, .. } => Document {
-                first: of_array(attempts.instances.start),
-                count: of_array(*number),
-                fence: Some(attempts.fence.0),
-                reason: Some(reason.as_str()),
-                ..new("rejected")
+            Event::Rejected { attempts, number, reason, .. } => Change::Rejected {
+                graph,
+                node,
+                first: is_array.then_some(attempts.instances.start),
+                count: is_array.then_some(*number),
+                forager,
+                fence: attempts.fence.0,
+                reason: reason.to_api(),
             },
-            Event::ForagerForgotten { .. } => new("forager_forgotten"),
-            Event::Tool { name } => Document { tool: Some(name.as_str()), ..new("tool") },
+            Event::Forager { state, .. } => {
+                Change::Forager { state: state.to_api(), forager: forager.unwrap_or_default() }
+            }
+            Event::ForagerForgotten { name, .. } => Change::ForagerForgotten { forager: name.as_str() },
+            Event::Tool { name } => Change::Tool { tool: name.as_str() },
         }
     }
 }

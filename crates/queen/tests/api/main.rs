@@ -4,6 +4,7 @@
 
 mod clocks;
 mod cluster;
+mod contract;
 mod deadlines;
 mod events;
 mod failures;

@@ -1,8 +1,10 @@
 //! `antfarm node decide`: what becomes of a node whose fate is unknown.
 
 use antfarm_client::Client;
+use antfarm_client::api::Verdict;
+use antfarm_client::api::requests::DecideRequest;
 use clap::{Args, ValueEnum};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::NodePath;
 use crate::console::Console;
@@ -70,18 +72,19 @@ impl Decide {
             return Err(Stop::usage("--assume-ended belongs to `retry`; leave it out"));
         }
         let verdict = match self.verdict {
-            Word::Retry => "retry",
-            Word::Succeed => "succeed",
-            Word::Fail => "fail",
+            Word::Retry => Verdict::Retry,
+            Word::Succeed => Verdict::Succeed,
+            Word::Fail => Verdict::Fail,
         };
-        let mut ruling = json!({"verdict": verdict, "fence": self.fence, "by": self.by, "why": self.why});
-        if self.assume_ended {
-            ruling["assume_ended"] = true.into();
-        }
-        if let Some(result) = &self.result {
-            ruling["result"] =
-                serde_json::from_str(result).map_err(|why| Stop::usage(format!("--result is no JSON: {why}")))?;
-        }
-        Ok(ruling)
+        let invalid = |why| Stop::usage(format!("--result is not valid JSON: {why}"));
+        let request = DecideRequest {
+            verdict,
+            fence: self.fence,
+            assume_ended: self.assume_ended,
+            result: self.result.as_deref().map(serde_json::from_str).transpose().map_err(invalid)?,
+            by: self.by.clone(),
+            why: self.why.clone(),
+        };
+        serde_json::to_value(request).map_err(invalid)
     }
 }

@@ -1,6 +1,7 @@
 //! `antfarm node explain`: why a node is where it is.
 
 use antfarm_client::Client;
+use antfarm_client::api::InstanceState;
 use antfarm_client::views::ExplanationView;
 use clap::Args;
 
@@ -24,7 +25,7 @@ impl Explain {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let explanation = client.explain(&self.node.graph, &self.node.node).await?;
         console.result(&explanation, || text(&explanation))?;
-        if explanation.state == "failed" {
+        if explanation.state() == InstanceState::Failed {
             console.hint(&format!("  its log: antfarm node logs {}", hints::path(&self.node.graph, &explanation.id)));
         }
         Ok(Exit::Done)

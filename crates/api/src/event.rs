@@ -1,0 +1,102 @@
+//! The documents in the event stream.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ForagerState, GraphState, InstanceState, RejectReason};
+
+/// The `data` of one server-sent event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Event<'a> {
+    /// Index of the log entry that caused the change.
+    pub index: u64,
+    /// What changed.
+    #[serde(flatten, borrow)]
+    pub change: Change<'a>,
+}
+
+/// A change of the cluster's state.
+// Names never contain characters that JSON escapes, so they can be borrowed from the input.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(tag = "type", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Change<'a> {
+    /// A graph was submitted or changed state.
+    Graph {
+        /// The graph id.
+        graph: &'a str,
+        /// The new state.
+        state: GraphState,
+        /// Whether the graph has finished.
+        finished: bool,
+    },
+    /// A graph was removed.
+    GraphRemoved {
+        /// The graph id.
+        graph: &'a str,
+    },
+    /// Instances of a node changed state.
+    Node {
+        /// The graph id.
+        graph: &'a str,
+        /// The node id.
+        node: &'a str,
+        /// First index, for an array node.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        first: Option<u32>,
+        /// Number of instances, for an array node.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        count: Option<u32>,
+        /// The previous state.
+        from: InstanceState,
+        /// The new state.
+        state: InstanceState,
+        /// The forager, if an attempt caused the change.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        forager: Option<&'a str>,
+        /// The fence of that attempt.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        fence: Option<u64>,
+    },
+    /// A forager rejected attempts.
+    Rejected {
+        /// The graph id.
+        graph: &'a str,
+        /// The node id.
+        node: &'a str,
+        /// First index, for an array node.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        first: Option<u32>,
+        /// Number of instances, for an array node.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        count: Option<u32>,
+        /// The forager name, if it is still registered.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        forager: Option<&'a str>,
+        /// The fence of the attempts.
+        fence: u64,
+        /// Why it rejected them.
+        reason: RejectReason,
+    },
+    /// A forager registered or changed state.
+    Forager {
+        /// The new state.
+        state: ForagerState,
+        /// The forager name.
+        forager: &'a str,
+    },
+    /// A lost forager was removed from the registry.
+    ForagerForgotten {
+        /// The forager name.
+        forager: &'a str,
+    },
+    /// A tool's manifest was set or deleted.
+    Tool {
+        /// The tool name.
+        tool: &'a str,
+    },
+    /// An event that this build does not know. Queens never send it.
+    #[serde(other)]
+    Unrecognized,
+}

@@ -1,0 +1,26 @@
+//! The HTTP API, defined once for queens and clients: routes, requests, responses, events and problems.
+//!
+//! utoipa derives `openapi.json` from these types. It runs in this crate's tests, which keeps it out of release
+//! builds; they fail if that file or a table in `docs/api.md` is out of date. To regenerate both, run
+//! `UPDATE_EXPECT=1 cargo test -p antfarm-api`.
+
+mod event;
+pub mod headers;
+#[cfg(test)]
+mod openapi;
+mod operation;
+mod problem;
+pub mod requests;
+mod states;
+mod string_enum;
+#[cfg(test)]
+mod tests;
+pub mod views;
+
+pub use event::{Change, Event};
+pub use operation::Operation;
+pub use problem::{Fault, Problem, ProblemType};
+pub use states::*;
+
+/// The generated OpenAPI 3.1 document.
+pub const OPENAPI: &str = include_str!("../openapi.json");

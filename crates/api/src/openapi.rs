@@ -1,0 +1,130 @@
+//! Generates the OpenAPI document from the route table and the schemas that utoipa derives.
+
+mod builder;
+mod reference;
+
+use serde_json::{Value, json};
+
+use self::builder::{Builder, Components};
+use crate::requests::{
+    ClusterQuery, CommonQuery, DecideRequest, EventsQuery, GraphQuery, MemberRequest, RemoveMemberQuery,
+    TransferRequest,
+};
+use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
+
+const JSON: &str = "application/json";
+
+const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. Every request is safe to retry. \
+    The Antfarm-Index response header is a log index that the response reflects. Forwarded responses carry the \
+    leader's address in Antfarm-Leader. Clients must tolerate unknown fields, enum values and event types.";
+
+fn document() -> Value {
+    let (mut components, mut paths) = (Components::default(), json!({}));
+    for &operation in Operation::ALL {
+        let mut builder = Builder::new(operation, &mut components);
+        describe(operation, &mut builder);
+        let slot = &mut paths[operation.path()][operation.method().as_str().to_lowercase()];
+        assert!(slot.is_null(), "{operation:?} repeats another operation's method and path");
+        *slot = builder.finish();
+    }
+    let problem =
+        json!({"description": "An error.", "content": {Problem::MEDIA_TYPE: {"schema": components.add::<Problem>()}}});
+    let mut schemas = components.finish();
+    let changes = schemas["Change"]["oneOf"].as_array_mut().expect("an enum has variants");
+    changes.retain(|change| change["properties"]["type"]["enum"][0] != "unrecognized");
+    json!({
+        "openapi": "3.1.0",
+        "info": {"title": "Antfarm", "version": "1", "description": DESCRIPTION},
+        "x-generated-by": "UPDATE_EXPECT=1 cargo test -p antfarm-api",
+        "paths": paths,
+        "components": {"schemas": schemas, "responses": {"Problem": problem}},
+    })
+}
+
+/// Declares the query, body and response of each operation.
+fn describe(operation: Operation, op: &mut Builder<'_>) {
+    use Operation as O;
+    let text = json!({"type": "string"});
+    match operation {
+        O::FrontPage => op.content("text/html", &text),
+        O::OpenApi => op.content(JSON, &json!({"type": "object"})),
+        O::Health | O::Readiness | O::Metrics | O::ShowLog => op.content("text/plain", &text),
+        O::Events => {
+            let event = op.components.add::<Event<'_>>();
+            // The schema describes one message of the stream; keep-alive messages have no data.
+            let data = json!({"type": "string", "contentMediaType": JSON, "contentSchema": event});
+            op.query::<EventsQuery>()
+                .index_header(headers::LAST_EVENT_ID, "Like `since`, and takes precedence over it.")
+                .content("text/event-stream", &json!({"type": "object", "properties": {"id": text, "data": data}}))
+        }
+        O::ForagerSession => op.empty("101", "Upgraded to a WebSocket."),
+        O::ShowCluster => {
+            let either = [op.components.add::<views::ClusterView>(), op.components.add::<views::LocalStatus>()];
+            op.query::<ClusterQuery>().content(JSON, &json!({"oneOf": either}))
+        }
+        O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
+        O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
+        O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
+        O::ListGraphs => op.page_by_state::<GraphState>().json::<views::GraphPage>(),
+        O::SubmitGraph => graph_body(op).json::<views::GraphView>().or_created(),
+        O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphView>(),
+        O::DeleteGraph | O::DeleteTool => op.empty("204", "Removed."),
+        O::CancelGraph | O::PauseGraph | O::ResumeGraph => op.json::<views::GraphView>(),
+        O::ListResults => op.page().json::<views::ResultPage>(),
+        O::ListNodes => op.page_by_state::<InstanceState>().json::<views::NodePage>(),
+        O::ShowNode => op.query::<CommonQuery>().json::<views::NodeView>(),
+        O::ShowResult => op.query::<CommonQuery>().content(JSON, &json!({})),
+        O::ExplainNode => op.json::<views::ExplanationView>(),
+        O::ListAttempts => op.query::<CommonQuery>().json::<views::AttemptPage>(),
+        O::DecideNode => op.body::<DecideRequest>().json::<views::DecidedNode>(),
+        // Here an unknown state is not an error; it matches no forager.
+        O::ListForagers => op.page_by_state::<String>().json::<views::ForagerPage>(),
+        O::ShowForager => op.query::<CommonQuery>().json::<views::ForagerView>(),
+        O::DrainForager | O::UndrainForager => op.json::<views::ForagerView>(),
+        O::ListTools => op.page().json::<views::ToolPage>(),
+        O::ShowTool => op.query::<CommonQuery>().json::<views::Tool>(),
+        O::PutTool => op.body_as(JSON, &manifest_body()).json::<views::Tool>(),
+    };
+}
+
+/// Graph documents have their own parser in `antfarm-model` and no serde type, so this is only their outline.
+fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
+    let graph = json!({
+        "type": "object",
+        "required": ["id", "nodes"],
+        "properties": {
+            "on_failure": op.components.add::<OnFailure>(),
+            "on_deadline": op.components.add::<OnDeadline>(),
+            "id": {"type": "string"},
+            "nodes": {"type": ["object", "array"], "description": "A map from node id to node, or a list of nodes."},
+        },
+        "examples": [{"id": "hello", "nodes": {"greet": {"tool": "echo", "args": {"text": "hello"}}}}],
+    });
+    let lines = json!({"type": "string", "description": "The graph without `nodes`, then one node per line."});
+    op.body_as(JSON, &graph).body_as("application/yaml", &graph).body_as("application/x-ndjson", &lines)
+}
+
+/// In a request, a manifest may omit its name and must not have unknown fields.
+fn manifest_body() -> Value {
+    let mut schema = json!(<views::Tool as utoipa::PartialSchema>::schema());
+    schema["required"].as_array_mut().expect("a manifest has required fields").retain(|field| field != "name");
+    schema["additionalProperties"] = false.into();
+    schema
+}
+
+#[test]
+fn the_served_document_is_up_to_date() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
+    expect_test::expect_file![path].assert_eq(&format!("{:#}\n", document()));
+}
+
+#[test]
+fn every_reference_resolves() {
+    let document = document();
+    let text = document.to_string();
+    let pointers: Vec<&str> = text.split(r#""$ref":""#).skip(1).filter_map(|rest| rest.split('"').next()).collect();
+    assert!(pointers.len() > Operation::ALL.len());
+    for pointer in pointers {
+        assert!(pointer.strip_prefix('#').and_then(|pointer| document.pointer(pointer)).is_some(), "{pointer}");
+    }
+}

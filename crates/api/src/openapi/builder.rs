@@ -1,0 +1,121 @@
+//! Assembles OpenAPI operations from derived schemas and parameters.
+
+use serde_json::{Value, json};
+use utoipa::openapi::{RefOr, Schema};
+use utoipa::{IntoParams, PartialSchema, ToSchema};
+
+use super::JSON;
+use crate::Operation;
+use crate::requests::{CommonQuery, Page};
+
+/// The named schemas that operations refer to.
+#[derive(Default)]
+pub(super) struct Components(Vec<(String, RefOr<Schema>)>);
+
+impl Components {
+    /// Adds a type with those it contains, and returns a reference to it.
+    pub(super) fn add<T: ToSchema>(&mut self) -> Value {
+        self.0.push((T::name().into_owned(), T::schema()));
+        T::schemas(&mut self.0);
+        json!({"$ref": format!("#/components/schemas/{}", T::name())})
+    }
+
+    pub(super) fn finish(self) -> Value {
+        self.0.into_iter().map(|(name, schema)| (name, json!(schema))).collect()
+    }
+}
+
+/// One operation under construction.
+pub(super) struct Builder<'a> {
+    pub(super) components: &'a mut Components,
+    parameters: Vec<Value>,
+    object: Value,
+}
+
+impl<'a> Builder<'a> {
+    pub(super) fn new(operation: Operation, components: &'a mut Components) -> Self {
+        let parameters = operation.path().split(['{', '}']).skip(1).step_by(2).map(|name| {
+            let is_number = name == "fence" || operation == Operation::RemoveMember;
+            let schema = if is_number { u64::schema() } else { String::schema() };
+            json!({"name": name, "in": "path", "required": true, "schema": schema})
+        });
+        let object = json!({
+            "operationId": format!("{operation:?}"),
+            "summary": operation.summary(),
+            "responses": {"default": {"$ref": "#/components/responses/Problem"}},
+        });
+        Self { components, parameters: parameters.collect(), object }
+    }
+
+    pub(super) fn query<T: IntoParams>(&mut self) -> &mut Self {
+        self.parameters.extend(T::into_params(|| None).into_iter().map(|parameter| json!(parameter)));
+        self
+    }
+
+    pub(super) fn index_header(&mut self, name: &str, description: &str) -> &mut Self {
+        self.parameters
+            .push(json!({"name": name, "in": "header", "description": description, "schema": u64::schema()}));
+        self
+    }
+
+    /// The parameters of a list that can be filtered by the state `T`.
+    pub(super) fn page_by_state<T: PartialSchema>(&mut self) -> &mut Self {
+        for parameter in &mut self.query::<Page>().parameters {
+            if parameter["name"] == "state" {
+                parameter["schema"] = json!(T::schema());
+            } else if parameter["name"] == "limit" {
+                parameter["schema"] = json!({"type": "integer", "minimum": 1, "maximum": Page::MAX_LIMIT, "default": Page::DEFAULT_LIMIT});
+            }
+        }
+        self.query::<CommonQuery>()
+    }
+
+    /// The parameters of a list whose items have no state.
+    pub(super) fn page(&mut self) -> &mut Self {
+        self.page_by_state::<String>().parameters.retain(|parameter| parameter["name"] != "state");
+        self
+    }
+
+    /// A JSON body, which may be omitted if it has no required field.
+    pub(super) fn body<T: ToSchema>(&mut self) -> &mut Self {
+        let schema = self.components.add::<T>();
+        self.body_as(JSON, &schema).object["requestBody"]["required"] =
+            json!(T::schema())["required"].is_array().into();
+        self
+    }
+
+    pub(super) fn body_as(&mut self, media_type: &str, schema: &Value) -> &mut Self {
+        self.object["requestBody"]["required"] = true.into();
+        self.object["requestBody"]["content"][media_type] = json!({"schema": schema});
+        self
+    }
+
+    pub(super) fn json<T: ToSchema>(&mut self) -> &mut Self {
+        let schema = self.components.add::<T>();
+        self.content(JSON, &schema)
+    }
+
+    pub(super) fn content(&mut self, media_type: &str, schema: &Value) -> &mut Self {
+        self.object["responses"]["200"] =
+            json!({"description": "Success.", "content": {media_type: {"schema": schema}}});
+        self
+    }
+
+    /// Adds 201 with the same body as 200, which then means that the request was a repetition.
+    pub(super) fn or_created(&mut self) -> &mut Self {
+        let responses = &mut self.object["responses"];
+        responses["201"] = responses["200"].clone();
+        responses["200"]["description"] = "Already done; nothing changed.".into();
+        self
+    }
+
+    pub(super) fn empty(&mut self, status: &str, description: &str) -> &mut Self {
+        self.object["responses"][status] = json!({"description": description});
+        self
+    }
+
+    pub(super) fn finish(mut self) -> Value {
+        self.object["parameters"] = self.parameters.into();
+        self.object
+    }
+}

@@ -1,0 +1,106 @@
+//! The route table, from which the queen's router, the client's requests and the OpenAPI document are built.
+
+use http::Method;
+
+macro_rules! operations {
+    ($(#[doc = $summary:literal] $name:ident: $method:ident $path:literal,)+) => {
+        /// One method on one path.
+        ///
+        /// Later versions add variants. The enum is exhaustive so that each needs a handler and a schema to compile.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum Operation {
+            $(#[doc = $summary] $name,)+
+        }
+
+        impl Operation {
+            /// Every operation.
+            pub const ALL: &[Self] = &[$(Self::$name),+];
+
+            /// The HTTP method.
+            pub const fn method(self) -> Method {
+                match self { $(Self::$name => Method::$method,)+ }
+            }
+
+            /// The path, with parameters in braces.
+            pub const fn path(self) -> &'static str {
+                match self { $(Self::$name => $path,)+ }
+            }
+
+            /// What the operation does, in one sentence.
+            pub const fn summary(self) -> &'static str {
+                match self { $(Self::$name => $summary.trim_ascii(),)+ }
+            }
+        }
+    };
+}
+
+operations! {
+    /// Returns the front page.
+    FrontPage: GET "/",
+    /// Returns the OpenAPI document.
+    OpenApi: GET "/openapi.json",
+    /// Succeeds while the process runs.
+    Health: GET "/healthz",
+    /// Succeeds if the queen knows a leader and has caught up.
+    Readiness: GET "/readyz",
+    /// Returns metrics in the Prometheus text format.
+    Metrics: GET "/metrics",
+    /// Streams server-sent events in log order.
+    Events: GET "/v1/events",
+    /// Opens a forager's WebSocket, with subprotocol `antfarm.v1.json` or `antfarm.v1.bin`.
+    ForagerSession: GET "/v1/forager",
+    /// Returns the cluster status as this queen sees it.
+    ShowCluster: GET "/v1/cluster",
+    /// Adds a learner or promotes one to voter.
+    PutMember: POST "/v1/cluster/members",
+    /// Removes a member permanently.
+    RemoveMember: DELETE "/v1/cluster/members/{id}",
+    /// Transfers leadership.
+    TransferLeadership: POST "/v1/cluster/transfer",
+    /// Lists graphs in submission order.
+    ListGraphs: GET "/v1/graphs",
+    /// Submits a graph; resubmitting the same graph changes nothing.
+    SubmitGraph: POST "/v1/graphs",
+    /// Returns a graph, optionally waiting for it to finish.
+    ShowGraph: GET "/v1/graphs/{id}",
+    /// Removes a finished graph; its id stays reserved for the deduplication window.
+    DeleteGraph: DELETE "/v1/graphs/{id}",
+    /// Cancels a graph.
+    CancelGraph: POST "/v1/graphs/{id}/cancel",
+    /// Stops assigning a graph's nodes.
+    PauseGraph: POST "/v1/graphs/{id}/pause",
+    /// Resumes a paused graph.
+    ResumeGraph: POST "/v1/graphs/{id}/resume",
+    /// Lists a graph's results in node order.
+    ListResults: GET "/v1/graphs/{id}/results",
+    /// Lists nodes, or single instances if `state` is given.
+    ListNodes: GET "/v1/graphs/{id}/nodes",
+    /// Returns a node, or an instance such as `fan[3]`.
+    ShowNode: GET "/v1/graphs/{id}/nodes/{node}",
+    /// Returns the result, a list for an array node; 409 if there is none.
+    ShowResult: GET "/v1/graphs/{id}/nodes/{node}/result",
+    /// Explains the state of an instance.
+    ExplainNode: GET "/v1/graphs/{id}/nodes/{node}/explain",
+    /// Lists the attempts of an instance.
+    ListAttempts: GET "/v1/graphs/{id}/nodes/{node}/attempts",
+    /// Returns the end of an attempt's standard error.
+    ShowLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log",
+    /// Resolves an instance in `needs_decision`.
+    DecideNode: POST "/v1/graphs/{id}/nodes/{node}/decide",
+    /// Lists foragers in registration order.
+    ListForagers: GET "/v1/foragers",
+    /// Returns a forager with its open attempts.
+    ShowForager: GET "/v1/foragers/{name}",
+    /// Stops assigning work to a forager.
+    DrainForager: POST "/v1/foragers/{name}/drain",
+    /// Ends a drain or quarantine.
+    UndrainForager: POST "/v1/foragers/{name}/undrain",
+    /// Lists tools by name.
+    ListTools: GET "/v1/tools",
+    /// Returns a tool's manifest.
+    ShowTool: GET "/v1/tools/{name}",
+    /// Sets a tool's manifest for graphs submitted later.
+    PutTool: PUT "/v1/tools/{name}",
+    /// Deletes a manifest that no stored graph uses.
+    DeleteTool: DELETE "/v1/tools/{name}",
+}

@@ -1,0 +1,153 @@
+//! RFC 9457 problem documents, the body of every error response.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::string_enum::string_enum;
+
+/// An RFC 9457 problem document.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Problem {
+    /// Stable identifier, such as `urn:antfarm:problem:conflict`.
+    #[cfg_attr(test, schema(value_type = ProblemType))]
+    pub r#type: String,
+    /// Summary of the problem type.
+    #[serde(default)]
+    #[cfg_attr(test, schema(required))]
+    pub title: String,
+    /// The HTTP status.
+    pub status: u16,
+    /// What went wrong in this request.
+    #[serde(default)]
+    #[cfg_attr(test, schema(required))]
+    pub detail: String,
+    /// Every error in a submitted document.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<Fault>,
+}
+
+/// An error in a submitted document.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Fault {
+    /// Path in the document, such as `nodes.fetch.tool`.
+    pub path: String,
+    /// Line number from 1, if known.
+    pub line: Option<u32>,
+    /// Column number from 1, if known.
+    pub column: Option<u32>,
+    /// What is wrong.
+    pub message: String,
+}
+
+macro_rules! problem_types {
+    ($($variant:ident = $slug:literal, $status:literal, retry: $retry:literal, $title:literal;)+) => {
+        string_enum! {
+            /// The stable identifier of a problem.
+            ProblemType { $($variant = concat!("urn:antfarm:problem:", $slug),)+ }
+        }
+
+        impl ProblemType {
+            const fn row(self) -> (u16, bool, &'static str) {
+                match self {
+                    $(Self::$variant => ($status, $retry, $title),)+
+                    Self::Unrecognized => Self::Internal.row(),
+                }
+            }
+        }
+    };
+}
+
+problem_types! {
+    BadRequest = "bad-request", 400, retry: false, "The request is malformed";
+    NotFound = "not-found", 404, retry: false, "The resource was not found";
+    MethodNotAllowed = "method-not-allowed", 405, retry: false, "The method is not allowed";
+    Conflict = "conflict", 409, retry: false, "The request conflicts with the current state";
+    ChangeUnderWay = "change-under-way", 409, retry: true, "Another membership change is in progress";
+    NotCaughtUp = "not-caught-up", 409, retry: true, "The member has not caught up";
+    QuorumAtRisk = "quorum-at-risk", 409, retry: false, "The cluster would lose its quorum";
+    Gone = "gone", 410, retry: false, "The requested events are no longer retained";
+    TooLarge = "too-large", 413, retry: false, "The body is too large";
+    Invalid = "invalid", 422, retry: false, "The document has errors";
+    UpgradeRequired = "upgrade-required", 426, retry: false, "The connection cannot be upgraded";
+    Overloaded = "overloaded", 429, retry: true, "The queen is overloaded";
+    Internal = "internal", 500, retry: false, "The queen could not produce a response";
+    NoQuorum = "no-quorum", 503, retry: true, "No quorum is reachable";
+    NoLeader = "no-leader", 503, retry: true, "This queen is not the leader";
+    OutcomeUnknown = "outcome-unknown", 503, retry: true, "The request may or may not take effect";
+    NotReady = "not-ready", 503, retry: true, "This queen is not ready";
+}
+
+impl ProblemType {
+    /// The HTTP status.
+    pub const fn status(self) -> u16 {
+        self.row().0
+    }
+
+    /// Whether the same request may succeed later. Such responses carry `Retry-After`.
+    pub const fn is_retryable(self) -> bool {
+        self.row().1
+    }
+
+    /// The `title` of the document.
+    pub const fn title(self) -> &'static str {
+        self.row().2
+    }
+}
+
+impl Problem {
+    /// The `Content-Type` of a problem document.
+    pub const MEDIA_TYPE: &str = "application/problem+json";
+
+    /// A problem with the status and title of its type.
+    pub fn new(r#type: ProblemType, detail: String) -> Self {
+        Self {
+            r#type: r#type.into(),
+            title: r#type.title().to_owned(),
+            status: r#type.status(),
+            detail,
+            faults: Vec::new(),
+        }
+    }
+
+    /// The `type` field as an enum.
+    pub fn problem_type(&self) -> ProblemType {
+        ProblemType::from_name(&self.r#type)
+    }
+
+    /// The last segment of `type`, such as `conflict`.
+    pub fn kind(&self) -> &str {
+        self.r#type.rsplit(':').next().unwrap_or_default()
+    }
+}
+
+impl From<antfarm_model::Fault> for Fault {
+    fn from(antfarm_model::Fault { path, position, message }: antfarm_model::Fault) -> Self {
+        let (line, column) = position.unzip();
+        Self { path, line, column, message }
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.faults.is_empty() {
+            return f.write_str(if self.detail.is_empty() { &self.title } else { &self.detail });
+        }
+        f.write_str(&self.title)?;
+        self.faults.iter().try_for_each(|fault| write!(f, "\n  {fault}"))
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let (Some(line), Some(column)) = (self.line, self.column) {
+            write!(f, "{line}:{column}: ")?;
+        }
+        if !self.path.is_empty() {
+            write!(f, "{}: ", self.path)?;
+        }
+        f.write_str(&self.message)
+    }
+}

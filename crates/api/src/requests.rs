@@ -1,0 +1,166 @@
+//! Request bodies and query strings. Queens reject unknown fields, so that a misspelling is an error.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Verdict;
+use crate::views::JsonText;
+
+/// Resolves an instance in `needs_decision`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DecideRequest {
+    /// What happens to the instance.
+    pub verdict: Verdict,
+    /// The fence of the attempt whose outcome is unknown.
+    pub fence: u64,
+    /// With `retry`: assume that the attempt has stopped, even without proof.
+    #[serde(default)]
+    pub assume_ended: bool,
+    /// With `succeed`: the result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Value, required = false))]
+    pub result: Option<JsonText>,
+    /// Who decided.
+    #[serde(default)]
+    pub by: String,
+    /// The reason for the decision.
+    #[serde(default)]
+    pub why: String,
+}
+
+/// Adds a learner, or promotes one to voter.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct MemberRequest {
+    /// The member id. The id of a removed member cannot be reused.
+    #[cfg_attr(test, schema(minimum = 1))]
+    pub id: u64,
+    /// Address for clients and foragers (`host:port`); optional for a promotion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub http: Option<String>,
+    /// Address for other queens (`host:port`); optional for a promotion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub raft: Option<String>,
+    /// Promote an existing learner, which must have caught up.
+    #[serde(default)]
+    pub voter: bool,
+}
+
+/// Transfers leadership.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct TransferRequest {
+    /// The new leader; by default the voter with the longest log.
+    pub to: Option<u64>,
+    /// Without `to`: do nothing unless this member is the leader, which makes a retry safe.
+    pub from: Option<u64>,
+}
+
+/// The parameter that is accepted beside those of every other query.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+pub struct CommonQuery {
+    /// `stale` reads the responding queen's state without contacting the leader.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    pub consistency: Consistency,
+}
+
+/// The guarantee of a read.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Consistency {
+    /// Reflects every write acknowledged before the read began.
+    #[default]
+    Linearizable,
+    /// May lag behind the leader.
+    Stale,
+}
+
+/// The query of an operation that has no parameters of its own.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NoQuery {}
+
+/// Selects one page of a list.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct Page {
+    /// The `next` value of the previous page.
+    pub after: Option<String>,
+    /// Maximum number of items.
+    pub limit: Option<usize>,
+    /// Only items in this state.
+    pub state: Option<String>,
+}
+
+impl Page {
+    /// The page size if `limit` is absent.
+    pub const DEFAULT_LIMIT: usize = 100;
+
+    /// The largest `limit`.
+    pub const MAX_LIMIT: usize = 1_000;
+
+    /// The first page, with the default size.
+    pub fn first() -> Self {
+        Self::default()
+    }
+}
+
+/// The query for one graph.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct GraphQuery {
+    /// How long to wait for the graph to finish, such as `30s`; capped at 60 seconds.
+    pub wait: Option<String>,
+}
+
+/// The query for the event stream.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct EventsQuery {
+    /// Start after this log index; by default, after the latest entry.
+    pub since: Option<u64>,
+    /// Only events of this graph.
+    pub graph: Option<String>,
+}
+
+/// The query for the cluster status.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct ClusterQuery {
+    /// `member` returns only the responding queen's own status.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    pub scope: Scope,
+}
+
+/// What a status covers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Scope {
+    /// Every member.
+    #[default]
+    Cluster,
+    /// The responding queen.
+    Member,
+}
+
+/// The query for removing a member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct RemoveMemberQuery {
+    /// Remove it even if no quorum of the remaining voters is reachable.
+    #[serde(default)]
+    pub force: bool,
+}

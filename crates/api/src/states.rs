@@ -1,0 +1,166 @@
+//! States and other fixed sets of values, with their names in JSON.
+
+use crate::string_enum::string_enum;
+
+string_enum! {
+    /// The state of a graph.
+    GraphState {
+        Running = "running",
+        Paused = "paused",
+        Succeeded = "succeeded",
+        Failed = "failed",
+        Cancelled = "cancelled",
+        Expired = "expired",
+    }
+}
+
+string_enum! {
+    /// The state of a node instance.
+    InstanceState {
+        Waiting = "waiting",
+        Ready = "ready",
+        Assigned = "assigned",
+        Running = "running",
+        Succeeded = "succeeded",
+        Failed = "failed",
+        Expired = "expired",
+        Cancelled = "cancelled",
+        Skipped = "skipped",
+        NeedsDecision = "needs_decision",
+    }
+}
+
+string_enum! {
+    /// Whether an attempt is open, or how it ended.
+    AttemptState {
+        Open = "open",
+        Succeeded = "succeeded",
+        Failed = "failed",
+        Cancelled = "cancelled",
+        TimedOut = "timed_out",
+        Interrupted = "interrupted",
+        Lost = "lost",
+        Rejected = "rejected",
+        Returned = "returned",
+    }
+}
+
+string_enum! {
+    /// The state of a forager.
+    ForagerState {
+        Ready = "ready",
+        Draining = "draining",
+        Suspect = "suspect",
+        Lost = "lost",
+        Quarantined = "quarantined",
+    }
+}
+
+string_enum! {
+    /// A member's Raft role.
+    Role {
+        Leader = "leader",
+        Follower = "follower",
+        Learner = "learner",
+    }
+}
+
+string_enum! {
+    /// The queue in which a tool's instances wait.
+    CostClass {
+        Cpu = "cpu",
+        Io = "io",
+        Model = "model",
+    }
+}
+
+string_enum! {
+    /// How safe it is to run a tool twice.
+    EffectClass {
+        Pure = "pure",
+        Idempotent = "idempotent",
+        Guarded = "guarded",
+        Irrevocable = "irrevocable",
+    }
+}
+
+string_enum! {
+    /// How a failed node affects its graph.
+    OnFailure {
+        FailGraph = "fail_graph",
+        Continue = "continue",
+    }
+}
+
+string_enum! {
+    /// How an expired node affects its graph.
+    OnDeadline {
+        FailGraph = "fail_graph",
+        SkipSuccessors = "skip_successors",
+        Continue = "continue",
+    }
+}
+
+string_enum! {
+    /// A decision about an attempt whose outcome is unknown.
+    Verdict {
+        Retry = "retry",
+        Succeed = "succeed",
+        Fail = "fail",
+    }
+}
+
+string_enum! {
+    /// Why a forager rejected an attempt.
+    RejectReason {
+        NoSlot = "no_slot",
+        UnknownTool = "unknown_tool",
+        Draining = "draining",
+        DeadlinePassed = "deadline_passed",
+        StaleEpoch = "stale_epoch",
+    }
+}
+
+string_enum! {
+    /// Why an instance is in its current state.
+    Reason {
+        WaitsFor = "waits_for",
+        NotBefore = "not_before",
+        HeldBack = "held_back",
+        Paused = "paused",
+        DeadlinePassed = "deadline_passed",
+        NoForagerWithTool = "no_forager_with_tool",
+        PinNotMet = "pin_not_met",
+        NoForagerAvailable = "no_forager_available",
+        NoFreeSlot = "no_free_slot",
+        InQueue = "in_queue",
+        AboutToBeAssigned = "about_to_be_assigned",
+        Assigned = "assigned",
+        Runs = "runs",
+        BeingCancelled = "being_cancelled",
+        ForagerSilent = "forager_silent",
+        NeedsDecision = "needs_decision",
+        Succeeded = "succeeded",
+        Failed = "failed",
+        Expired = "expired",
+        Cancelled = "cancelled",
+        Skipped = "skipped",
+    }
+}
+
+string_enum! {
+    /// Why a forager cannot take an instance.
+    Obstacle {
+        Unknown = "unknown",
+        LacksTool = "lacks_tool",
+        Lost = "lost",
+        Suspect = "suspect",
+        NotConnected = "not_connected",
+        Draining = "draining",
+        Quarantined = "quarantined",
+        ToolQuarantined = "tool_quarantined",
+        BacksOff = "backs_off",
+        HasAttempt = "has_attempt",
+        Full = "full",
+    }
+}

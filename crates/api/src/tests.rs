@@ -1,0 +1,56 @@
+//! The types keep the released JSON and read what newer queens send.
+
+use crate::views::{JsonText, ToolPage, TroubleView};
+use crate::{Change, Event, GraphState, InstanceState, Problem, ProblemType};
+
+#[test]
+fn released_events_round_trip_byte_for_byte() {
+    for text in [
+        r#"{"index":1,"type":"graph","graph":"g","state":"running","finished":false}"#,
+        r#"{"index":2,"type":"graph_removed","graph":"g"}"#,
+        r#"{"index":3,"type":"node","graph":"g","node":"a","from":"waiting","state":"ready"}"#,
+        r#"{"index":4,"type":"node","graph":"g","node":"a","first":0,"count":2,"from":"ready","state":"assigned","forager":"f","fence":4}"#,
+        r#"{"index":5,"type":"rejected","graph":"g","node":"a","first":0,"count":2,"forager":"f","fence":4,"reason":"no_slot"}"#,
+        r#"{"index":6,"type":"forager","state":"lost","forager":"f"}"#,
+        r#"{"index":7,"type":"forager_forgotten","forager":"f"}"#,
+        r#"{"index":8,"type":"tool","tool":"t"}"#,
+    ] {
+        let event: Event<'_> = serde_json::from_str(text).expect(text);
+        assert_eq!(serde_json::to_string(&event).expect("JSON"), text);
+    }
+}
+
+#[test]
+fn events_may_have_unknown_types_states_and_fields() {
+    let change = |text| serde_json::from_str::<Event<'_>>(text).expect("an event").change;
+    assert_eq!(change(r#"{"index":1,"type":"future","state":{"x":1}}"#), Change::Unrecognized);
+    assert_eq!(
+        change(r#"{"index":1,"type":"graph","graph":"g","state":"future","finished":true,"future":[]}"#),
+        Change::Graph { graph: "g", state: GraphState::Unrecognized, finished: true }
+    );
+}
+
+#[test]
+fn a_response_keeps_the_name_of_an_unknown_value() {
+    let view: TroubleView = serde_json::from_str(r#"{"id":"a","state":"future","future":1}"#).expect("a view");
+    assert_eq!((view.state(), view.state.as_str()), (InstanceState::Unrecognized, "future"));
+    let problem: Problem =
+        serde_json::from_str(r#"{"type":"urn:antfarm:problem:future","status":418,"future":1}"#).expect("a problem");
+    assert_eq!((problem.problem_type(), problem.kind()), (ProblemType::Unrecognized, "future"));
+}
+
+#[test]
+fn a_manifest_in_a_response_may_have_unknown_fields() {
+    let page = r#"{"tools":[{"name":"t","cost_class":"io","future":1,"backoff":{"max":"9s","future":1}}]}"#;
+    let known = r#"{"name":"t","cost_class":"io","backoff":{"max":"9s"}}"#;
+    let page: ToolPage = serde_json::from_str(page).expect("a page");
+    assert_eq!(page.tools, [serde_json::from_str(known).expect("a manifest")]);
+}
+
+#[test]
+fn shared_json_is_written_unchanged_unless_it_is_invalid() {
+    let write = |text: &str| serde_json::to_string(&JsonText::shared(text.into())).ok();
+    let text = r#"{"b": 1.000000000000000000001, "a": 2}"#;
+    assert_eq!(write(text).as_deref(), Some(text));
+    assert_eq!(write("{"), None);
+}

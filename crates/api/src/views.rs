@@ -1,0 +1,20 @@
+//! Response bodies. Deserialization ignores unknown fields.
+//!
+//! A field with a fixed set of values is a `String`, which preserves values added by newer queens. The method of the
+//! same name returns it as an enum, for example [`GraphView::state()`].
+
+mod attempt;
+mod cluster;
+mod forager;
+mod graph;
+mod json_text;
+mod node;
+mod tool;
+
+pub use attempt::*;
+pub use cluster::*;
+pub use forager::*;
+pub use graph::*;
+pub use json_text::*;
+pub use node::*;
+pub use tool::*;

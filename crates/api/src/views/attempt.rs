@@ -1,0 +1,93 @@
+//! Responses about attempts.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{AttemptState, Verdict};
+
+/// One attempt to run an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Attempt))]
+pub struct AttemptView {
+    /// The fencing token.
+    pub fence: u64,
+    /// The term of the leader that assigned it.
+    pub epoch: u64,
+    /// The forager name.
+    pub forager: String,
+    /// `open`, or how the attempt ended.
+    #[cfg_attr(test, schema(value_type = AttemptState))]
+    pub state: String,
+    /// The kind of failure or rejection.
+    pub manner: Option<String>,
+    /// Assignment time (RFC 3339).
+    pub assigned_at: String,
+    /// Time at which its start was recorded (RFC 3339).
+    pub started_at: Option<String>,
+    /// Time at which it was closed (RFC 3339).
+    pub closed_at: Option<String>,
+    /// Details of the outcome.
+    pub message: Option<String>,
+    /// The decision that resolved an unknown outcome.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decided: Option<DecidedView>,
+}
+
+impl AttemptView {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> AttemptState {
+        AttemptState::from_name(&self.state)
+    }
+}
+
+/// A decision about an attempt whose outcome was unknown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct DecidedView {
+    /// What was decided.
+    #[cfg_attr(test, schema(value_type = Verdict))]
+    pub verdict: String,
+    /// Who decided.
+    pub by: String,
+    /// The reason given.
+    pub why: String,
+    /// Decision time (RFC 3339).
+    pub at: String,
+}
+
+impl DecidedView {
+    /// The `verdict` field as an enum.
+    pub fn verdict(&self) -> Verdict {
+        Verdict::from_name(&self.verdict)
+    }
+}
+
+/// The attempts of an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AttemptPage {
+    /// Retained attempts, oldest first.
+    pub attempts: Vec<AttemptView>,
+    /// Counts of earlier attempts that are no longer retained.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub older: Vec<OlderView>,
+}
+
+/// A count of attempts with the same outcome.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct OlderView {
+    /// How they ended.
+    #[cfg_attr(test, schema(value_type = AttemptState))]
+    pub state: String,
+    /// The kind of failure or rejection.
+    pub manner: Option<String>,
+    /// Number of attempts.
+    pub count: u32,
+}
+
+impl OlderView {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> AttemptState {
+        AttemptState::from_name(&self.state)
+    }
+}

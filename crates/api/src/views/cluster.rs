@@ -1,0 +1,116 @@
+//! Responses about the cluster and its members.
+
+use serde::{Deserialize, Serialize};
+
+use super::ByClass;
+use crate::Role;
+
+/// Cluster status as seen by the responding queen.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Cluster))]
+pub struct ClusterView {
+    /// The cluster id.
+    pub cluster_id: String,
+    /// The leader, if one is reachable.
+    pub leader: Option<u64>,
+    /// This queen's term.
+    pub term: u64,
+    /// All members.
+    pub members: Vec<MemberView>,
+    /// Last log index it knows to be committed.
+    pub commit_index: u64,
+    /// Last log index it applied.
+    pub applied_index: u64,
+    /// Digest of its state at `applied_index`.
+    pub state_digest: String,
+    /// Ready instances per cost class.
+    #[cfg_attr(test, schema(inline))]
+    pub ready: ByClass<u64>,
+    /// Number of open attempts.
+    pub open_attempts: u64,
+}
+
+/// A cluster member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MemberView {
+    /// The member id.
+    pub id: u64,
+    /// The Raft role.
+    #[cfg_attr(test, schema(value_type = Role))]
+    pub role: String,
+    /// Whether it votes.
+    pub voter: bool,
+    /// Address for clients and foragers.
+    pub http: String,
+    /// Address for other queens.
+    pub raft: String,
+    /// Its term, if reachable.
+    pub term: Option<u64>,
+    /// Its last log index, if known.
+    pub last_log_index: Option<u64>,
+    /// Its last applied index, if reachable.
+    pub applied_index: Option<u64>,
+    /// Whether it responded.
+    pub reachable: bool,
+    /// Milliseconds by which its wall clock is ahead of the responding queen's.
+    pub clock_skew_ms: Option<i64>,
+}
+
+impl MemberView {
+    /// The `role` field as an enum.
+    pub fn role(&self) -> Role {
+        Role::from_name(&self.role)
+    }
+}
+
+/// A queen's own status, returned for `scope=member`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct LocalStatus {
+    /// The member id.
+    pub id: u64,
+    /// The leader, if known.
+    pub leader: Option<u64>,
+    /// The current term.
+    pub term: u64,
+    /// Last index in its log.
+    pub last_log_index: u64,
+    /// Last log index it knows to be committed.
+    pub commit_index: u64,
+    /// Last log index it applied.
+    pub applied_index: u64,
+    /// Its wall clock, in milliseconds since the Unix epoch.
+    pub wall_ms: u64,
+}
+
+/// The leadership fields of a [`LocalStatus`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub struct LeaderView {
+    /// The leader, if known.
+    pub leader: Option<u64>,
+    /// The current term.
+    pub term: u64,
+}
+
+/// A member after a membership change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ChangedMember {
+    /// The member id.
+    pub id: u64,
+    /// Whether it votes.
+    pub voter: bool,
+    /// Address for clients and foragers.
+    pub http: String,
+    /// Address for other queens.
+    pub raft: String,
+}
+
+/// The outcome of a leadership transfer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Transferred {
+    /// The new leader.
+    pub leader: u64,
+}

@@ -1,0 +1,146 @@
+//! Responses about foragers.
+
+use antfarm_model::CostClass;
+use serde::{Deserialize, Serialize};
+
+use crate::{ForagerState, RejectReason};
+
+/// A registered forager.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Forager))]
+pub struct ForagerView {
+    /// The forager name.
+    pub name: String,
+    /// The current state.
+    #[cfg_attr(test, schema(value_type = ForagerState))]
+    pub state: String,
+    /// Number of the current registration.
+    pub incarnation: u64,
+    /// Maximum number of concurrent attempts.
+    pub slots: u32,
+    /// Unused slots.
+    pub free_slots: u32,
+    /// Slot limit per cost class; null if the class has none.
+    #[cfg_attr(test, schema(inline))]
+    pub class_slots: ByClass<Option<u32>>,
+    /// Attempts it accepts beyond its slots.
+    #[serde(default)]
+    pub prefetch: u32,
+    /// Open attempts per cost class.
+    #[cfg_attr(test, schema(inline))]
+    pub open_attempts: ByClass<u64>,
+    /// The tools it can run.
+    pub tools: Vec<String>,
+    /// Whether it is draining.
+    pub draining: bool,
+    /// Consecutive scheduling rounds in which it rejected work.
+    pub rejects: u32,
+    /// Present while it is quarantined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quarantine: Option<QuarantineView>,
+    /// Tools quarantined on this forager.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tool_quarantines: Vec<ToolQuarantineView>,
+    /// Nodes it rejected that are in backoff.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backoffs: Vec<BackoffView>,
+    /// Milliseconds since its last message; only the leader reports this.
+    pub heard_ms_ago: Option<u64>,
+    /// Open attempts; omitted in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempts: Option<Vec<HeldView>>,
+}
+
+impl ForagerView {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> ForagerState {
+        ForagerState::from_name(&self.state)
+    }
+}
+
+/// One page of foragers.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ForagerPage {
+    /// The foragers on this page.
+    pub foragers: Vec<ForagerView>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}
+
+/// One value per cost class.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "each field is the class of that name")]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ByClass<T> {
+    pub cpu: T,
+    pub io: T,
+    pub model: T,
+}
+
+impl<T> ByClass<T> {
+    /// Calls `of` for each class.
+    pub fn new(of: impl Fn(CostClass) -> T) -> Self {
+        Self { cpu: of(CostClass::Cpu), io: of(CostClass::Io), model: of(CostClass::Model) }
+    }
+}
+
+/// A quarantine after too many consecutive rejections.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct QuarantineView {
+    /// Remaining milliseconds.
+    pub left_ms: u64,
+    /// Reason for the last rejection.
+    #[cfg_attr(test, schema(value_type = Option<RejectReason>))]
+    pub reason: Option<String>,
+}
+
+impl QuarantineView {
+    /// The `reason` field as an enum.
+    pub fn reason(&self) -> Option<RejectReason> {
+        self.reason.as_deref().map(RejectReason::from_name)
+    }
+}
+
+/// A tool that is temporarily not assigned to a forager.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ToolQuarantineView {
+    /// The tool name.
+    pub tool: String,
+    /// Remaining milliseconds.
+    pub left_ms: u64,
+    /// Consecutive quick failures.
+    pub failures: u32,
+}
+
+/// A node that a forager rejected.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct BackoffView {
+    /// The graph id.
+    pub graph: String,
+    /// The node id.
+    pub node: String,
+    /// Milliseconds until it may be assigned to this forager again.
+    pub left_ms: u64,
+}
+
+/// An open attempt on a forager.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct HeldView {
+    /// The graph id.
+    pub graph: String,
+    /// The node id.
+    pub node: String,
+    /// The array index; 0 for other nodes.
+    pub index: u32,
+    /// The fencing token.
+    pub fence: u64,
+    /// Whether its start is recorded.
+    pub started: bool,
+    /// Whether its cancellation was requested.
+    pub cancelled: bool,
+}

@@ -1,0 +1,145 @@
+//! Responses about graphs.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{GraphState, InstanceState, OnDeadline, OnFailure};
+
+/// A submitted graph.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Graph))]
+pub struct GraphView {
+    /// The graph id.
+    pub id: String,
+    /// The current state.
+    #[cfg_attr(test, schema(value_type = GraphState))]
+    pub state: String,
+    /// Submission time (RFC 3339).
+    pub submitted_at: String,
+    /// Completion time (RFC 3339).
+    pub finished_at: Option<String>,
+    /// Instance counts by state.
+    pub nodes: CountsView,
+    /// Sequence number among all submissions.
+    pub number: u64,
+    /// Digest of the canonical form.
+    pub digest: String,
+    /// How a failed node affects the graph.
+    #[cfg_attr(test, schema(value_type = OnFailure))]
+    pub on_failure: String,
+    /// How an expired node affects the graph.
+    #[cfg_attr(test, schema(value_type = OnDeadline))]
+    pub on_deadline: String,
+    /// The first instances that failed, expired or need a decision; omitted in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub troubles: Vec<TroubleView>,
+    /// Warnings about the graph document; only in the response to a submission.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<WarningView>,
+}
+
+impl GraphView {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> GraphState {
+        GraphState::from_name(&self.state)
+    }
+
+    /// The `on_failure` field as an enum.
+    pub fn on_failure(&self) -> OnFailure {
+        OnFailure::from_name(&self.on_failure)
+    }
+
+    /// The `on_deadline` field as an enum.
+    pub fn on_deadline(&self) -> OnDeadline {
+        OnDeadline::from_name(&self.on_deadline)
+    }
+}
+
+/// One page of graphs.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct GraphPage {
+    /// The graphs on this page.
+    pub graphs: Vec<GraphView>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}
+
+/// Instance counts by state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "each field is the state of that name")]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Counts))]
+pub struct CountsView {
+    pub total: u32,
+    pub waiting: u32,
+    pub ready: u32,
+    pub assigned: u32,
+    pub running: u32,
+    pub succeeded: u32,
+    pub failed: u32,
+    pub expired: u32,
+    pub cancelled: u32,
+    pub skipped: u32,
+    pub needs_decision: u32,
+}
+
+impl CountsView {
+    /// The number of instances in `state`.
+    pub fn of(mut self, state: InstanceState) -> u32 {
+        self.of_mut(state).map_or(0, |count| *count)
+    }
+
+    /// The counter of `state`, unless the state is unrecognized.
+    pub fn of_mut(&mut self, state: InstanceState) -> Option<&mut u32> {
+        Some(match state {
+            InstanceState::Waiting => &mut self.waiting,
+            InstanceState::Ready => &mut self.ready,
+            InstanceState::Assigned => &mut self.assigned,
+            InstanceState::Running => &mut self.running,
+            InstanceState::Succeeded => &mut self.succeeded,
+            InstanceState::Failed => &mut self.failed,
+            InstanceState::Expired => &mut self.expired,
+            InstanceState::Cancelled => &mut self.cancelled,
+            InstanceState::Skipped => &mut self.skipped,
+            InstanceState::NeedsDecision => &mut self.needs_decision,
+            InstanceState::Unrecognized => return None,
+        })
+    }
+
+    /// Adds `number` instances to `state` and to the total.
+    pub fn count(&mut self, state: InstanceState, number: u32) {
+        self.total += number;
+        if let Some(count) = self.of_mut(state) {
+            *count += number;
+        }
+    }
+}
+
+/// A likely mistake in a valid graph.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct WarningView {
+    /// Path in the document, such as `nodes.report.deadline`.
+    pub path: String,
+    /// The warning.
+    pub message: String,
+}
+
+/// An instance that failed, expired or needs a decision.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct TroubleView {
+    /// The instance id.
+    pub id: String,
+    /// The current state.
+    #[cfg_attr(test, schema(value_type = InstanceState))]
+    pub state: String,
+    /// Why it has no result.
+    pub reason: Option<String>,
+}
+
+impl TroubleView {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> InstanceState {
+        InstanceState::from_name(&self.state)
+    }
+}

@@ -1,0 +1,181 @@
+//! Responses about nodes and their instances.
+
+use serde::{Deserialize, Serialize};
+
+use super::{CountsView, JsonText};
+use crate::{CostClass, EffectClass, InstanceState, Obstacle, Reason};
+
+/// A node, or one instance of an array node.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Node))]
+pub struct NodeView {
+    /// The graph id.
+    pub graph: String,
+    /// The node or instance id, such as `fetch`, `fan` or `fan[3]`.
+    pub id: String,
+    /// The node id without an index.
+    pub node: String,
+    /// The index, for an instance of an array node.
+    pub index: Option<u32>,
+    /// The tool name.
+    pub tool: String,
+    /// The tool's cost class.
+    #[cfg_attr(test, schema(value_type = CostClass))]
+    pub class: String,
+    /// The tool's effect class.
+    #[cfg_attr(test, schema(value_type = EffectClass))]
+    pub effects: String,
+    /// The current state. A whole array reports active states first, then failures, then success.
+    #[cfg_attr(test, schema(value_type = InstanceState))]
+    pub state: String,
+    /// Instance counts, for a whole array node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instances: Option<CountsView>,
+    /// Number of attempts.
+    pub attempts: u32,
+    /// Number of failed attempts.
+    pub failures: u32,
+    /// The forager of the newest open attempt.
+    pub forager: Option<String>,
+    /// The fence of the newest open attempt.
+    pub fence: Option<u64>,
+    /// Expiry time (RFC 3339).
+    pub deadline: Option<String>,
+    /// Earliest start time (RFC 3339).
+    pub not_before: Option<String>,
+    /// Time limit of each attempt.
+    pub timeout: String,
+    /// Retries allowed after the first attempt.
+    pub retries: u32,
+    /// The only forager that may run the node.
+    pub pin: Option<String>,
+    /// Why it has no result.
+    pub reason: Option<String>,
+    /// The first 100 dependencies; omitted in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs: Option<Vec<String>>,
+    /// Total number of dependencies; omitted in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs_count: Option<usize>,
+    /// Arguments with references resolved, or null until they can be; omitted in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Value, required = false))]
+    pub args: Option<JsonText>,
+    /// The result, or null; omitted in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Value, required = false))]
+    pub result: Option<JsonText>,
+}
+
+impl NodeView {
+    /// The `class` field as an enum.
+    pub fn class(&self) -> CostClass {
+        CostClass::from_name(&self.class)
+    }
+
+    /// The `effects` field as an enum.
+    pub fn effects(&self) -> EffectClass {
+        EffectClass::from_name(&self.effects)
+    }
+
+    /// The `state` field as an enum.
+    pub fn state(&self) -> InstanceState {
+        InstanceState::from_name(&self.state)
+    }
+}
+
+/// One page of nodes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct NodePage {
+    /// The nodes on this page.
+    pub nodes: Vec<NodeView>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}
+
+/// Why an instance is in its current state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ExplanationView {
+    /// The instance id.
+    pub id: String,
+    /// The current state.
+    #[cfg_attr(test, schema(value_type = InstanceState))]
+    pub state: String,
+    /// The reason as a code.
+    #[cfg_attr(test, schema(value_type = Reason))]
+    pub reason: String,
+    /// The reason as a sentence.
+    pub explanation: String,
+    /// What would change the state, if anything can.
+    pub change: Option<String>,
+    /// Expiry time of an unfinished instance (RFC 3339).
+    pub deadline: Option<String>,
+    /// The first candidate foragers, each with its obstacle.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub foragers: Vec<ObstacleView>,
+}
+
+impl ExplanationView {
+    /// The `state` field as an enum.
+    pub fn state(&self) -> InstanceState {
+        InstanceState::from_name(&self.state)
+    }
+
+    /// The `reason` field as an enum.
+    pub fn reason(&self) -> Reason {
+        Reason::from_name(&self.reason)
+    }
+}
+
+/// Why a forager cannot take an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ObstacleView {
+    /// The forager name.
+    pub name: String,
+    /// The obstacle as a code.
+    #[cfg_attr(test, schema(value_type = Obstacle))]
+    pub obstacle: String,
+    /// Upper bound on its remaining duration in milliseconds, if known.
+    pub left_ms: Option<u64>,
+}
+
+impl ObstacleView {
+    /// The `obstacle` field as an enum.
+    pub fn obstacle(&self) -> Obstacle {
+        Obstacle::from_name(&self.obstacle)
+    }
+}
+
+/// A node after a decision.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct DecidedNode {
+    /// False if the same decision was already recorded.
+    pub new: bool,
+    /// The node.
+    pub node: NodeView,
+}
+
+/// The result of one instance.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ResultView {
+    /// The instance id.
+    pub id: String,
+    /// The result.
+    #[cfg_attr(test, schema(value_type = Value))]
+    pub result: JsonText,
+}
+
+/// One page of results.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ResultPage {
+    /// The results on this page.
+    pub results: Vec<ResultView>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}

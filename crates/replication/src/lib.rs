@@ -37,6 +37,9 @@ mod watched_engine;
 #[cfg(test)]
 mod openraft_suite;
 
+// These are direct dependencies only so that their versions are pinned.
+use {openraft_macros as _, openraft_rt as _};
+
 /// What a replica shows of its queues.
 pub use antfarm_storage::QueueLength;
 pub use config::{InvalidConfig, ReplicaConfig};

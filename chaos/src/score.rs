@@ -26,7 +26,8 @@ mod tests {
     #[test]
     fn the_program_that_ships_can_make_no_mistake_on_purpose() {
         let program = std::fs::read(antfarm_testkit::binary()).expect("it was built");
-        let holds = |text: &str| program.windows(text.len()).any(|part| part == text.as_bytes());
+        let program = String::from_utf8_lossy(&program);
+        let holds = |text: &str| program.contains(text);
         assert!(holds("antfarm"), "its texts can be found");
         assert!(!holds(MARK));
         assert!(!Bug::ALL.into_iter().any(|bug| holds(bug.wrong())));

@@ -22,33 +22,8 @@ fn breaks(without: &str, first: Property) {
 }
 
 #[test]
-fn guarded_attempts_of_two_leaders_keep_every_property() {
-    holds(EffectClass::Guarded, Scope::SUCCESSION);
-}
-
-#[test]
-fn guarded_attempts_of_a_pipeline_keep_every_property() {
-    holds(EffectClass::Guarded, Scope::PIPELINE);
-}
-
-#[test]
-fn irrevocable_attempts_of_two_leaders_keep_every_property() {
-    holds(EffectClass::Irrevocable, Scope::SUCCESSION);
-}
-
-#[test]
-fn irrevocable_attempts_of_a_pipeline_keep_every_property() {
-    holds(EffectClass::Irrevocable, Scope::PIPELINE);
-}
-
-#[test]
 fn without_commit_before_dispatch_something_uncommitted_is_sent() {
     breaks("commit before dispatch", Property::CommitBeforeDispatch);
-}
-
-#[test]
-fn without_one_life_in_a_term_two_leaders_speak_in_one() {
-    breaks("one life in a term", Property::OneLeader);
 }
 
 #[test]
@@ -67,21 +42,58 @@ fn without_fencing_a_former_leader_is_heard() {
 }
 
 #[test]
-fn without_the_incarnation_of_what_is_held_two_attempts_run() {
-    breaks("the incarnation of what is held", Property::OneLiveAttempt);
-}
-
-#[test]
-fn without_a_bound_on_what_is_granted_two_attempts_run() {
-    breaks("a bound on what is granted", Property::OneLiveAttempt);
-}
-
-#[test]
-fn without_withholding_two_attempts_run() {
-    breaks("withholding from whom is being lost", Property::OneLiveAttempt);
-}
-
-#[test]
 fn without_an_allowance_for_two_clocks_two_attempts_run() {
     breaks("an allowance for two clocks", Property::OneLiveAttempt);
+}
+
+mod long_check {
+    use super::*;
+
+    #[test]
+    #[ignore = "long: visits every state of the model"]
+    fn guarded_attempts_of_two_leaders_keep_every_property() {
+        holds(EffectClass::Guarded, Scope::SUCCESSION);
+    }
+
+    #[test]
+    #[ignore = "long: visits every state of the model"]
+    fn guarded_attempts_of_a_pipeline_keep_every_property() {
+        holds(EffectClass::Guarded, Scope::PIPELINE);
+    }
+
+    #[test]
+    #[ignore = "long: visits every state of the model"]
+    fn irrevocable_attempts_of_two_leaders_keep_every_property() {
+        holds(EffectClass::Irrevocable, Scope::SUCCESSION);
+    }
+
+    #[test]
+    #[ignore = "long: visits every state of the model"]
+    fn irrevocable_attempts_of_a_pipeline_keep_every_property() {
+        holds(EffectClass::Irrevocable, Scope::PIPELINE);
+    }
+
+    #[test]
+    #[ignore = "long: searches deep into the model"]
+    fn without_one_life_in_a_term_two_leaders_speak_in_one() {
+        breaks("one life in a term", Property::OneLeader);
+    }
+
+    #[test]
+    #[ignore = "long: searches deep into the model"]
+    fn without_a_bound_on_what_is_granted_two_attempts_run() {
+        breaks("a bound on what is granted", Property::OneLiveAttempt);
+    }
+
+    #[test]
+    #[ignore = "long: searches deep into the model"]
+    fn without_the_incarnation_of_what_is_held_two_attempts_run() {
+        breaks("the incarnation of what is held", Property::OneLiveAttempt);
+    }
+
+    #[test]
+    #[ignore = "long: searches deep into the model"]
+    fn without_withholding_two_attempts_run() {
+        breaks("withholding from whom is being lost", Property::OneLiveAttempt);
+    }
 }

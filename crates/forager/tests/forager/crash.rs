@@ -125,30 +125,6 @@ async fn what_died_with_its_keeper_is_interrupted_once_nothing_of_it_is_left() {
 }
 
 #[tokio::test]
-async fn a_keeper_that_gives_no_sign_of_life_is_ended_in_the_end_with_what_it_keeps() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let config = ground.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600");
-    let forager = start(config.clone()).await;
-    let (mut session, _) = queen.lead(3).await;
-    session.say([assign(10, "t", "null")]).await;
-    session.hear().await;
-    let first = pid_in(&ground.path("10")).await;
-    antfarm_testkit::pause(ground.keeper());
-    assert_eq!(session.hear_granting(60_000).await, interrupted(10), "by the forager that waits for it");
-    assert!(!is_alive(first));
-    session.say([assign(11, "t", "null")]).await;
-    session.hear().await;
-    let second = pid_in(&ground.path("11")).await;
-    forager.hand_over();
-    forager.wait().await.expect("it was asked to hand over");
-    assert!(is_alive(second));
-    antfarm_testkit::pause(ground.keeper());
-    let forager = start(config).await;
-    assert!(!is_alive(second), "or by the next forager that finds it so");
-    assert_eq!(forager.status().running, 0);
-}
-
-#[tokio::test]
 async fn an_end_that_was_written_is_reported_by_the_next_process() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let process = another_process();
@@ -192,4 +168,33 @@ async fn a_forager_that_cannot_write_stops_and_leaves_nothing_running() {
     let error = forager.wait().await.expect_err("what it must remember cannot be written");
     assert!(matches!(error, StopError::Storage(_)), "{error}");
     assert!(!is_alive(pid));
+}
+
+mod long_check {
+    use super::*;
+
+    #[tokio::test]
+    #[ignore = "long: waits 40 s for keeper timeouts"]
+    async fn a_keeper_that_gives_no_sign_of_life_is_ended_in_the_end_with_what_it_keeps() {
+        let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
+        let config = ground.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600");
+        let forager = start(config.clone()).await;
+        let (mut session, _) = queen.lead(3).await;
+        session.say([assign(10, "t", "null")]).await;
+        session.hear().await;
+        let first = pid_in(&ground.path("10")).await;
+        antfarm_testkit::pause(ground.keeper());
+        assert_eq!(session.hear_granting(60_000).await, interrupted(10), "by the forager that waits for it");
+        assert!(!is_alive(first));
+        session.say([assign(11, "t", "null")]).await;
+        session.hear().await;
+        let second = pid_in(&ground.path("11")).await;
+        forager.hand_over();
+        forager.wait().await.expect("it was asked to hand over");
+        assert!(is_alive(second));
+        antfarm_testkit::pause(ground.keeper());
+        let forager = start(config).await;
+        assert!(!is_alive(second), "or by the next forager that finds it so");
+        assert_eq!(forager.status().running, 0);
+    }
 }

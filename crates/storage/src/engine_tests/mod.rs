@@ -106,7 +106,7 @@ macro_rules! for_each_home {
 use for_each_home;
 
 pub(crate) fn folder() -> TempDir {
-    tempfile::tempdir().unwrap()
+    tempfile::tempdir_in(antfarm_testkit::temp_root()).unwrap()
 }
 
 pub(crate) fn record(index: u64, payload: &[u8]) -> Record {

@@ -164,6 +164,22 @@ fn every_dependency_is_used() {
     nothing_is_wrong("a dependency has no use", wrong);
 }
 
+#[test]
+fn a_library_disables_only_the_kinds_of_test_that_it_lacks() {
+    let mut wrong = Vec::new();
+    for package in packages() {
+        let disables = |kind| package.manifest.get("lib").and_then(|lib| lib.get(kind)?.as_bool()) == Some(false);
+        for file in package.sources().filter(|file| file.path.contains("/src/")) {
+            let mut opening_fences = file.text.lines().filter_map(|line| line.split_once(" ```")).step_by(2);
+            let has_doctest = opening_fences.any(|(_, language)| ["", "rust", "no_run"].contains(&language));
+            if (disables("doctest") && has_doctest) || (disables("test") && file.text.contains("#[cfg(test)]")) {
+                wrong.push(file.path.clone());
+            }
+        }
+    }
+    nothing_is_wrong("its tests are disabled under [lib] in Cargo.toml", wrong);
+}
+
 fn depends_on(package: &Package, name: &str) -> bool {
     package.dependencies().any(|(dependency, _)| dependency == name)
 }

@@ -7,7 +7,7 @@ use antfarm_protocol::{Codec, ForagerMessage, Frame, LARGEST_FRAME_BYTES, Messag
 use expect_test::expect_file;
 use serde_json::Value;
 
-const PAGE: &str = include_str!("../DESIGN.md");
+const PAGE: &str = include_str!("../../DESIGN.md");
 
 /// The JSON blocks of one half of the page.
 fn examples(heading: &str) -> Vec<String> {
@@ -48,14 +48,14 @@ fn golden<M: Message + Debug + PartialEq>(heading: &str) -> (String, BTreeSet<St
 #[test]
 fn the_page_shows_what_a_forager_really_sends() {
     let (lines, types) = golden::<ForagerMessage>("From the forager");
-    expect_file!["./golden/from_forager.txt"].assert_eq(&lines);
+    expect_file!["../golden/from_forager.txt"].assert_eq(&lines);
     assert_eq!(types.len(), 8, "an example for each type: {types:?}");
 }
 
 #[test]
 fn the_page_shows_what_a_queen_really_sends() {
     let (lines, types) = golden::<QueenMessage>("From the queen");
-    expect_file!["./golden/from_queen.txt"].assert_eq(&lines);
+    expect_file!["../golden/from_queen.txt"].assert_eq(&lines);
     assert_eq!(types.len(), 8, "an example for each type: {types:?}");
 }
 

@@ -12,7 +12,7 @@ const FEW: usize = 100;
 const AHEAD: usize = 16;
 
 fn cluster() -> Cluster {
-    let cluster = Cluster::spec().foragers(1).slots(4).script("think", "echo 1").start();
+    let cluster = Cluster::spec().exclusive().foragers(1).slots(4).script("think", "echo 1").start();
     let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
     cluster.put_tool("think", manifest);
     cluster

@@ -17,7 +17,7 @@ fn example(file: &str) -> PathBuf {
 fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
     let (tools, graph) = (example("tools.toml"), example("wordcount.yaml"));
     let (tools, graph) = (tools.to_str().expect("UTF-8"), graph.to_str().expect("UTF-8"));
-    let dev = Dev::start(&["--tools", tools, "--exec", graph]);
+    let dev = Dev::start_exclusive(&["--tools", tools, "--exec", graph]);
     let children = dev.is_up();
     let Dev { running, scratch, .. } = dev;
     let finished = running.finish().exits(0);
@@ -80,7 +80,7 @@ fn no_program_outlives_a_parent_that_was_killed_not_even_one_without_a_forager()
     let tools = "[tools.sleeper]\ncommand = [\"/bin/sleep\", \"617\"]\ncost_class = \"cpu\"\neffects = \"pure\"\n";
     let tools = files.write("tools.toml", tools);
     let graph = files.write("graph.yaml", "id: long\nnodes:\n  a: {tool: sleeper}\n");
-    let mut dev = Dev::start(&["--no-restart", "--tools", tools.to_str().expect("UTF-8")]);
+    let mut dev = Dev::start_exclusive(&["--no-restart", "--tools", tools.to_str().expect("UTF-8")]);
     let children = dev.is_up();
     let server = Http::at(dev.ports.http(1)).url();
     wait_until("the graph to be taken", SOON, || {

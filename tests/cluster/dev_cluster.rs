@@ -35,7 +35,16 @@ impl Drop for LogTails {
 
 impl Dev {
     pub(crate) fn start(arguments: &[&str]) -> Self {
-        let (turn, ports) = (Turn::take(), Ports::take());
+        Self::with_turn(Turn::take(), arguments)
+    }
+
+    /// For tests that run graphs: `dev` has the default election timeouts, so other clusters would cause elections.
+    pub(crate) fn start_exclusive(arguments: &[&str]) -> Self {
+        Self::with_turn(Turn::exclusive(), arguments)
+    }
+
+    fn with_turn(turn: Turn, arguments: &[&str]) -> Self {
+        let ports = Ports::take();
         let scratch = Scratch::new();
         let base = ports.base().to_string();
         let always = ["dev", "--base-port", &base, "--dir", scratch.folder().to_str().expect("UTF-8")];

@@ -20,7 +20,7 @@ fn example(file: &str) -> String {
 
 /// A cluster with the tools of the examples.
 fn dev() -> Dev {
-    let dev = Dev::start(&["--tools", &example("tools.toml")]);
+    let dev = Dev::start_exclusive(&["--tools", &example("tools.toml")]);
     wait_until("the tools of the examples", SOON, || {
         ensure!(dev.running.stderr().contains("tools: "), "{}", dev.running.stderr());
         Ok(())
@@ -102,7 +102,11 @@ fn a_failing_branch_keeps_nothing_back_but_what_needs_it() {
         let lines = fs::read_to_string(root().join(file)).expect("a page").lines().count();
         assert_eq!(result(&dev, "failing-branch", node), json!({"lines": lines}));
     }
-    let log = dev.command(&["node", "logs", "failing-branch/missing"]).run().exits(0).stdout;
+    let log = wait_until("the forager with the log to be connected", SOON, || {
+        let logs = dev.command(&["node", "logs", "failing-branch/missing"]).run();
+        ensure!(logs.code == Some(0), "{}", logs.stderr);
+        Ok(logs.stdout)
+    });
     assert!(log.contains("NO-SUCH-FILE.md"), "{log}");
     assert!(explained(&dev, "failing-branch/missing-report").starts_with("missing-report is skipped"));
 }

@@ -118,7 +118,8 @@ fn blocks(page: &str) -> Vec<(Block, Vec<&str>)> {
 fn the_first_hour_is_as_its_page_says() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-hour.md");
     let page = fs::read_to_string(page).expect("the page");
-    let turn = Turn::take();
+    // `dev` has the default election timeouts, and the page shows no election.
+    let turn = Turn::exclusive();
     let mut reader = Reader { dev: None, scratch: Scratch::new(), ports: Ports::take(), _turn: turn };
     let mut typed = 0;
     for (block, lines) in blocks(&page) {

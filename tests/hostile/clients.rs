@@ -59,10 +59,11 @@ fn a_client_that_sends_its_headers_a_byte_a_second_is_cut_off() {
 #[test]
 fn a_thousand_clients_that_finish_no_header_hinder_nobody() {
     let cluster = cluster();
+    let leader = cluster.leader();
     let mut slow = Vec::new();
     unharmed(&cluster, || {
         for _ in 0..1_000 {
-            let mut stream = connect(cluster.leader());
+            let mut stream = connect(leader);
             stream.write_all(b"POST /v1/graphs HTTP/1.1\r\nx: ").expect("it is read");
             slow.push(stream);
         }
@@ -79,14 +80,15 @@ fn bodies_that_are_announced_and_never_come_hold_nobody_up() {
     let cluster = cluster();
     // Together more than the memory for all bodies, and whatever is left of it, too.
     let lengths = [33_000_000, 1_000_000, 100_000, 10_000, 1_000].into_iter().flat_map(|length| [length; 12]);
+    let leader = cluster.leader();
     let mut silent = Vec::new();
     unharmed(&cluster, || {
         for length in lengths.clone() {
-            let mut stream = connect(cluster.leader());
+            let mut stream = connect(leader);
             let head = format!("POST /v1/graphs HTTP/1.1\r\nhost: x\r\ncontent-length: {length}\r\n\r\n{{");
             stream.write_all(head.as_bytes()).expect("it is read");
             silent.push(stream);
-            let mut stream = connect(cluster.leader());
+            let mut stream = connect(leader);
             stream
                 .write_all(b"POST /v1/graphs HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n")
                 .expect("it is read");

@@ -1,5 +1,6 @@
 //! Limits how many clusters run at once, across all test processes of this machine.
 
+use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -20,13 +21,19 @@ pub struct Turn(#[expect(dead_code, reason = "dropping the locks ends the turn")
 impl Turn {
     /// Waits until there is room for another cluster.
     pub fn take() -> Self {
+        static QUEUE: Mutex<()> = Mutex::new(());
+        let _only_poller = QUEUE.lock();
         wait_until("a turn to run a cluster", WITHIN, || {
             (0..AT_ONCE).find_map(slot).map(|lock| Self(vec![lock])).context("others run")
         })
     }
 
     /// Waits until no cluster runs, and keeps others from starting. For tests that saturate the CPU or measure time.
+    ///
+    /// Such tests run last, and each holds a test thread until then: `RUST_TEST_THREADS` must leave enough for the others.
     pub fn exclusive() -> Self {
+        static QUEUE: Mutex<()> = Mutex::new(());
+        let _only_poller = QUEUE.lock();
         wait_until("all other clusters to end", WITHIN, || {
             (0..AT_ONCE).map(slot).collect::<Option<_>>().map(Self).context("others run")
         })

@@ -126,9 +126,14 @@ mod tests {
         is_found(Rules { journal: false, ..Rules::default() }, "S5");
     }
 
-    #[test]
-    fn with_leases_and_work_for_a_forager_that_is_being_lost_a_violation_is_found() {
-        is_found(Rules { withholding: false, ..Rules::default() }, "S6");
+    mod long_check {
+        use super::*;
+
+        #[test]
+        #[ignore = "long: few seeds reach the violation"]
+        fn with_leases_and_work_for_a_forager_that_is_being_lost_a_violation_is_found() {
+            is_found(Rules { withholding: false, ..Rules::default() }, "S6");
+        }
     }
 
     #[test]

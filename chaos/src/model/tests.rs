@@ -27,6 +27,11 @@ fn without_commit_before_dispatch_something_uncommitted_is_sent() {
 }
 
 #[test]
+fn without_one_life_in_a_term_two_leaders_speak_in_one() {
+    breaks("one life in a term", Property::OneLeader);
+}
+
+#[test]
 fn without_the_lease_two_attempts_run() {
     breaks("the lease", Property::OneLiveAttempt);
 }
@@ -39,6 +44,21 @@ fn without_the_journal_an_attempt_starts_twice() {
 #[test]
 fn without_fencing_a_former_leader_is_heard() {
     breaks("fencing", Property::Fencing);
+}
+
+#[test]
+fn without_the_incarnation_of_what_is_held_two_attempts_run() {
+    breaks("the incarnation of what is held", Property::OneLiveAttempt);
+}
+
+#[test]
+fn without_a_bound_on_what_is_granted_two_attempts_run() {
+    breaks("a bound on what is granted", Property::OneLiveAttempt);
+}
+
+#[test]
+fn without_withholding_two_attempts_run() {
+    breaks("withholding from whom is being lost", Property::OneLiveAttempt);
 }
 
 #[test]
@@ -71,29 +91,5 @@ mod long_check {
     #[ignore = "long: visits every state of the model"]
     fn irrevocable_attempts_of_a_pipeline_keep_every_property() {
         holds(EffectClass::Irrevocable, Scope::PIPELINE);
-    }
-
-    #[test]
-    #[ignore = "long: searches deep into the model"]
-    fn without_one_life_in_a_term_two_leaders_speak_in_one() {
-        breaks("one life in a term", Property::OneLeader);
-    }
-
-    #[test]
-    #[ignore = "long: searches deep into the model"]
-    fn without_a_bound_on_what_is_granted_two_attempts_run() {
-        breaks("a bound on what is granted", Property::OneLiveAttempt);
-    }
-
-    #[test]
-    #[ignore = "long: searches deep into the model"]
-    fn without_the_incarnation_of_what_is_held_two_attempts_run() {
-        breaks("the incarnation of what is held", Property::OneLiveAttempt);
-    }
-
-    #[test]
-    #[ignore = "long: searches deep into the model"]
-    fn without_withholding_two_attempts_run() {
-        breaks("withholding from whom is being lost", Property::OneLiveAttempt);
     }
 }

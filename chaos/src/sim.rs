@@ -33,13 +33,13 @@ mod seeds;
 mod sink;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod verdict;
 mod watch;
 mod workshop;
 mod world;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use anyhow::ensure;
 use clap::Args;
@@ -56,11 +56,8 @@ compile_error!(
     "the simulation needs tokio's seeded scheduler: build with --cfg tokio_unstable, as .cargo/config.toml says, and do not set RUSTFLAGS without it"
 );
 
-/// Seeds of the tier that comes before every change, and for how long it goes on with more: up to a bound, so that a faster
-/// machine does not refuse a change for a seed that its author's never came to.
+/// Seeds of the quick tier: enough for every kind of fault to occur.
 const QUICK_SEEDS: u64 = 60;
-const QUICK_FOR: Duration = Duration::from_mins(10);
-const QUICK_AT_MOST: u64 = 1_000;
 
 /// What the simulation is asked to do.
 #[derive(Debug, Args)]
@@ -91,10 +88,10 @@ pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
     many(&Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds)), threads)
 }
 
-/// The seeds of the tier that comes before every change: so many in any case, and more if there is time.
+/// Runs the seeds of the quick tier.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    many(&Seeds::within(0..QUICK_AT_MOST, QUICK_SEEDS, QUICK_FOR), threads)
+    many(&Seeds::new(0..QUICK_SEEDS), threads)
 }
 
 /// Runs a seed, and says what is violated.

@@ -48,4 +48,7 @@ mod status;
 mod submit;
 mod swarm;
 mod tool;
+mod two_builds;
+mod upgrade;
+mod upgrade_fixtures;
 mod workflows;

@@ -47,8 +47,14 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 19] = [
 ];
 
 /// Libraries that only one crate names.
-const ONLY_IN: [(&str, &str); 4] =
-    [("bincode", "binary"), ("openraft", "replication"), ("openraft-rt-tokio", "replication"), ("sled", "storage")];
+const ONLY_IN: [(&str, &str); 6] = [
+    ("bincode", "binary"),
+    ("openraft", "replication"),
+    ("openraft-macros", "replication"),
+    ("openraft-rt", "replication"),
+    ("openraft-rt-tokio", "replication"),
+    ("sled", "storage"),
+];
 
 /// Crates that are pure.
 const PURE: [&str; 5] = ["api", "binary", "model", "protocol", "scheduler"];

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_forager::{Forager, ForagerConfig, Host as ForagerHost, Keeping, SimulatedKeeper, Status};
+use antfarm_model::FeatureLevel;
 use antfarm_queen::{Queen, QueenConfig, QueenHandle};
 use antfarm_storage::MemoryEngine;
 use tokio::sync::{mpsc, watch};
@@ -56,6 +57,8 @@ pub(super) struct Machine {
     status: Arc<Mutex<Option<watch::Receiver<Status>>>>,
     /// It may end by itself.
     dismissed: AtomicBool,
+    /// The next start of a queen uses a build of feature level 1.
+    old_build: AtomicBool,
 }
 
 type Handle = Arc<Mutex<Option<Arc<QueenHandle>>>>;
@@ -130,7 +133,13 @@ impl Machine {
             handle,
             status: Arc::default(),
             dismissed,
+            old_build: AtomicBool::new(false),
         }
+    }
+
+    /// Makes the queen's next start, and only that one, use a build of feature level 1.
+    pub(super) fn install_old_build(&self) {
+        self.old_build.store(true, Ordering::Relaxed);
     }
 
     /// How often the daemon was started.
@@ -295,8 +304,11 @@ impl Machine {
         let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
         let (life_number, shown) = (life.number(), self.handle.clone());
+        let level = if self.old_build.swap(false, Ordering::Relaxed) { FeatureLevel::V1 } else { FeatureLevel::LATEST };
         life.spawn(Box::pin(async move {
-            let queen = Queen::start::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config).await;
+            let queen =
+                Queen::start_with_max_level::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config, level)
+                    .await;
             let why = match queen {
                 Ok(handle) => {
                     let handle = Arc::new(handle);

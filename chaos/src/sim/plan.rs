@@ -41,6 +41,8 @@ pub(super) struct Plan {
     pub(super) minority: Minority,
     /// Whether the disk of the leader hangs afterwards, while all else is well.
     pub(super) hangs: bool,
+    /// This many queens run a build of feature level 1 until their first restart.
+    pub(super) old_queens: u16,
 }
 
 /// Something goes wrong.
@@ -131,6 +133,9 @@ impl Minority {
 /// How many queens there are: mostly three.
 const QUEENS: [u16; 6] = [3, 3, 3, 3, 4, 5];
 
+/// Half of all runs include a rolling upgrade.
+const OLD_QUEENS: [u16; 6] = [0, 0, 0, 1, 2, 3];
+
 /// Everything that can go wrong, with how often it is drawn.
 const TROUBLES: &[(u64, Trouble)] = &[
     (6, Trouble::Kill(Who::Leader)),
@@ -211,6 +216,7 @@ impl Plan {
             faults,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
             hangs: random.percent(HANG_PERCENT),
+            old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
         }
     }
 

@@ -20,7 +20,7 @@ use super::machine::{Exit, Machine};
 use super::network::{Counts, Fabric, Host};
 use super::plan::{CALM, Minority, Plan};
 use super::world::{MODEL_SLOTS, SLOTS, build};
-use super::{client, closing, hang, inside, nemesis, watch};
+use super::{client, closing, hang, inside, nemesis, upgrade, watch};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
 use crate::work::PROGRAMS;
@@ -87,10 +87,12 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     pen.write(What::Clock { wall_ms: field.time.wall_ms(), error_ms: plan.skew_ms });
     let warden = tokio::spawn(keep_up(field.clone(), exited));
     let looker = tokio::spawn(inside::look(field.clone()));
+    upgrade::install_old_builds(field, plan);
     for machine in &field.machines {
         machine.start();
     }
     come_up(field).await?;
+    let operator = upgrade::Operator::start(field, plan)?;
     field.enter(Phase::Calm, &mut pen);
     populate(field, plan, &mut random);
     sleep(CALM).await;
@@ -118,6 +120,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     }
     field.work_is_over().await;
     scan(field, &mut pen).await?;
+    operator.finish(field).await?;
     field.enter(Phase::Closing, &mut pen);
     warden.abort();
     looker.abort();

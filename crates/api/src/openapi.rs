@@ -59,16 +59,17 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::ForagerSession => op.empty("101", "Upgraded to a WebSocket."),
         O::ShowCluster => {
-            let either = [op.components.add::<views::ClusterView>(), op.components.add::<views::LocalStatus>()];
+            let either = [op.components.add::<views::ClusterStatus>(), op.components.add::<views::LocalStatus>()];
             op.query::<ClusterQuery>().content(JSON, &json!({"oneOf": either}))
         }
         O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
         O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
         O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
+        O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().json::<views::GraphPage>(),
         O::SubmitGraph => graph_body(op).json::<views::GraphView>().or_created(),
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphView>(),
-        O::DeleteGraph | O::DeleteTool => op.empty("204", "Removed."),
+        O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph | O::PauseGraph | O::ResumeGraph => op.json::<views::GraphView>(),
         O::ListResults => op.page().json::<views::ResultPage>(),
         O::ListNodes => op.page_by_state::<InstanceState>().json::<views::NodePage>(),

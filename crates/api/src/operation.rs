@@ -57,6 +57,8 @@ operations! {
     RemoveMember: DELETE "/v1/cluster/members/{id}",
     /// Transfers leadership.
     TransferLeadership: POST "/v1/cluster/transfer",
+    /// Raises the feature level once every member supports it.
+    UpgradeCluster: POST "/v1/cluster/upgrade",
     /// Lists graphs in submission order.
     ListGraphs: GET "/v1/graphs",
     /// Submits a graph; resubmitting the same graph changes nothing.
@@ -91,6 +93,8 @@ operations! {
     ListForagers: GET "/v1/foragers",
     /// Returns a forager with its open attempts.
     ShowForager: GET "/v1/foragers/{name}",
+    /// Removes a lost forager; needs feature level 2.
+    RemoveForager: DELETE "/v1/foragers/{name}",
     /// Stops assigning work to a forager.
     DrainForager: POST "/v1/foragers/{name}/drain",
     /// Ends a drain or quarantine.

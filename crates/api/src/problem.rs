@@ -68,6 +68,7 @@ problem_types! {
     ChangeUnderWay = "change-under-way", 409, retry: true, "Another membership change is in progress";
     NotCaughtUp = "not-caught-up", 409, retry: true, "The member has not caught up";
     QuorumAtRisk = "quorum-at-risk", 409, retry: false, "The cluster would lose its quorum";
+    FeatureLevelTooLow = "feature-level-too-low", 409, retry: false, "The cluster must be upgraded first";
     Gone = "gone", 410, retry: false, "The requested events are no longer retained";
     TooLarge = "too-large", 413, retry: false, "The body is too large";
     Invalid = "invalid", 422, retry: false, "The document has errors";

@@ -22,8 +22,8 @@ use crate::events::EventStream;
 use crate::search::Search;
 use crate::transport::{Ask, Transport};
 use crate::views::{
-    AttemptPage, ChangedMember, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView, GraphPage,
-    GraphView, LeaderView, NodePage, NodeView, ResultPage, ToolPage, ToolView, Transferred,
+    AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView,
+    GraphPage, GraphView, LeaderView, NodePage, NodeView, ResultPage, ToolPage, ToolView, Transferred, Upgraded,
 };
 
 const JSON: &str = "application/json";
@@ -241,6 +241,23 @@ impl Client {
     }
 
     // The cluster.
+
+    /// Like [`Client::cluster`], with the feature level and each member's version.
+    pub async fn cluster_status(&self) -> Result<ClusterStatus, ClientError> {
+        self.read(path(Operation::ShowCluster, &[])).await
+    }
+
+    /// Raises the feature level to the highest that the members support. This rules out a rollback.
+    pub async fn upgrade(&self) -> Result<Upgraded, ClientError> {
+        let answer = self.ask(&Ask::change(Method::POST, Operation::UpgradeCluster.path())).await;
+        answer.map_err(|error| error.or_old_queen(StatusCode::NOT_FOUND.as_u16()))?.json()
+    }
+
+    /// Removes a lost forager. Needs feature level 2.
+    pub async fn remove_forager(&self, name: &str) -> Result<(), ClientError> {
+        let removed = self.delete(path(Operation::RemoveForager, &[name])).await;
+        removed.map_err(|error| error.or_old_queen(StatusCode::METHOD_NOT_ALLOWED.as_u16()))
+    }
 
     /// The cluster, as some queen sees it.
     pub async fn cluster(&self) -> Result<ClusterView, ClientError> {

@@ -31,6 +31,16 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// Explains the HTTP status with which a 0.1.0 queen rejects a route that it does not have.
+    pub(crate) fn or_old_queen(self, status: u16) -> Self {
+        if !matches!(&self, Self::Refused(problem) if problem.status == status) {
+            return self;
+        }
+        let detail = "the queen that responded supports only feature level 1: start the new version on every queen, then \
+                      run `antfarm cluster upgrade`";
+        Self::Refused(Problem::new(antfarm_api::ProblemType::FeatureLevelTooLow, detail.to_owned()))
+    }
+
     /// The exit code of the command line.
     pub const fn exit_code(&self) -> u8 {
         match self {

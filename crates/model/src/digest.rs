@@ -10,19 +10,23 @@ impl Graph {
     /// The form is fixed: digests are stored and compared between versions. Every part has its length before it or a
     /// length of its own, so no two graphs have the same form.
     pub fn digest(&self) -> [u8; 32] {
+        // A new field must leave the digest unchanged while it has its default value.
+        let Self { id, on_failure, on_deadline, nodes } = self;
         let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 1\n"));
-        form.text(self.id.as_str());
-        form.number(match self.on_failure {
+        form.text(id.as_str());
+        form.number(match on_failure {
             OnFailure::FailGraph => 0,
             OnFailure::Continue => 1,
         });
-        form.number(match self.on_deadline {
+        form.number(match on_deadline {
             OnDeadline::FailGraph => 0,
             OnDeadline::SkipSuccessors => 1,
             OnDeadline::Continue => 2,
         });
-        form.number(self.nodes.len() as u64);
-        self.nodes.iter().for_each(|node| form.node(node));
+        form.number(nodes.len() as u64);
+        for node in nodes {
+            form.node(node);
+        }
         form.0.finalize().into()
     }
 }
@@ -31,23 +35,26 @@ struct Form(Sha256);
 
 impl Form {
     fn node(&mut self, node: &Node) {
-        self.text(node.id.as_str());
-        self.text(node.tool.as_str());
-        self.text(&node.args.json);
-        self.number(node.args.references.len() as u64);
-        for reference in &node.args.references {
+        let Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array } = node;
+        self.text(id.as_str());
+        self.text(tool.as_str());
+        self.text(&args.json);
+        self.number(args.references.len() as u64);
+        for reference in &args.references {
             self.number(u64::from(reference.at));
             self.dependency(reference.of);
             self.optional(reference.pointer.as_deref(), Self::text);
         }
-        self.number(node.after.len() as u64);
-        node.after.iter().for_each(|dependency| self.dependency(*dependency));
-        self.optional(node.deadline.map(|time| time.0), Self::number);
-        self.optional(node.not_before.map(|time| time.0), Self::number);
-        self.optional(node.timeout.map(|span| span.0), Self::number);
-        self.optional(node.retries.map(u64::from), Self::number);
-        self.optional(node.pin.as_ref().map(crate::Name::as_str), Self::text);
-        self.optional(node.array.map(u64::from), Self::number);
+        self.number(after.len() as u64);
+        for dependency in after {
+            self.dependency(*dependency);
+        }
+        self.optional(deadline.map(|time| time.0), Self::number);
+        self.optional(not_before.map(|time| time.0), Self::number);
+        self.optional(timeout.map(|span| span.0), Self::number);
+        self.optional(retries.map(u64::from), Self::number);
+        self.optional(pin.as_ref().map(crate::Name::as_str), Self::text);
+        self.optional(array.map(u64::from), Self::number);
     }
 
     fn dependency(&mut self, dependency: Dependency) {

@@ -6,6 +6,7 @@
 mod digest;
 pub mod document;
 mod fault;
+mod feature_level;
 #[cfg(test)]
 mod fuzz;
 mod graph;
@@ -21,6 +22,7 @@ mod time;
 mod warnings;
 
 pub use fault::Fault;
+pub use feature_level::FeatureLevel;
 pub use graph::{Args, Dependency, Graph, Node, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};
 pub use instance_name::{InstanceName, InvalidInstanceName};

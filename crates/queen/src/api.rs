@@ -33,6 +33,7 @@ mod routes;
 mod server;
 mod submit;
 mod tools;
+mod upgrade;
 
 use std::sync::Arc;
 

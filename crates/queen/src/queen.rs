@@ -4,7 +4,7 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::MemberId;
+use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine};
@@ -71,12 +71,26 @@ impl Queen {
         net: Net,
         config: QueenConfig,
     ) -> Result<QueenHandle, StartError> {
+        Self::start_with_max_level::<R>(env, consensus, engine, disk, net, config, FeatureLevel::LATEST).await
+    }
+
+    /// Like [`Queen::start`], but behaves as a build that supports only levels up to `max_level`. For upgrade tests.
+    pub async fn start_with_max_level<R: AsyncRuntime>(
+        env: Env,
+        consensus: Env,
+        engine: Arc<dyn LogEngine>,
+        disk: Arc<dyn Disk>,
+        net: Net,
+        config: QueenConfig,
+        max_level: FeatureLevel,
+    ) -> Result<QueenHandle, StartError> {
         let snapshots = config.data_dir.join(SNAPSHOTS);
         let (log, clock) = (engine.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
         let (replicated, theirs, peers) = (config.replica(), consensus.clone(), net.clone());
-        let replica = consensus
-            .within(async move { Replica::start::<R>(replicated, theirs, peers, engine, disk, &snapshots).await });
+        let replica = consensus.within(async move {
+            Replica::start_with_max_level::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
+        });
         start_services(env, net, log, replica.await?, config).await
     }
 }

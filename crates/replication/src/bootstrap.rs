@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_env::Env;
 use antfarm_model::MemberId;
 
 use crate::error::Failure;
+use crate::levels::agree_on_initial;
 use crate::member::Member;
-use crate::transport::{Context, Door, Peers, Purpose, Refusal, Refusals, Request, Response, StatusV1, knock};
+use crate::transport::{Context, Door, Peers, Purpose, Refusal, Request, Response, StatusV1, knock};
 
 const ASK_WITHIN: Duration = Duration::from_millis(500);
 
@@ -36,11 +36,10 @@ pub(crate) trait Initialise: Send + Sync {
 }
 
 pub(crate) struct Bootstrap {
-    pub(crate) env: Env,
+    pub(crate) context: Arc<Context>,
     pub(crate) member: MemberId,
     pub(crate) initial_members: BTreeMap<MemberId, Member>,
     pub(crate) peers: Arc<Peers>,
-    pub(crate) refusals: Refusals,
 }
 
 /// A replica that is to be added to a cluster.
@@ -80,19 +79,23 @@ impl Bootstrap {
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
         while replica.is_initialised().await == Some(false) {
             let answers = self.ask_all().await;
-            if let Some((member, refusal)) = self.refusals.borrow().clone() {
+            if let Some((member, refusal)) = self.context.refusals.borrow().clone() {
                 let is_removed = refusal == Refusal::Removed(self.member);
                 let reason = refusal.to_string();
                 return Err(if is_removed { Failure::Removed } else { Failure::Refused { member, reason } });
             }
-            if self.is_first() && self.may_begin(&answers) {
+            if self.is_first()
+                && self.may_begin(&answers)
+                && let Some(level) = agree_on_initial(&self.context, &self.initial_members).await
+            {
                 tracing::info!(
                     members = self.initial_members.len(),
+                    feature_level = level.0,
                     "all initial members are empty: the cluster begins"
                 );
                 replica.initialise(self.initial_members.clone()).await;
             }
-            tokio::time::sleep(ASK_EVERY + self.env.jitter(ASK_EVERY)).await;
+            tokio::time::sleep(ASK_EVERY + self.context.env.jitter(ASK_EVERY)).await;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, LogIndex, MemberId, WallTime};
+use antfarm_model::{Epoch, FeatureLevel, LogIndex, MemberId, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Entry, Outcome};
 use antfarm_storage::{LogEngine, QueueLength};
@@ -24,6 +24,7 @@ use crate::drafts::Drafting;
 use crate::durations::Durations;
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, TransferError};
 use crate::feed::Feed;
+use crate::levels::{self, SupportedLevels};
 use crate::member::Member;
 use crate::membership::{Change, Changed, Removed};
 use crate::metrics::Metrics;
@@ -63,6 +64,9 @@ pub(crate) trait Core: Send + Sync {
     fn transfer(&self, to: Option<MemberId>) -> BoxFuture<'_, Result<MemberId, TransferError>>;
     fn change_membership<'a>(&'a self, change: &'a Change) -> BoxFuture<'a, Result<Changed, ChangeError>>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
+    fn supported_levels(&self) -> BoxFuture<'_, SupportedLevels>;
+    fn max_level(&self) -> FeatureLevel;
+    fn initial_level(&self) -> FeatureLevel;
     fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
 }
@@ -169,6 +173,21 @@ impl Core for RaftCore {
             }
             self.feed.close();
         })
+    }
+
+    fn supported_levels(&self) -> BoxFuture<'_, SupportedLevels> {
+        Box::pin(async {
+            let members = self.metrics.status().members.into_iter().map(|(id, status)| (id, status.member)).collect();
+            levels::supported_by(&self.context, &members).await
+        })
+    }
+
+    fn max_level(&self) -> FeatureLevel {
+        self.context.levels.supported
+    }
+
+    fn initial_level(&self) -> FeatureLevel {
+        self.context.levels.initial()
     }
 
     fn has_failed(&self) -> bool {

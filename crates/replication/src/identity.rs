@@ -12,7 +12,7 @@ use antfarm_model::{MemberId, Name};
 use antfarm_storage::{Fact, LogEngine, OnDurable, StorageError};
 use serde::{Deserialize, Serialize};
 
-use crate::codec::{self, Kind};
+use crate::codec::{self, CodecError, Kind};
 use crate::config::ReplicaConfig;
 use crate::error::StartError;
 use crate::log_store::durable;
@@ -42,7 +42,10 @@ impl Identity {
             durable(|on_durable| engine.save_fact(Fact::Identity, bytes, on_durable)).await?;
             return Ok(identity);
         };
-        let identity: Self = codec::decode(Kind::Identity, &bytes).map_err(|_| StartError::IdentityLost)?;
+        let identity: Self = codec::decode(Kind::Identity, &bytes).map_err(|error| match error {
+            CodecError::UnknownVersion { .. } => StartError::Stored(error.to_string()),
+            CodecError::WrongKind { .. } | CodecError::Malformed(_) => StartError::IdentityLost,
+        })?;
         if identity.cluster != config.cluster {
             return Err(StartError::OtherCluster { expected: config.cluster.clone(), found: identity.cluster });
         }

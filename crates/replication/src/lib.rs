@@ -16,6 +16,7 @@ mod feed;
 #[cfg(test)]
 mod fuzz;
 mod identity;
+mod levels;
 mod log_store;
 mod member;
 mod membership;
@@ -46,6 +47,7 @@ pub use config::{InvalidConfig, ReplicaConfig};
 pub use durations::Timed;
 pub use error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};
 pub use feed::{Gap, Outcomes};
+pub use levels::SupportedLevels;
 pub use member::Member;
 pub use membership::{Change, Changed};
 pub use openraft::AsyncRuntime;

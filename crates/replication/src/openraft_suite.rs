@@ -39,7 +39,14 @@ fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, Gaps), StorageError<C>
     let folder = format!("/snapshots/{}", STORE.fetch_add(1, Ordering::Relaxed));
     let files = SnapshotFiles::open(Arc::new(DISK.clone()), Path::new(&folder)).map_err(|error| failed(&error))?;
     let feed = Feed::new(State::new(0), OUTCOMES_KEPT);
-    let machine = StateMachine::new(feed.clone(), files.clone(), env, SNAPSHOT_FLOOR_BYTES, Removed::new());
+    let machine = StateMachine::new(
+        feed.clone(),
+        files.clone(),
+        env,
+        SNAPSHOT_FLOOR_BYTES,
+        Removed::new(),
+        antfarm_model::FeatureLevel::LATEST,
+    );
     Ok((log, Gaps { feed, files, machine }))
 }
 

@@ -100,7 +100,8 @@ pub(crate) struct LogIdV1 {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Configuration {
     voters: Vec<BTreeSet<u64>>,
-    members: BTreeMap<u64, Member>,
+    /// The Raft address and the HTTP address of each member.
+    members: BTreeMap<u64, (String, String)>,
 }
 
 /// A membership with the place of its entry, as it is stored and sent.
@@ -168,7 +169,10 @@ impl From<&Membership> for Configuration {
     fn from(membership: &Membership) -> Self {
         Self {
             voters: membership.get_joint_config().clone(),
-            members: membership.nodes().map(|(id, member)| (*id, member.clone())).collect(),
+            members: membership
+                .nodes()
+                .map(|(id, Member { raft, http })| (*id, (raft.clone(), http.clone())))
+                .collect(),
         }
     }
 }
@@ -180,7 +184,8 @@ impl TryFrom<Configuration> for Membership {
         if configuration == Configuration::from(&Self::default()) {
             return Ok(Self::default());
         }
-        Self::new(configuration.voters, configuration.members).map_err(invalid)
+        let members = configuration.members.into_iter().map(|(id, (raft, http))| (id, Member { raft, http }));
+        Self::new(configuration.voters, members.collect::<BTreeMap<_, _>>()).map_err(invalid)
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{Epoch, LogIndex, MemberId, WallTime};
+use antfarm_model::{Epoch, FeatureLevel, LogIndex, MemberId, WallTime};
 use antfarm_scheduler::{Entry, Outcome, State};
 use antfarm_storage::{Disk, LogEngine, QueueLength};
 use openraft::AsyncRuntime;
@@ -17,6 +17,7 @@ use crate::config::ReplicaConfig;
 use crate::core::{Core, Proposal};
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};
 use crate::feed::{Feed, Outcomes};
+use crate::levels::SupportedLevels;
 use crate::member::Member;
 use crate::membership::{Change, Changed};
 use crate::runtime::Hooks;
@@ -59,7 +60,21 @@ impl Replica {
         disk: Arc<dyn Disk>,
         snapshots: &Path,
     ) -> Result<Self, StartError> {
-        let (core, feed) = crate::start::start(Hooks::of::<R>(), config, env, net, engine, disk, snapshots).await?;
+        Self::start_with_max_level::<R>(config, env, net, engine, disk, snapshots, FeatureLevel::LATEST).await
+    }
+
+    /// Like [`Replica::start`], but behaves as a build that supports only levels up to `max_level`. For upgrade tests.
+    pub async fn start_with_max_level<R: AsyncRuntime>(
+        config: ReplicaConfig,
+        env: Env,
+        net: Net,
+        engine: Arc<dyn LogEngine>,
+        disk: Arc<dyn Disk>,
+        snapshots: &Path,
+        max_level: FeatureLevel,
+    ) -> Result<Self, StartError> {
+        let (core, feed) =
+            crate::start::start(Hooks::of::<R>(), (config, max_level), env, net, engine, disk, snapshots).await?;
         Ok(Self { core, feed })
     }
 
@@ -137,6 +152,23 @@ impl Replica {
     /// Asks all voters for their wall clocks, this one included. Who does not answer `within` that time reads as none.
     pub async fn wall_clocks(&self, within: Duration) -> BTreeMap<MemberId, Option<WallTime>> {
         self.core.wall_clocks(within).await
+    }
+
+    /// The highest feature level that this replica supports.
+    pub fn max_level(&self) -> FeatureLevel {
+        self.core.max_level()
+    }
+
+    /// Asks every voter and learner for the highest feature level that it supports.
+    pub async fn supported_levels(&self) -> SupportedLevels {
+        self.core.supported_levels().await
+    }
+
+    /// The level that the leader of a new cluster must commit before anything else. `None` once the cluster has that level or
+    /// has been written to: from then on only an operator raises it.
+    pub fn pending_initial_level(&self) -> Option<FeatureLevel> {
+        let level = self.core.initial_level();
+        self.read(|state| state.wall() == WallTime::default() && state.feature_level() < level).then_some(level)
     }
 
     /// Hands leadership to a voter, or to the one with the longest log, and tells to whom.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use antfarm_env::{Env, Net};
+use antfarm_model::FeatureLevel;
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine, SnapshotFiles};
 use openraft::Raft;
@@ -17,6 +18,7 @@ use crate::disk_watch::DiskWatch;
 use crate::error::StartError;
 use crate::feed::Feed;
 use crate::identity::{Identity, PeerDisks};
+use crate::levels::Levels;
 use crate::log_store::LogStore;
 use crate::membership::{Removed, expelled};
 use crate::metrics::Metrics;
@@ -38,18 +40,19 @@ type Started = (Arc<dyn Core>, Feed);
 #[inline(never)]
 pub(crate) fn start(
     hooks: Hooks,
-    config: ReplicaConfig,
+    (config, max_level): (ReplicaConfig, FeatureLevel),
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     snapshots: &Path,
 ) -> BoxFuture<'_, Result<Started, StartError>> {
-    Box::pin(hooks.scope(assemble(config, env, net, engine, disk, snapshots)))
+    Box::pin(hooks.scope(assemble(config, max_level, env, net, engine, disk, snapshots)))
 }
 
 async fn assemble(
     config: ReplicaConfig,
+    max_level: FeatureLevel,
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
@@ -77,6 +80,7 @@ async fn assemble(
         refusals: watch::Sender::new(None),
         heard: Heard::new(env.clone()),
         links: Links::new(),
+        levels: Levels::new(max_level),
     });
     let peers = Arc::new(Peers::new(context.clone()));
     let gate = Gate::new(config.election_timeout_max, still.subscribe());
@@ -90,8 +94,8 @@ async fn assemble(
     };
     let life = LifeV1 { began_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
     let log = LogStore::open(engine.clone(), env, config.entries_bytes()).map_err(|error| stored(&error))?;
-    let env = context.env.clone();
-    let machine = StateMachine::new(feed.clone(), files.clone(), env, config.snapshot_floor_bytes, removed.clone());
+    let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
+    let machine = StateMachine::new(feed.clone(), files.clone(), env, floor, removed.clone(), supported);
     let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
     let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
@@ -160,11 +164,10 @@ fn begin(core: &RaftCore) {
     });
     let joining = Joining { context: core.context.clone(), addresses: core.config.join.clone() };
     let bootstrap = Bootstrap {
-        env: core.context.env.clone(),
+        context: core.context.clone(),
         member: core.config.member,
         initial_members: core.config.initial_members.clone(),
         peers: core.peers.clone(),
-        refusals: core.context.refusals.clone(),
     };
     let (raft, failure) = (core.raft.clone(), core.failure.clone());
     core.tasks.spawn(async move {

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{LogIndex, MemberId};
+use antfarm_model::{FeatureLevel, LogIndex, MemberId};
 use antfarm_planted::{Bug, planted};
-use antfarm_scheduler::{Entry, Position};
+use antfarm_scheduler::{CodecError, Entry, Position};
 use antfarm_storage::SnapshotFiles;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -35,6 +35,7 @@ pub(crate) struct StateMachine {
     last: Option<LogId>,
     membership: StoredMembership,
     removed: Removed,
+    supported: FeatureLevel,
     /// Bytes of entries applied since the last snapshot was begun.
     since_snapshot: u64,
     /// Size of the last snapshot.
@@ -46,7 +47,14 @@ pub(crate) struct StateMachine {
 
 impl StateMachine {
     /// A state machine that has applied nothing. openraft installs the latest snapshot and replays the log.
-    pub(crate) fn new(feed: Feed, files: SnapshotFiles, env: Env, floor_bytes: u64, removed: Removed) -> Self {
+    pub(crate) fn new(
+        feed: Feed,
+        files: SnapshotFiles,
+        env: Env,
+        floor_bytes: u64,
+        removed: Removed,
+        supported: FeatureLevel,
+    ) -> Self {
         Self {
             drafting: Drafting::new(env.clone(), feed.clone()),
             feed,
@@ -56,6 +64,7 @@ impl StateMachine {
             last: None,
             membership: StoredMembership::default(),
             removed,
+            supported,
             since_snapshot: 0,
             snapshot_bytes: Arc::default(),
             snapshots: Durations::default(),
@@ -91,6 +100,7 @@ impl StateMachine {
                 let began = self.env.monotonic();
                 // What cannot be read is never skipped: this replica stops.
                 let entry = Entry::decode(&bytes).map_err(invalid)?;
+                entry.check_supported(self.supported).map_err(invalid)?;
                 let mut drafts = self.drafting.drafts_for(&entry).await;
                 let waited = self.env.monotonic().saturating_sub(began);
                 let (outcome, removed) = self.feed.apply(position, &entry, &mut drafts);
@@ -216,6 +226,12 @@ impl RaftStateMachine<Types> for StateMachine {
         };
         let files = self.files.clone();
         let (state, bytes) = self.env.blocking(move || snapshot::read_state(&files, &file)).await?;
+        if state.feature_level() > self.supported {
+            return Err(invalid(CodecError::UnknownVersion {
+                found: state.feature_level().0,
+                known: self.supported.0,
+            }));
+        }
         let applied = state.applied().index;
         let former = self.feed.install(state);
         self.drafting.clear(applied);

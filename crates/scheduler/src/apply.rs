@@ -13,7 +13,9 @@ mod lose;
 mod nodes;
 mod pause_graph;
 mod put_tool;
+mod raise_feature_level;
 mod register;
+mod remove_forager;
 mod remove_graph;
 mod standing;
 mod started;
@@ -43,6 +45,8 @@ impl State {
     ///
     /// An entry that was decided in another epoch than that of its term is refused as a whole. Otherwise the clocks
     /// move first, then what has become due happens, then the commands in their order.
+    ///
+    /// A replica must call [`Entry::check_supported`] first.
     ///
     /// # Panics
     /// If `position` does not follow the one that was applied last: the caller has lost an entry.
@@ -98,6 +102,7 @@ impl State {
 
 impl Step<'_> {
     fn apply(&mut self, command: &Command) -> Answer {
+        self.state.permits(command)?;
         match command {
             Command::PutTool(manifest) => self.put_tool(manifest),
             Command::DeleteTool { name } => self.delete_tool(name),
@@ -121,6 +126,8 @@ impl Step<'_> {
             }
             Command::Return { forager, attempts } => self.hand_back(*forager, attempts, Ending::Returned),
             Command::End { forager, attempts, outcome } => self.end(*forager, attempts, outcome),
+            Command::RaiseFeatureLevel { level } => Ok(self.raise_feature_level(*level)),
+            Command::RemoveForager { forager } => self.remove_forager(*forager),
         }
     }
 }

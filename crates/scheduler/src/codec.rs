@@ -1,12 +1,30 @@
-//! Versioned bytes of what is stored: `[kind u8][version u16, little endian][bincode payload]`.
+//! Stored formats: `[kind u8][version u16, little endian][bincode payload]`.
+//!
+//! Payloads are the frozen types of [`v1`] and [`v2`], never the in-memory types. Each value is written in the oldest version
+//! that can express it, so a cluster at feature level 1 writes exactly the bytes of Antfarm 0.1.0.
 
+mod frozen;
+mod v1;
+mod v2;
+
+use antfarm_model::{FeatureLevel, Graph};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+use crate::entry::Entry;
+use crate::graph_record::NodeProgress;
+use crate::instance::Instance;
+use crate::snapshot::Record;
+use frozen::{Frozen, FrozenSlice};
+use v1::entry::EntryV1;
+use v1::graph::GraphV1;
+use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
+use v2::{EntryV2, RecordV2};
 
 /// What a blob is. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Kind {
+enum Kind {
     Entry = 1,
     SnapshotRecord = 2,
     Graph = 3,
@@ -24,7 +42,9 @@ pub enum CodecError {
         found: u8,
     },
     /// A newer program wrote them.
-    #[error("these bytes have format version {found}, this program reads up to {known}: run a newer version")]
+    #[error(
+        "the data has format version {found}, but this build reads up to version {known}: run a newer version of antfarm"
+    )]
     UnknownVersion {
         /// The version in the header.
         found: u16,
@@ -41,26 +61,101 @@ pub enum CodecError {
     },
 }
 
-/// The newest version of every kind.
-const VERSION: u16 = 1;
-const HEADER: usize = 3;
+/// The newest version of a graph.
+const GRAPH_VERSION: u16 = 1;
 
-pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
-    let mut bytes = vec![kind as u8];
-    bytes.extend_from_slice(&VERSION.to_le_bytes());
-    bytes.extend_from_slice(&antfarm_binary::encode(value));
-    bytes
+pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
+    if entry.feature_level() == FeatureLevel::V1 {
+        encode(Kind::Entry, 1, &EntryV1::freeze(entry))
+    } else {
+        encode(Kind::Entry, 2, &EntryV2::freeze(entry))
+    }
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
-    let expected = kind as u8;
-    let found = bytes.first().copied().unwrap_or(0);
-    if found != expected || bytes.len() < HEADER {
-        return Err(CodecError::WrongKind { expected, found });
+pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
+    let blob = Blob::parse(Kind::Entry, bytes)?;
+    match blob.version {
+        1 => blob.decode().map(EntryV1::thaw),
+        2 => blob.decode().map(EntryV2::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 2 }),
     }
-    let version = u16::from_le_bytes([bytes[1], bytes[2]]);
-    if version != VERSION {
-        return Err(CodecError::UnknownVersion { found: version, known: VERSION });
+}
+
+pub(crate) fn encode_graph(graph: &Graph) -> Vec<u8> {
+    encode(Kind::Graph, 1, &GraphV1::borrowed(graph))
+}
+
+pub(crate) fn decode_graph(bytes: &[u8]) -> Result<Graph, CodecError> {
+    let blob = Blob::parse(Kind::Graph, bytes)?;
+    match blob.version {
+        1 => blob.decode().map(GraphV1::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: GRAPH_VERSION }),
     }
-    antfarm_binary::decode(&bytes[HEADER..]).ok_or(CodecError::Malformed { kind: expected, version })
+}
+
+/// The level needed for the graph that starts with these bytes. Every level refuses bytes without a graph header alike.
+pub(crate) fn graph_level(start: &[u8]) -> FeatureLevel {
+    Blob::parse(Kind::Graph, start).map_or(FeatureLevel::V1, |blob| FeatureLevel(blob.version.max(1)))
+}
+
+/// Fails if a newer build wrote the graph that starts with these bytes.
+pub(crate) fn check_graph_version(start: &[u8]) -> Result<(), CodecError> {
+    check_level(graph_level(start), FeatureLevel(GRAPH_VERSION))
+}
+
+pub(crate) fn check_level(found: FeatureLevel, known: FeatureLevel) -> Result<(), CodecError> {
+    if found <= known { Ok(()) } else { Err(CodecError::UnknownVersion { found: found.0, known: known.0 }) }
+}
+
+pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
+    match RecordV2::freeze(record) {
+        Some(newer) => encode(Kind::SnapshotRecord, 2, &newer),
+        None => encode(Kind::SnapshotRecord, 1, &RecordV1::freeze(record)),
+    }
+}
+
+pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
+    let blob = Blob::parse(Kind::SnapshotRecord, bytes)?;
+    match blob.version {
+        1 => blob.decode().map(RecordV1::thaw),
+        2 => blob.decode().map(RecordV2::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 2 }),
+    }
+}
+
+/// The bytes that the state digest covers for a chunk of instances.
+pub(crate) fn instance_bytes(instances: &[Instance]) -> Vec<u8> {
+    antfarm_binary::encode(&FrozenSlice::<_, InstanceV1>::new(instances))
+}
+
+/// The bytes that the state digest covers for a chunk of node progress.
+pub(crate) fn progress_bytes(progress: &[NodeProgress]) -> Vec<u8> {
+    antfarm_binary::encode(&FrozenSlice::<_, NodeProgressV1>::new(progress))
+}
+
+fn encode(kind: Kind, version: u16, payload: &impl Serialize) -> Vec<u8> {
+    antfarm_binary::encode(&(kind as u8, version.to_le_bytes(), payload))
+}
+
+/// Stored bytes whose header has been read.
+struct Blob<'a> {
+    kind: Kind,
+    version: u16,
+    payload: &'a [u8],
+}
+
+impl<'a> Blob<'a> {
+    fn parse(kind: Kind, bytes: &'a [u8]) -> Result<Self, CodecError> {
+        match bytes {
+            [found, low, high, payload @ ..] if *found == kind as u8 => {
+                Ok(Self { kind, version: u16::from_le_bytes([*low, *high]), payload })
+            }
+            _ => Err(CodecError::WrongKind { expected: kind as u8, found: bytes.first().copied().unwrap_or(0) }),
+        }
+    }
+
+    fn decode<T: DeserializeOwned>(&self) -> Result<T, CodecError> {
+        antfarm_binary::decode(self.payload)
+            .ok_or(CodecError::Malformed { kind: self.kind as u8, version: self.version })
+    }
 }

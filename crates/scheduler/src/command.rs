@@ -1,11 +1,11 @@
-//! Every command that may stand in the log. Variants are appended, never reordered: their numbers are stored.
+//! Every command that may stand in the log. The stored forms are in `codec`.
 
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, Fence, ForagerNo, Graph, GraphNo, Incarnation, Manifest, Name, Span};
+use antfarm_model::{CostClass, FeatureLevel, Fence, ForagerNo, Graph, GraphNo, Incarnation, Manifest, Name, Span};
 use serde::{Deserialize, Serialize};
 
-use crate::codec::{self, CodecError, Kind};
+use crate::codec::{self, CodecError};
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
 
 /// One change of the state. Names have become numbers before; where a name is not known yet, it stands itself.
@@ -129,6 +129,17 @@ pub enum Command {
         /// How, the same for all of them.
         outcome: AttemptOutcome,
     },
+    /// Raises the cluster's feature level; does nothing if it is that high already. The proposer must first check that
+    /// every member supports the level.
+    RaiseFeatureLevel {
+        /// The new level.
+        level: FeatureLevel,
+    },
+    /// Removes a lost forager from the registry. Needs feature level 2.
+    RemoveForager {
+        /// The forager.
+        forager: ForagerNo,
+    },
 }
 
 impl Command {
@@ -171,11 +182,11 @@ pub enum GraphSource {
 impl GraphSource {
     /// The bytes of a graph, for [`GraphSource::Inline`] or to be cut into parts.
     pub fn encode(graph: &Graph) -> Vec<u8> {
-        codec::encode(Kind::Graph, graph)
+        codec::encode_graph(graph)
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Graph, CodecError> {
-        codec::decode(Kind::Graph, bytes)
+        codec::decode_graph(bytes)
     }
 }
 

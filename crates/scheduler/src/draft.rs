@@ -81,6 +81,7 @@ impl Drafts {
 
 impl Content {
     fn read(bytes: &[u8]) -> Result<Self, Refusal> {
+        // A replica stops before it gets here with an unknown version: see `Entry::check_supported`.
         let graph = GraphSource::decode(bytes).map_err(Refusal::BadGraph)?;
         graph.check_sound().map_err(Refusal::UnsoundGraph)?;
         Ok(Self::of(graph))

@@ -3,7 +3,7 @@
 use antfarm_model::{Elapsed, Epoch, LogIndex, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::codec::{self, CodecError, Kind};
+use crate::codec::{self, CodecError};
 use crate::command::Command;
 
 /// A place in the Raft log.
@@ -31,11 +31,11 @@ pub struct Entry {
 impl Entry {
     /// The bytes that the log holds.
     pub fn encode(&self) -> Vec<u8> {
-        codec::encode(Kind::Entry, self)
+        codec::encode_entry(self)
     }
 
     /// Reads what [`Entry::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        codec::decode(Kind::Entry, bytes)
+        codec::decode_entry(bytes)
     }
 }

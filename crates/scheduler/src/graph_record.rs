@@ -61,7 +61,7 @@ pub enum GraphPhase {
 
 /// The number of instances in each state, by the order of [`InstanceState::ALL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Counts([u32; InstanceState::ALL.len()]);
+pub struct Counts(pub(crate) [u32; InstanceState::ALL.len()]);
 
 impl Counts {
     /// The number of instances in `state`.

@@ -85,6 +85,8 @@ impl InFlight {
                 | Command::Decide(_)
                 | Command::Drain { .. }
                 | Command::Undrain { .. }
+                | Command::RaiseFeatureLevel { .. }
+                | Command::RemoveForager { .. }
                 | Command::Started { .. }
                 | Command::Reject { .. }
                 | Command::Return { .. } => {}

@@ -182,7 +182,7 @@ pub struct Decided {
 
 /// Attempts that are no longer kept one by one: how many ended in which way.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct OlderAttempts(BTreeMap<Ending, u32>);
+pub struct OlderAttempts(pub(crate) BTreeMap<Ending, u32>);
 
 impl OlderAttempts {
     /// How many there are of each ending.
@@ -198,7 +198,7 @@ impl OlderAttempts {
 pub struct Instance {
     /// Where it is. A stopped or paused graph shows some states as others: see [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
-    story: Option<Arc<Story>>,
+    pub(crate) story: Option<Arc<Story>>,
 }
 
 /// What has happened to an instance.

@@ -13,6 +13,7 @@ mod draft;
 mod entry;
 mod event;
 mod explain;
+mod feature_level;
 mod forager;
 mod graph_record;
 mod in_flight;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, ForagerNo, GraphNo, Incarnation, Name, WallTime};
+use antfarm_model::{Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Name, WallTime};
 
 use crate::command::VerdictKind;
 use crate::entry::Position;
@@ -159,6 +159,20 @@ pub enum Refusal {
     /// The tool is quarantined at the forager.
     #[error("the forager gets nothing of this tool for a while, because it failed too much of it in a row")]
     ToolQuarantined,
+    /// The command belongs to a higher feature level than the cluster's.
+    #[error(
+        "this request needs feature level {needed}, but the cluster is at level {current}: install the new version on \
+         every queen, then run `antfarm cluster upgrade`"
+    )]
+    UpgradeRequired {
+        /// The level of the command.
+        needed: FeatureLevel,
+        /// The level of the cluster.
+        current: FeatureLevel,
+    },
+    /// The forager may still hold a lease.
+    #[error("forager {0} may still hold a lease: stop it, and wait until `antfarm forager list` shows it as lost")]
+    ForagerNotLost(Name),
 }
 
 fn tools(names: &[Name]) -> String {

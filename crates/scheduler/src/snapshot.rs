@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use antfarm_model::{
-    Elapsed, ForagerNo, Graph, GraphNo, Manifest, MemberId, Name, Node, OnDeadline, OnFailure, ToolNo, WallTime,
+    Elapsed, FeatureLevel, ForagerNo, Graph, GraphNo, Manifest, MemberId, Name, Node, OnDeadline, OnFailure, ToolNo,
+    WallTime,
 };
 use antfarm_planted::{Bug, planted};
-use serde::{Deserialize, Serialize};
 
 use crate::chunked::Chunked;
-use crate::codec::{self, CodecError, Kind};
+use crate::codec::{self, CodecError};
 use crate::entry::Position;
 use crate::forager::Forager;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
@@ -49,9 +49,9 @@ pub enum LoadError {
     },
 }
 
-/// A record. Variants are appended, never reordered.
-#[derive(Debug, Serialize, Deserialize)]
-enum Record {
+/// A record in memory. The stored forms are in `codec`.
+#[derive(Debug)]
+pub(crate) enum Record {
     Header {
         generation: u16,
         applied: Position,
@@ -86,21 +86,23 @@ enum Record {
     GraphEnd,
     End,
     RemovedMembers(BTreeSet<MemberId>),
+    /// Follows the header from level 2 on.
+    FeatureLevel(FeatureLevel),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-struct GraphHead {
-    no: GraphNo,
-    submitted_at: WallTime,
-    finished_at: Option<(WallTime, Elapsed)>,
-    digest: [u8; 32],
-    phase: GraphPhase,
-    stopped_by: Option<InstanceId>,
-    counts: Counts,
-    id: Name,
-    on_failure: OnFailure,
-    on_deadline: OnDeadline,
-    tools: Vec<ToolUse>,
+#[derive(Debug)]
+pub(crate) struct GraphHead {
+    pub(crate) no: GraphNo,
+    pub(crate) submitted_at: WallTime,
+    pub(crate) finished_at: Option<(WallTime, Elapsed)>,
+    pub(crate) digest: [u8; 32],
+    pub(crate) phase: GraphPhase,
+    pub(crate) stopped_by: Option<InstanceId>,
+    pub(crate) counts: Counts,
+    pub(crate) id: Name,
+    pub(crate) on_failure: OnFailure,
+    pub(crate) on_deadline: OnDeadline,
+    pub(crate) tools: Vec<ToolUse>,
 }
 
 impl Snapshot {
@@ -121,7 +123,7 @@ impl Snapshot {
 
     /// The records, encoded, in the order in which [`State::load`] wants them.
     pub fn records(&self) -> impl Iterator<Item = Vec<u8>> + Send + '_ {
-        records(&self.0).map(|record| codec::encode(Kind::SnapshotRecord, &record))
+        records(&self.0).map(|record| codec::encode_record(&record))
     }
 
     /// A digest of everything in it: equal on replicas that applied the same entries. O(chunks) and what has changed since
@@ -160,7 +162,8 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .filter(|_| !planted(Bug::TombstonesNotKept))
         .map(|(name, kept)| Record::Tombstone { name: name.clone(), until: kept.until });
     let removed = (!core.removed_members.is_empty()).then(|| Record::RemovedMembers(core.removed_members.clone()));
-    std::iter::once(header).chain(tools).chain(foragers).chain(uploads).chain(tombstones).chain(removed)
+    let level = (core.feature_level > FeatureLevel::V1).then_some(Record::FeatureLevel(core.feature_level));
+    std::iter::once(header).chain(level).chain(tools).chain(foragers).chain(uploads).chain(tombstones).chain(removed)
 }
 
 fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
@@ -238,8 +241,7 @@ impl State {
         let mut complete = false;
         let mut count = 0;
         for (number, bytes) in records.into_iter().enumerate() {
-            let record =
-                codec::decode(Kind::SnapshotRecord, &bytes?).map_err(|error| LoadError::BadRecord { number, error })?;
+            let record = codec::decode_record(&bytes?).map_err(|error| LoadError::BadRecord { number, error })?;
             if complete || (number == 0) != matches!(record, Record::Header { .. }) {
                 return Err(LoadError::OutOfPlace { number }.into());
             }
@@ -282,6 +284,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             core.tombstones.insert(name, Tombstone { until });
         }
         Record::RemovedMembers(removed) => core.removed_members = removed,
+        Record::FeatureLevel(level) => core.feature_level = core.feature_level.max(level),
         Record::Graph(head) => {
             let begun =
                 Partial { head, nodes: Vec::new(), progress: Chunked::default(), instances: Chunked::default() };

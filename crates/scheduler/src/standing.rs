@@ -42,20 +42,20 @@ pub struct Standing {
     /// Until when it gets nothing, because it rejected too much in a row.
     pub quarantined_until: Option<Elapsed>,
     /// The newest assignment of which it rejected something: each counts once.
-    rejected: Fence,
+    pub(crate) rejected: Fence,
     /// How often in a row it was quarantined.
-    quarantines: u32,
+    pub(crate) quarantines: u32,
     /// Nodes that it would not run.
-    backoffs: BTreeMap<(GraphNo, NodeNo), Backoff>,
+    pub(crate) backoffs: BTreeMap<(GraphNo, NodeNo), Backoff>,
     /// Tools of which everything failed of late.
-    tools: BTreeMap<ToolNo, ToolStanding>,
+    pub(crate) tools: BTreeMap<ToolNo, ToolStanding>,
 }
 
 /// A node that a forager would not run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct Backoff {
-    rejects: u32,
-    until: Elapsed,
+pub(crate) struct Backoff {
+    pub(crate) rejects: u32,
+    pub(crate) until: Elapsed,
 }
 
 /// A tool of which everything failed of late at a forager.
@@ -66,9 +66,9 @@ pub struct ToolStanding {
     /// Until when the forager gets nothing of the tool.
     pub quarantined_until: Option<Elapsed>,
     /// The instance that failed last.
-    last: InstanceId,
+    pub(crate) last: InstanceId,
     /// How often in a row the tool was quarantined.
-    quarantines: u32,
+    pub(crate) quarantines: u32,
 }
 
 impl Standing {

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use antfarm_model::{
-    CostClass, Elapsed, Epoch, Fence, ForagerNo, GraphNo, LogIndex, Manifest, MemberId, Name, ToolNo, WallTime,
+    CostClass, Elapsed, Epoch, FeatureLevel, Fence, ForagerNo, GraphNo, LogIndex, Manifest, MemberId, Name, ToolNo,
+    WallTime,
 };
 
 use crate::entry::Position;
@@ -53,6 +54,7 @@ pub(crate) struct Tombstone {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Core {
     pub(crate) generation: u16,
+    pub(crate) feature_level: FeatureLevel,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -75,6 +77,7 @@ impl Core {
     pub(crate) fn empty(generation: u16) -> Self {
         Self {
             generation,
+            feature_level: FeatureLevel::V1,
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),

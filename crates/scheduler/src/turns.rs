@@ -1,14 +1,13 @@
 //! The round robin between the cost classes: who was served longest ago is served first.
 
 use antfarm_model::CostClass;
-use serde::{Deserialize, Serialize};
 
 /// The cost classes, the one that was served longest ago first.
 ///
 /// With k classes that could use an assignment, each gets at least every k-th one that it could use: whoever is passed
 /// over moves forward, and only who is served goes to the back.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Turns([CostClass; CostClass::ALL.len()]);
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Turns(pub(crate) [CostClass; CostClass::ALL.len()]);
 
 impl Default for Turns {
     fn default() -> Self {

@@ -7,6 +7,33 @@ use crate::Role;
 
 /// Cluster status as seen by the responding queen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ClusterStatus {
+    /// Members and progress.
+    #[serde(flatten)]
+    pub cluster: ClusterView,
+    /// The cluster's feature level.
+    #[serde(default = "first_level")]
+    pub feature_level: u16,
+    /// The version of each reachable member. Empty if the responding queen runs 0.1.0.
+    #[serde(default)]
+    pub versions: Vec<MemberVersion>,
+}
+
+/// The build that a member runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MemberVersion {
+    /// The member id.
+    pub id: u64,
+    /// Its Antfarm version.
+    pub version: String,
+    /// The highest feature level that it supports.
+    pub max_feature_level: u16,
+}
+
+/// The members and progress of a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Cluster))]
 pub struct ClusterView {
     /// The cluster id.
@@ -82,6 +109,21 @@ pub struct LocalStatus {
     pub applied_index: u64,
     /// Its wall clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
+    /// Its Antfarm version.
+    #[serde(default = "first_version")]
+    pub version: String,
+    /// The highest feature level that it supports.
+    #[serde(default = "first_level")]
+    pub max_feature_level: u16,
+}
+
+/// Only 0.1.0 omits its version and level.
+fn first_version() -> String {
+    "0.1.0".to_owned()
+}
+
+fn first_level() -> u16 {
+    antfarm_model::FeatureLevel::V1.0
 }
 
 /// The leadership fields of a [`LocalStatus`].
@@ -113,4 +155,14 @@ pub struct ChangedMember {
 pub struct Transferred {
     /// The new leader.
     pub leader: u64,
+}
+
+/// The outcome of a cluster upgrade.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Upgraded {
+    /// The feature level now.
+    pub feature_level: u16,
+    /// The level before this request.
+    pub previous_feature_level: u16,
 }

@@ -5,7 +5,7 @@ mod members;
 use std::time::Duration;
 
 use antfarm_client::Client;
-use antfarm_client::views::ClusterView;
+use antfarm_client::views::{ClusterStatus, ClusterView};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -21,7 +21,7 @@ const LOOKS: usize = 10;
 /// … and what it waits between two looks.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Look at the queens, add and remove some, and hand leadership over
+/// Show, add, remove and upgrade queens, and transfer leadership
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster.txt"))]
 pub(crate) struct Cluster {
@@ -36,6 +36,12 @@ enum Command {
     Promote(members::Promote),
     Remove(members::Remove),
     Transfer(Transfer),
+    /// Raise the feature level after all queens run the new version
+    ///
+    /// Enables the new version's features and storage formats. Older queens cannot run in the cluster afterwards, so this
+    /// rules out a rollback. Foragers and clients can be upgraded before or after.
+    #[command(after_long_help = include_str!("../help/cluster-upgrade.txt"))]
+    Upgrade,
 }
 
 /// Show the members, who leads, and how far each is
@@ -68,6 +74,14 @@ impl Cluster {
             Command::Add(add) => add.run(&client, global.timeout.to_std(), console).await,
             Command::Promote(promote) => promote.run(&client, console).await,
             Command::Remove(remove) => remove.run(&client, console).await,
+            Command::Upgrade => {
+                let upgraded = client.upgrade().await?;
+                console.result(&upgraded, || match (upgraded.previous_feature_level, upgraded.feature_level) {
+                    (from, to) if from == to => format!("the cluster is already at feature level {to}\n"),
+                    (from, to) => format!("feature level raised from {from} to {to}\n"),
+                })?;
+                Ok(Exit::Done)
+            }
             Command::Transfer(transfer) => {
                 let leader = client.transfer(transfer.to).await?;
                 console.result(&json!({"leader": leader}), || format!("queen {leader} leads\n"))?;
@@ -79,24 +93,24 @@ impl Cluster {
 
 impl Status {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut cluster = client.cluster().await?;
-        let committed = committed(&cluster);
+        let mut status = client.cluster_status().await?;
+        let committed = committed(&status.cluster);
         for _ in 1..LOOKS {
-            if !self.all || missing(&cluster, committed).is_empty() {
+            if !self.all || missing(&status.cluster, committed).is_empty() {
                 break;
             }
             tokio::time::sleep(LOOK_AGAIN).await;
-            cluster = client.cluster().await?;
+            status = client.cluster_status().await?;
         }
-        console.result(&cluster, || format!("{}\n{}", summary(&cluster), listing(&cluster)))?;
-        if cluster.leader.is_none() {
+        console.result(&status, || format!("{}\n{}", summary(&status), listing(&status)))?;
+        if status.cluster.leader.is_none() {
             console.say(
                 "nobody leads at this moment: an election takes less than a second, if a majority of the queens runs and \
                  they reach each other; ask again",
             );
             return Ok(Exit::Unknown);
         }
-        let missing = missing(&cluster, committed);
+        let missing = missing(&status.cluster, committed);
         if self.all && !missing.is_empty() {
             console.say(&format!("not all are there: {}", missing.join(", ")));
             return Ok(Exit::Unknown);
@@ -122,7 +136,17 @@ fn missing(cluster: &ClusterView, committed: u64) -> Vec<String> {
     why.collect()
 }
 
-fn summary(cluster: &ClusterView) -> String {
+fn feature_level(ClusterStatus { cluster, feature_level, versions }: &ClusterStatus) -> String {
+    match versions.iter().map(|member| member.max_feature_level).min() {
+        Some(common) if common > *feature_level && versions.len() == cluster.members.len() => {
+            format!("{feature_level} (`antfarm cluster upgrade` raises it to {common})")
+        }
+        Some(_) | None => feature_level.to_string(),
+    }
+}
+
+fn summary(status: &ClusterStatus) -> String {
+    let cluster = &status.cluster;
     let (ready, leader) = (&cluster.ready, cluster.leader);
     table::fields(&[
         ("cluster", cluster.cluster_id.clone()),
@@ -134,14 +158,16 @@ fn summary(cluster: &ClusterView) -> String {
         ("state", cluster.state_digest.clone()),
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),
         ("open", format!("{} attempts", cluster.open_attempts)),
+        ("level", feature_level(status)),
     ])
 }
 
-fn listing(cluster: &ClusterView) -> String {
-    let mut table = Table::new(&["member", "role", "http", "raft", "term", "log", "applied", "skew"]);
+fn listing(ClusterStatus { cluster, versions, .. }: &ClusterStatus) -> String {
+    let mut table = Table::new(&["member", "role", "http", "raft", "term", "log", "applied", "skew", "version"]);
     let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     for member in &cluster.members {
         let role = if member.reachable { member.role.clone() } else { "unreachable".to_owned() };
+        let version = versions.iter().find(|version| version.id == member.id);
         table.row([
             member.id.to_string(),
             role,
@@ -151,6 +177,7 @@ fn listing(cluster: &ClusterView) -> String {
             number(member.last_log_index),
             number(member.applied_index),
             member.clock_skew_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms")),
+            version.map_or_else(|| "-".to_owned(), |version| version.version.clone()),
         ]);
     }
     table.render()

@@ -2,7 +2,7 @@
 
 use antfarm_api::Role;
 use antfarm_api::requests::{ClusterQuery, NoQuery, Scope, TransferRequest};
-use antfarm_api::views::{ByClass, ClusterView, Transferred};
+use antfarm_api::views::{ByClass, ClusterStatus, ClusterView, Transferred};
 use antfarm_model::MemberId;
 use antfarm_replication::TransferError;
 use axum::Json;
@@ -21,7 +21,8 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
     if query.scope == Scope::Member {
         return Json(api.local_status(&status)).into_response();
     }
-    let (members, (applied, state_digest)) = tokio::join!(api.member_views(&status), api.digest.of(&api.shared));
+    let ((members, versions), (applied, state_digest)) =
+        tokio::join!(api.member_views(&status), api.digest.of(&api.shared));
     let (ready, open_attempts) =
         api.shared.replica.read(|state| (ByClass::new(|class| state.ready_count(class)), state.open_count() as u64));
     let lost_quorum = api.shared.replica.quorum_acked().is_some_and(|ago| ago > QUORUM_SILENT);
@@ -38,7 +39,8 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
         ready,
         open_attempts,
     };
-    Json(view).into_response()
+    let feature_level = api.shared.replica.read(|state| state.feature_level().0);
+    Json(ClusterStatus { cluster: view, feature_level, versions }).into_response()
 }
 
 /// Hands leadership over. Answered by the leader.

@@ -8,6 +8,7 @@ use antfarm_model::{Elapsed, ForagerNo};
 use antfarm_scheduler::{Command, Forager, Liveness, Now, Standing, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
+use axum::http::StatusCode;
 
 use super::Api;
 use super::ask::{Asked, page_limit};
@@ -58,6 +59,16 @@ pub(super) async fn undrain(
     query: Asked<NoQuery>,
 ) -> Result<Json<ForagerView>, Problem> {
     change(state, name, query, |forager| Command::Undrain { forager }).await
+}
+
+pub(super) async fn remove(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<StatusCode, Problem> {
+    let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
+    api.propose(Command::RemoveForager { forager }).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 async fn change(

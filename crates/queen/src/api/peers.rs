@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_api::Role;
-use antfarm_api::views::{LocalStatus, MemberView};
+use antfarm_api::views::{LocalStatus, MemberVersion, MemberView};
 use antfarm_model::MemberId;
 use antfarm_replication::{MemberStatus, ReplicaStatus};
 use futures_util::future::join_all;
@@ -31,20 +31,29 @@ impl Api {
             commit_index: status.commit_index.0,
             applied_index: status.applied_index.0,
             wall_ms: self.shared.env.wall_ms(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            max_feature_level: self.shared.replica.max_level().0,
         }
     }
 
     /// All members, asked at the same time.
-    pub(super) async fn member_views(&self, status: &ReplicaStatus) -> Vec<MemberView> {
+    pub(super) async fn member_views(&self, status: &ReplicaStatus) -> (Vec<MemberView>, Vec<MemberVersion>) {
         let views = status.members.iter().map(async |(id, member)| {
             let (said, skew) = if *id == status.member {
                 (Some(self.local_status(status)), Some(0))
             } else {
                 self.asked_member(*id, &member.member.http).await.unzip()
             };
-            member_view(status, *id, member, said.as_ref(), skew)
+            let view = member_view(status, *id, member, said.as_ref(), skew);
+            let version = said.map(|said| MemberVersion {
+                id: said.id,
+                version: said.version,
+                max_feature_level: said.max_feature_level,
+            });
+            (view, version)
         });
-        join_all(views).await
+        let (views, versions): (Vec<_>, Vec<_>) = join_all(views).await.into_iter().unzip();
+        (views, versions.into_iter().flatten().collect())
     }
 
     /// What another member says, and how far its clock was ahead when it was in the middle of saying so.

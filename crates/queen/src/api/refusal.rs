@@ -21,6 +21,7 @@ impl From<Refusal> for Problem {
             Refusal::UnknownGraph | Refusal::UnknownTool(_) | Refusal::UnknownForager | Refusal::UnknownInstance => {
                 Self::not_found(detail)
             }
+            Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::UploadIncomplete | Refusal::StaleEpoch { .. } => Self::outcome_unknown(),
             Refusal::GraphConflict(_)
@@ -40,6 +41,7 @@ impl From<Refusal> for Problem {
             | Refusal::WrongFence
             | Refusal::EndNotProven
             | Refusal::AlreadyDecided { .. }
+            | Refusal::ForagerNotLost(_)
             | Refusal::BacksOff
             | Refusal::ToolQuarantined => Self::conflict(detail),
         }

@@ -14,6 +14,7 @@ use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
     Api, attempts, cluster, decide, events, explain, foragers, graphs, health, members, nodes, results, submit, tools,
+    upgrade,
 };
 
 /// The longest body of a request that submits no graph.
@@ -60,6 +61,7 @@ fn handler(operation: Operation, graph_bytes: u64) -> (MethodRouter<Api>, Option
         Operation::ShowCluster => (on(method, cluster::show), None),
         Operation::PutMember => (on(method, members::put), proposed),
         Operation::RemoveMember => (on(method, members::delete), proposed),
+        Operation::UpgradeCluster => (on(method, upgrade::post), current),
         Operation::TransferLeadership => (on(method, cluster::transfer), current),
         Operation::ListGraphs => (on(method, graphs::list), current),
         Operation::SubmitGraph => (on(method, submit::submit), submitted),
@@ -79,6 +81,7 @@ fn handler(operation: Operation, graph_bytes: u64) -> (MethodRouter<Api>, Option
         Operation::ListForagers => (on(method, foragers::list), current),
         Operation::ShowForager => (on(method, foragers::show), current),
         Operation::DrainForager => (on(method, foragers::drain), current),
+        Operation::RemoveForager => (on(method, foragers::remove), current),
         Operation::UndrainForager => (on(method, foragers::undrain), current),
         Operation::ListTools => (on(method, tools::list), current),
         Operation::ShowTool => (on(method, tools::show), current),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_model::Epoch;
 use antfarm_replication::ProposeError;
-use antfarm_scheduler::{Entry, State};
+use antfarm_scheduler::{Command, Entry, State};
 
 use super::clock::{Clock, quorum_time};
 use crate::shared::Shared;
@@ -35,14 +35,16 @@ impl Context {
     /// Prepares a leadership in an epoch that a quorum has confirmed.
     ///
     /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then waits for an empty
-    /// barrier entry, which is applied after all of them.
+    /// barrier entry, which is applied after all of them. The first leader of a new cluster uses such an entry to set
+    /// the feature level.
     pub(super) async fn establish(shared: &Shared, epoch: Epoch, led_before: bool) -> Result<Self, EstablishError> {
         let replica = &shared.replica;
         let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };
         check_replica()?;
-        if led_before {
+        let raise = replica.pending_initial_level().map(|level| Command::RaiseFeatureLevel { level });
+        if led_before || raise.is_some() {
             let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
-            let entry = Entry { epoch, wall, elapsed, commands: Vec::new() };
+            let entry = Entry { epoch, wall, elapsed, commands: Vec::from_iter(raise) };
             let barrier = async { replica.propose(&entry).await?.await };
             tokio::time::timeout(BARRIER_TIMEOUT, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
         }

@@ -102,6 +102,13 @@ impl Leadership {
     }
 
     pub(super) fn on_request(&mut self, request: Request) {
+        // A command above the cluster's level must not reach the log: older members would stop at it.
+        let permitted =
+            self.context.read(|state| request.commands.iter().try_for_each(|command| state.permits(command)));
+        if let Err(refusal) = permitted {
+            let _ = request.answer.send(Ok(vec![Err(refusal); request.commands.len()])); // the client may be gone
+            return;
+        }
         self.proposals.queue(Item { commands: request.commands, origin: Origin::Client(request.answer) });
     }
 

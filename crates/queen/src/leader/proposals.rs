@@ -180,6 +180,8 @@ fn size_of_command(command: &Command) -> usize {
         | Command::RemoveGraph { .. }
         | Command::Drain { .. }
         | Command::Undrain { .. }
+        | Command::RaiseFeatureLevel { .. }
+        | Command::RemoveForager { .. }
         | Command::Suspect { .. }
         | Command::Trust { .. }
         | Command::Lose { .. }

@@ -7,7 +7,7 @@ use antfarm_client::views::{ClusterView, GraphView};
 use antfarm_client::{Answer, Ask, Client, ClientError, Problem};
 use antfarm_env::{Env, Net};
 use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, Manifest, Name};
+use antfarm_model::{CostClass, FeatureLevel, Manifest, Name};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle};
 use antfarm_replication::SystemRuntime;
 use antfarm_storage::{MemoryDisk, MemoryEngine};
@@ -49,6 +49,12 @@ pub(crate) fn raft(id: usize) -> String {
 impl Cluster {
     /// Starts that many queens, and waits until one leads and knows the tool `echo`.
     pub(crate) async fn of(number: usize, overrides: &[(&str, &str)]) -> Self {
+        Self::with_levels(&vec![FeatureLevel::LATEST; number], overrides).await
+    }
+
+    /// Like [`Cluster::of`], with one queen for each of these highest supported levels.
+    pub(crate) async fn with_levels(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
+        let number = levels.len();
         let network = MemoryNetwork::default();
         let (env, clocks) = (Env::new(Clocks::new()), Clocks::new());
         let overrides: Vec<(String, String)> =
@@ -64,7 +70,7 @@ impl Cluster {
             queens: (1..=number).map(|_| None).collect(),
         };
         for id in 1..=number {
-            cluster.start(id).await;
+            cluster.start_with_level(id, levels[id - 1]).await;
         }
         let manifest = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
         cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("a leader is elected");
@@ -109,13 +115,19 @@ impl Cluster {
 
     /// Starts a queen that does not run, with what it had stored.
     pub(crate) async fn start(&mut self, id: usize) {
+        self.start_with_level(id, FeatureLevel::LATEST).await;
+    }
+
+    /// Starts a stopped queen as a build that supports levels up to `level`.
+    pub(crate) async fn start_with_level(&mut self, id: usize, level: FeatureLevel) {
         let position = id - 1;
         let engine = Arc::new(self.engines[position].restart());
         self.engines[position] = engine.clone();
         let (disk, net) = (self.disks[position].clone(), Net::new(self.network.clone()));
         let config = self.configs[position].clone();
         let env = Env::new(self.clocks.clone());
-        let queen = Queen::start::<SystemRuntime>(env, self.env.clone(), engine, disk, net, config).await;
+        let queen =
+            Queen::start_with_max_level::<SystemRuntime>(env, self.env.clone(), engine, disk, net, config, level).await;
         self.queens[position] = Some(queen.expect("it starts"));
     }
 

@@ -18,4 +18,5 @@ mod registration;
 mod storage_failure;
 mod submissions;
 mod tools;
+mod upgrades;
 mod views;

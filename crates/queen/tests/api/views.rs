@@ -1,7 +1,7 @@
 //! The client's types have every field that queens answer with, and no other.
 
 use antfarm_client::views::{
-    AttemptPage, ClusterView, ExplanationView, ForagerPage, GraphPage, GraphView, JsonText, NodePage, NodeView,
+    AttemptPage, ClusterStatus, ExplanationView, ForagerPage, GraphPage, GraphView, JsonText, NodePage, NodeView,
     ToolPage,
 };
 use serde::Serialize;
@@ -28,7 +28,7 @@ async fn the_views_of_the_client_are_those_of_the_queens() {
     check::<AttemptPage>(&cluster, "/v1/graphs/g/nodes/a/attempts").await;
     check::<ForagerPage>(&cluster, "/v1/foragers").await;
     check::<ToolPage>(&cluster, "/v1/tools").await;
-    check::<ClusterView>(&cluster, "/v1/cluster").await;
+    check::<ClusterStatus>(&cluster, "/v1/cluster").await;
     let node: Value = read(&cluster.client(), "/v1/graphs/g/nodes/a").await.expect("it is there").json().expect("JSON");
     let typed: NodeView = serde_json::from_value(node).expect("it is one");
     assert_eq!(typed.args.as_ref().map(JsonText::as_str), Some(r#"{"x":1}"#));

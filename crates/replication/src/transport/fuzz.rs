@@ -34,6 +34,8 @@ fn requests_of_peers() {
         Request::SnapshotChunk(Bytes::from_static(b"part")),
         Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 4, crc: 5 }),
         Request::Life,
+        Request::SupportedLevel,
+        Request::InitialLevel(2),
         Request::Gone(StatementV1 { vote, last }),
         Request::HasRead(ReadV1 { upload: 5, applied: 300 }),
     ];
@@ -59,6 +61,8 @@ fn requests_of_peers() {
                 | Request::SnapshotEnd(_)
                 | Request::Life
                 | Request::Gone(_)
+                | Request::SupportedLevel
+                | Request::InitialLevel(_)
                 | Request::HasRead(_) => {}
             }
         });

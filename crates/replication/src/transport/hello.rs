@@ -15,8 +15,11 @@ use crate::transport::wire::Purpose;
 
 const MAGIC: [u8; 8] = *b"ANTFQUEN";
 
-/// The newest protocol version.
-const PROTOCOL: u16 = 1;
+/// The protocol version of long-lived connections, which every release accepts.
+pub(super) const PROTOCOL: u16 = 1;
+
+/// The newest protocol version that this build accepts.
+const NEWEST_PROTOCOL: u16 = 2;
 
 /// No honest greeting is longer.
 const MAX_BYTES: usize = 4 << 10;
@@ -93,6 +96,7 @@ pub(super) async fn greet(
     stream: Stream,
     to: MemberId,
     purpose: Purpose,
+    protocol: u16,
     identity: &Identity,
     disks: &PeerDisks,
     max_frame_bytes: usize,
@@ -101,7 +105,7 @@ pub(super) async fn greet(
     let mut reader = FrameReader::new(reader, MAX_BYTES);
     let hello = HelloV1 {
         magic: MAGIC,
-        protocol: PROTOCOL,
+        protocol,
         cluster: identity.cluster.clone(),
         from: identity.member,
         to,
@@ -148,8 +152,8 @@ pub(super) async fn receive(
 }
 
 async fn judge(hello: &HelloV1, identity: &Identity, disks: &PeerDisks) -> Result<(), Refusal> {
-    if hello.protocol != PROTOCOL {
-        return Err(Refusal::OtherProtocol { ours: PROTOCOL, theirs: hello.protocol });
+    if !(PROTOCOL..=NEWEST_PROTOCOL).contains(&hello.protocol) {
+        return Err(Refusal::OtherProtocol { ours: NEWEST_PROTOCOL, theirs: hello.protocol });
     }
     if hello.cluster != identity.cluster {
         return Err(Refusal::OtherCluster { ours: identity.cluster.clone(), theirs: hello.cluster.clone() });

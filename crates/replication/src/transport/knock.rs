@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use crate::codec::{self, Kind};
-use crate::transport::frame::write_frame;
-use crate::transport::hello::{self, ANYBODY, HandshakeError, Refusal};
+use crate::transport::hello::{ANYBODY, HandshakeError, Refusal};
 use crate::transport::peers::Context;
-use crate::transport::wire::{Purpose, Request, Response};
+use crate::transport::probe::call_once;
+use crate::transport::wire::{Request, Response};
 
 /// How long an answer may take.
 const WITHIN: Duration = Duration::from_secs(1);
@@ -36,12 +35,10 @@ pub(crate) async fn knock(context: &Context, address: &str) -> Door {
 }
 
 async fn ask(context: &Context, address: &str) -> Result<(), HandshakeError> {
-    let stream = context.net.connect(address).await?;
-    let greeted = hello::greet(stream, ANYBODY, Purpose::Probe, &context.identity, &context.disks, context.frame_bytes);
-    let mut connection = greeted.await?;
-    write_frame(&mut connection.writer, &codec::encode(Kind::Request, &Request::Status)).await?;
-    match codec::decode(Kind::Response, &connection.reader.next().await?) {
-        Ok(Response::Status(_)) => Ok(()),
-        Ok(_) | Err(_) => Err(io::Error::from(io::ErrorKind::InvalidData).into()),
+    let response = call_once(context, ANYBODY, address, &Request::Status).await?;
+    if matches!(response, Response::Status(_)) {
+        Ok(())
+    } else {
+        Err(io::Error::from(io::ErrorKind::InvalidData).into())
     }
 }

@@ -139,7 +139,7 @@ impl LaneTask {
     async fn attempt(&self) -> Result<Connection, HandshakeError> {
         let Context { net, identity, disks, frame_bytes, .. } = self.context.as_ref();
         let stream = net.connect(&self.address).await?;
-        hello::greet(stream, self.member, self.purpose, identity, disks, *frame_bytes).await
+        hello::greet(stream, self.member, self.purpose, hello::PROTOCOL, identity, disks, *frame_bytes).await
     }
 
     /// How long to wait after a failure; says so once per series of them.
@@ -247,6 +247,7 @@ mod tests {
         let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::new());
         let cluster = Name::new("ants").expect("it is a name");
         Arc::new(Context {
+            levels: crate::levels::Levels::new(antfarm_model::FeatureLevel::LATEST),
             net,
             identity: Identity { cluster, member: MemberId(member), disk: member },
             disks: PeerDisks::new(Arc::new(MemoryEngine::new()), removed.clone()),

@@ -11,6 +11,7 @@ use antfarm_storage::QueueLength;
 use tokio::sync::watch;
 
 use crate::identity::{Identity, PeerDisks};
+use crate::levels::Levels;
 use crate::membership::Removed;
 use crate::tasks::Tasks;
 use crate::transport::heard::Heard;
@@ -31,6 +32,7 @@ pub(crate) struct Context {
     pub(crate) refusals: Refusals,
     pub(crate) heard: Heard,
     pub(crate) links: Links,
+    pub(crate) levels: Levels,
 }
 
 /// The last member that refused this one for good, and why.

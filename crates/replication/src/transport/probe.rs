@@ -7,6 +7,7 @@ use antfarm_model::MemberId;
 use tokio::time::timeout;
 
 use crate::codec::{self, Kind};
+use crate::record::invalid;
 use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, HandshakeError};
 use crate::transport::peers::Context;
@@ -54,12 +55,23 @@ fn read(kind: io::ErrorKind) -> Finding {
 
 /// The term that was in the member's vote when the life of its process began.
 async fn ask(context: &Context, member: MemberId, address: &str) -> Result<u64, HandshakeError> {
-    let stream = context.net.connect(address).await?;
-    let greeted = hello::greet(stream, member, Purpose::Probe, &context.identity, &context.disks, context.frame_bytes);
-    let mut connection = greeted.await?;
-    write_frame(&mut connection.writer, &codec::encode(Kind::Request, &Request::Life)).await?;
-    match codec::decode(Kind::Response, &connection.reader.next().await?) {
-        Ok(Response::Life(life)) => Ok(life.began_after_term),
-        Ok(_) | Err(_) => Err(io::Error::from(io::ErrorKind::InvalidData).into()),
-    }
+    let Response::Life(life) = call_once(context, member, address, &Request::Life).await? else {
+        return Err(io::Error::from(io::ErrorKind::InvalidData).into());
+    };
+    Ok(life.began_after_term)
+}
+
+/// Sends one request over a new connection. The caller sets the timeout.
+pub(super) async fn call_once(
+    context: &Context,
+    member: MemberId,
+    address: &str,
+    request: &Request,
+) -> Result<Response, HandshakeError> {
+    let Context { net, identity, disks, frame_bytes, .. } = context;
+    let stream = net.connect(address).await?;
+    let mut connection =
+        hello::greet(stream, member, Purpose::Probe, request.protocol(), identity, disks, *frame_bytes).await?;
+    write_frame(&mut connection.writer, &codec::encode(Kind::Request, request)).await?;
+    Ok(codec::decode(Kind::Response, &connection.reader.next().await?).map_err(invalid)?)
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Listener, Stream};
-use antfarm_model::MemberId;
+use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_storage::{LogEngine, SnapshotFiles};
 use openraft::Raft;
 use openraft::raft::AppendEntriesResponse;
@@ -210,6 +210,13 @@ impl Handler {
                 Response::Transfer(convert::transfer_answer_to_wire(&answer))
             }
             Request::Status => Response::Status(self.status().await?),
+            Request::SupportedLevel => Response::SupportedLevel(self.context.levels.supported.0),
+            Request::InitialLevel(level) => {
+                if !self.status().await?.initialised {
+                    self.context.levels.set_initial(FeatureLevel(level));
+                }
+                Response::SupportedLevel(self.context.levels.supported.0)
+            }
             Request::Life => Response::Life(self.life),
             Request::Gone(statement) => {
                 // When the queue is full, so much has been stated that nothing is lost: peers state it again.

@@ -39,6 +39,17 @@ pub(crate) enum Request {
     Gone(StatementV1),
     /// Whether a graph was read ahead; [`Response::HasRead`] answers at once.
     HasRead(ReadV1),
+    /// Asks for the highest feature level that the receiver supports.
+    SupportedLevel,
+    /// Announces the level of a cluster that is being bootstrapped. The response is [`Response::SupportedLevel`].
+    InitialLevel(u16),
+}
+
+impl Request {
+    /// The protocol version that introduced this request.
+    pub(super) fn protocol(&self) -> u16 {
+        if matches!(self, Self::SupportedLevel | Self::InitialLevel(_)) { 2 } else { 1 }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +68,7 @@ pub(crate) enum Response {
     HasRead(bool),
     /// The snapshot is being installed still; the answer follows.
     Installing,
+    SupportedLevel(u16),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -201,6 +213,8 @@ mod tests {
         golden(Kind::Request, &Request::Gone(statement), &expect!["12 01 00 09 07 02 00 01 06 fb 2c 01"]);
         let read = ReadV1 { upload: 5, applied: 300 };
         golden(Kind::Request, &Request::HasRead(read), &expect!["12 01 00 0a 05 fb 2c 01"]);
+        golden(Kind::Request, &Request::SupportedLevel, &expect!["12 01 00 0b"]);
+        golden(Kind::Request, &Request::InitialLevel(2), &expect!["12 01 00 0c 02"]);
     }
 
     #[test]
@@ -241,5 +255,6 @@ mod tests {
         golden(Kind::Response, &Response::Life(life), &expect!["13 01 00 07 07"]);
         golden(Kind::Response, &Response::HasRead(true), &expect!["13 01 00 08 01"]);
         golden(Kind::Response, &Response::Installing, &expect!["13 01 00 09"]);
+        golden(Kind::Response, &Response::SupportedLevel(2), &expect!["13 01 00 0a 02"]);
     }
 }

@@ -38,6 +38,11 @@ impl Step<'_> {
             self.remember_for_a_while(forager);
             return;
         }
+        self.unregister(forager, name);
+    }
+
+    /// Removes a lost forager from the state and its indexes.
+    pub(super) fn unregister(&mut self, forager: ForagerNo, name: Name) {
         self.forgive(forager);
         self.set_tools(forager, BTreeSet::new());
         self.state.core.foragers.remove(&forager);

@@ -1,10 +1,9 @@
 //! A digest of the state out of the digests of its chunks, which are kept with them as long as they do not change.
 
-use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::{GraphHead, Record, node_records, records_before_graphs};
-use crate::codec::{self, Kind};
+use crate::codec;
 use crate::graph_record::GraphRecord;
 use crate::state::Core;
 
@@ -25,17 +24,17 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
         hash.finalize().into()
     }));
     hash.update((graph.progress.len() as u64).to_le_bytes());
-    graph.progress.digests(of_elements).for_each(|digest| hash.update(digest));
+    graph.progress.digests(|chunk| sha256(&codec::progress_bytes(chunk))).for_each(|digest| hash.update(digest));
     hash.update((graph.instances.len() as u64).to_le_bytes());
-    graph.instances.digests(of_elements).for_each(|digest| hash.update(digest));
+    graph.instances.digests(|chunk| sha256(&codec::instance_bytes(chunk))).for_each(|digest| hash.update(digest));
 }
 
 fn add_record(hash: &mut Sha256, record: &Record) {
-    let bytes = codec::encode(Kind::SnapshotRecord, record);
+    let bytes = codec::encode_record(record);
     hash.update((bytes.len() as u64).to_le_bytes());
     hash.update(&bytes);
 }
 
-fn of_elements<T: Serialize>(elements: &[T]) -> [u8; 32] {
-    Sha256::digest(antfarm_binary::encode(&elements)).into()
+fn sha256(bytes: &[u8]) -> [u8; 32] {
+    Sha256::digest(bytes).into()
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_fuzzing::Target;
-use antfarm_model::{Args, Elapsed, Epoch, Graph, Limits, LogIndex, Node, WallTime, document};
+use antfarm_model::{Args, Elapsed, Epoch, FeatureLevel, Graph, Limits, LogIndex, Node, WallTime, document};
 use antfarm_scheduler::{Command, Entry, GraphSource, LoadError, Position, Reply, State};
 
 use crate::farm::Farm;
@@ -30,7 +30,9 @@ fn commands() -> Vec<Command> {
     let graph = document::graph(GRAPH.as_bytes(), &Limits::default()).expect("a good graph");
     commands.push(Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into())));
     let farm = golden::farm();
+    commands.push(Command::RaiseFeatureLevel { level: FeatureLevel::LATEST });
     for forager in farm.state.foragers() {
+        commands.push(Command::RemoveForager { forager: forager.no });
         for (attempt, _) in forager.attempts() {
             commands.push(Command::Started { forager: forager.no, attempts: (*attempt).into() });
             commands.push(Command::Return { forager: forager.no, attempts: (*attempt).into() });

@@ -1,7 +1,7 @@
 //! Thousands of random histories: every invariant after every apply, replicas equal, snapshots as good as the log, ranges
 //! the same as their instances one after the other.
 
-use antfarm_model::{CostClass, EffectClass, ForagerNo, GraphNo, Incarnation, LogIndex, NodeNo, Span};
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo, Incarnation, LogIndex, NodeNo, Span};
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Attempts, Command, Decision, Entry, FailureKind, GraphSource, InFlight, InstanceId,
     Instances, LoadError, Position, RejectReason, State, Verdict, explain,
@@ -40,6 +40,8 @@ enum Happening {
     Pass(u16),
     Elect,
     Restart,
+    Upgrade,
+    RemoveForager(u8),
 }
 
 fn happening() -> impl Strategy<Value = Happening> {
@@ -62,6 +64,8 @@ fn happening() -> impl Strategy<Value = Happening> {
         2 => (0_u16..20_000).prop_map(H::Pass),
         1 => Just(H::Elect),
         1 => Just(H::Restart),
+        1 => Just(H::Upgrade),
+        1 => any::<u8>().prop_map(H::RemoveForager),
     ]
 }
 
@@ -184,6 +188,11 @@ impl History {
                 self.one_by_one.skip(position);
             }
             Happening::Restart => self.restart(),
+            Happening::Upgrade => self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]),
+            Happening::RemoveForager(who) => {
+                let Some((forager, _)) = self.forager(*who) else { return };
+                self.apply(vec![Command::RemoveForager { forager }]);
+            }
         }
     }
 

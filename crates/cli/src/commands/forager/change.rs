@@ -1,4 +1,4 @@
-//! `antfarm forager drain|undrain`.
+//! `antfarm forager drain|undrain|remove`.
 
 use antfarm_client::Client;
 use antfarm_client::views::ForagerView;
@@ -29,6 +29,24 @@ pub(super) struct Undrain {
     /// Foragers
     #[arg(required = true, value_name = "NAME")]
     names: Vec<String>,
+}
+
+/// Remove a lost forager from the list
+///
+/// Otherwise a lost forager is listed for seven days. If it comes back, it registers as a new forager and is not drained.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/forager-remove.txt"))]
+pub(super) struct Remove {
+    /// The forager
+    name: String,
+}
+
+impl Remove {
+    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        client.remove_forager(&self.name).await?;
+        console.result(&json!({"removed": self.name}), || format!("{} removed\n", self.name))?;
+        Ok(Exit::Done)
+    }
 }
 
 impl Drain {

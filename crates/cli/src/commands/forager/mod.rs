@@ -30,6 +30,7 @@ enum Command {
     Show(show::Show),
     Drain(change::Drain),
     Undrain(change::Undrain),
+    Remove(change::Remove),
 }
 
 impl Forager {
@@ -39,6 +40,7 @@ impl Forager {
             Command::List(list) => connection::with(global, async |client| list.run(&client, console).await),
             Command::Show(show) => connection::with(global, async |client| show.run(&client, console).await),
             Command::Drain(drain) => connection::with(global, async |client| drain.run(&client, console).await),
+            Command::Remove(remove) => connection::with(global, async |client| remove.run(&client, console).await),
             Command::Undrain(undrain) => connection::with(global, async |client| undrain.run(&client, console).await),
         }
     }

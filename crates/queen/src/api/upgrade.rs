@@ -1,0 +1,43 @@
+//! Raises the feature level once every member supports it.
+
+use antfarm_api::requests::NoQuery;
+use antfarm_api::views::Upgraded;
+use antfarm_model::FeatureLevel;
+use antfarm_replication::SupportedLevels;
+use antfarm_scheduler::Command;
+use axum::Json;
+use axum::extract::State;
+
+use super::Api;
+use super::ask::Asked;
+use super::problem::Problem;
+
+/// Runs on the leader. A learner that joins with an older build after the check stops at the new entry, which costs no vote.
+pub(super) async fn post(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Json<Upgraded>, Problem> {
+    let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
+    let level = target(previous, &api.shared.replica.supported_levels().await)?;
+    if level > previous {
+        api.propose(Command::RaiseFeatureLevel { level }).await?;
+        tracing::info!(from = previous.0, to = level.0, "feature level raised");
+    }
+    Ok(Json(Upgraded { feature_level: level.0, previous_feature_level: previous.0 }))
+}
+
+/// The highest level of any member, provided that all members support it.
+fn target(current: FeatureLevel, supported: &SupportedLevels) -> Result<FeatureLevel, Problem> {
+    let highest = supported.values().flatten().copied().fold(current, FeatureLevel::max);
+    let obstacles = supported.iter().filter_map(|(id, level)| match level {
+        None => Some(format!("queen {id} is unreachable")),
+        Some(level) if *level < highest => Some(format!("queen {id} supports only feature level {level}")),
+        Some(_) => None,
+    });
+    let obstacles: Vec<String> = obstacles.collect();
+    if highest == current || obstacles.is_empty() {
+        return Ok(highest);
+    }
+    Err(Problem::conflict(format!(
+        "cannot raise the feature level to {highest}: {}; start the new version on every queen, then run \
+         `antfarm cluster upgrade` again",
+        obstacles.join(", ")
+    )))
+}

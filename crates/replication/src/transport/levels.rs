@@ -1,0 +1,31 @@
+//! Requests about feature levels, which peers that run Antfarm 0.1.0 do not understand.
+//!
+//! Each request uses its own connection with protocol version 2. An older peer refuses that handshake and names its version,
+//! which tells it apart from an unreachable one.
+
+use std::time::Duration;
+
+use antfarm_model::{FeatureLevel, MemberId};
+use tokio::time::timeout;
+
+use crate::transport::hello::{HandshakeError, Refusal};
+use crate::transport::peers::Context;
+use crate::transport::probe::call_once;
+use crate::transport::wire::{Request, Response};
+
+/// Covers connecting, the handshake and the response.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Sends a level request and returns the highest level that the member supports, or `None` if it does not respond.
+pub(crate) async fn request_level(
+    context: &Context,
+    member: MemberId,
+    address: &str,
+    request: &Request,
+) -> Option<FeatureLevel> {
+    match timeout(TIMEOUT, call_once(context, member, address, request)).await.ok()? {
+        Ok(Response::SupportedLevel(level)) => Some(FeatureLevel(level)),
+        Err(HandshakeError::RefusedByPeer(Refusal::OtherProtocol { ours: 1, .. })) => Some(FeatureLevel::V1),
+        Ok(_) | Err(_) => None,
+    }
+}

@@ -1,0 +1,21 @@
+//! `RemoveForager`: removes a lost forager from the registry without waiting for its retention time.
+
+use antfarm_model::ForagerNo;
+
+use super::Answer;
+use super::step::Step;
+use crate::outcome::{Refusal, Reply};
+
+impl Step<'_> {
+    /// Only a lost forager can be removed: its lease has expired, so it has no open attempt and its name is free.
+    pub(super) fn remove_forager(&mut self, forager: ForagerNo) -> Answer {
+        let record = self.forager(forager)?;
+        let name = record.name.clone();
+        if !record.lost {
+            return Err(Refusal::ForagerNotLost(name));
+        }
+        self.remember(forager);
+        self.unregister(forager, name);
+        Ok(Reply::Done)
+    }
+}

@@ -1,0 +1,95 @@
+//! The feature level decides which commands are accepted and which format versions are written.
+
+use std::sync::Arc;
+
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, ForagerNo, Span, WallTime};
+use antfarm_scheduler::{CodecError, Command, Entry, GraphSource, LoadError, Refusal, Reply, State};
+
+use crate::farm::{Farm, name};
+use crate::golden;
+
+const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
+
+fn entry(commands: Vec<Command>) -> Entry {
+    Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands }
+}
+
+fn lose(farm: &mut Farm, forager: ForagerNo) {
+    farm.one(Command::Lose { forager, incarnation: farm.incarnation(forager) }).expect("it is registered");
+}
+
+#[test]
+fn a_newer_command_is_refused_until_the_level_is_raised() {
+    let mut farm = Farm::new();
+    let forager = farm.forager("f", 1, &[]);
+    lose(&mut farm, forager);
+    let remove = Command::RemoveForager { forager };
+    let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 };
+    assert!(refusal.to_string().contains("`antfarm cluster upgrade`"));
+    assert_eq!(farm.apply(vec![remove.clone(), RAISE, remove]), [Err(refusal), Ok(Reply::Done), Ok(Reply::Done)]);
+    assert!(farm.state.forager_named("f").is_none());
+}
+
+#[test]
+fn the_level_never_decreases() {
+    let mut farm = Farm::new();
+    farm.apply(vec![RAISE, RAISE, Command::RaiseFeatureLevel { level: FeatureLevel::V1 }]);
+    assert_eq!(farm.state.feature_level(), FeatureLevel::V2);
+}
+
+#[test]
+fn the_level_is_part_of_snapshots_and_digests() {
+    let (mut raised, mut unchanged) = (golden::farm(), golden::farm());
+    raised.apply(vec![RAISE]);
+    unchanged.apply(Vec::new());
+    assert_ne!(raised.state.snapshot().digest(), unchanged.state.snapshot().digest());
+    assert!(unchanged.state.snapshot().records().all(|record| record[1..3] == [1, 0]));
+    assert_eq!(raised.state.snapshot().records().nth(1), Some(vec![2, 2, 0, 0, 2]));
+    let loaded = State::load(raised.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
+    assert_eq!(loaded.feature_level(), FeatureLevel::V2);
+}
+
+#[test]
+fn version_2_entries_keep_their_bytes() {
+    let forager = ForagerNo(7);
+    let entry = entry(vec![RAISE, Command::RemoveForager { forager }, Command::Drain { forager }]);
+    assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 3, 1, 2, 2, 7, 0, 10, 7]);
+    assert_eq!(Entry::decode(&entry.encode()), Ok(entry));
+}
+
+#[test]
+fn an_unknown_version_is_an_error_wherever_it_appears() {
+    let unknown = CodecError::UnknownVersion { found: 3, known: 2 };
+    assert_eq!(Entry::decode(&[1, 3, 0]), Err(unknown.clone()));
+    let loaded = State::load([Ok::<_, LoadError>(vec![2, 3, 0])]);
+    assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: unknown.clone() }));
+    let check = |command| entry(vec![command]).check_supported(FeatureLevel::LATEST);
+    assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(3) }), Err(unknown));
+    for version in [2, 3] {
+        let bytes: Arc<[u8]> = [3, version, 0, 9].into();
+        let upload = |part| Command::Upload { upload: 1, part, bytes: bytes.clone(), parts: 2 };
+        for command in [Command::Submit(GraphSource::Inline(bytes.clone())), upload(0)] {
+            assert!(
+                matches!(check(command), Err(CodecError::UnknownVersion { found, .. }) if found == u16::from(version))
+            );
+        }
+        assert_eq!(check(upload(1)), Ok(()), "only the first part has a header");
+    }
+}
+
+#[test]
+fn only_a_lost_forager_is_removed_and_its_name_can_register_again() {
+    let mut farm = Farm::new();
+    farm.apply(vec![RAISE]);
+    let forager = farm.forager("f", 1, &["noop"]);
+    farm.submit("{id: g, nodes: {a: {tool: noop, pin: f}}}").expect("it is valid");
+    farm.work();
+    assert_eq!(farm.one(Command::RemoveForager { forager }), Err(Refusal::ForagerNotLost(name("f"))));
+    lose(&mut farm, forager);
+    assert_eq!(farm.one(Command::RemoveForager { forager }), Ok(Reply::Done));
+    assert_eq!(farm.one(Command::RemoveForager { forager }), Err(Refusal::UnknownForager));
+    farm.pass(Span::from_secs(60));
+    let again = farm.forager("f", 1, &["noop"]);
+    farm.work();
+    assert_eq!(farm.open(again).len(), 1, "the pinned node runs on the new registration");
+}

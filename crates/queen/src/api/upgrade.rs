@@ -36,7 +36,7 @@ fn target(current: FeatureLevel, supported: &SupportedLevels) -> Result<FeatureL
         return Ok(highest);
     }
     Err(Problem::conflict(format!(
-        "cannot raise the feature level to {highest}: {}; start the new version on every queen, then run \
+        "cannot raise the feature level to {highest}: {}; once every queen is up and runs the new version, run \
          `antfarm cluster upgrade` again",
         obstacles.join(", ")
     )))

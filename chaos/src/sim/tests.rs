@@ -94,11 +94,13 @@ fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
 }
 
 /// Seeds that violated something once, and the faults that it took.
-const ONCE_VIOLATED: [(u64, &[u64]); 10] = [
+const ONCE_VIOLATED: [(u64, &[u64]); 11] = [
     // S14: a queen showed fewer committed entries than she had applied.
     (43, &[]),
     // L1: a queen whose disk failed at a note went on as a zombie.
     (98, &[4, 7, 10]),
+    // L4: a duplicate registration left a connected forager suspect until the next election.
+    (507, &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 21, 23, 25, 26, 27, 28, 32, 33, 34, 35, 36]),
     // L7: a leader who was said to be isolated was not, from two newcomers with a vote.
     (206_177, &[4, 5, 6, 7, 11, 15, 16, 17, 18, 29]),
     // S16: a follower needed no snapshot, and its leader took for durable what only its memory had.

@@ -87,7 +87,10 @@ impl Foragers {
                 if self.sessions.of(forager).is_some_and(|session| session.incarnation != incarnation) {
                     self.detach(forager);
                 }
-                self.liveness.registered(forager, incarnation, self.now());
+                // A duplicate registration from a closed connection must not mark the live session as disconnected.
+                if self.sessions.of(forager).is_none() {
+                    self.liveness.registered(forager, incarnation, self.now());
+                }
                 let Some((hello, early_reports)) = pending else { return };
                 self.adopt(Session { id, forager, incarnation }, &hello);
                 for report in early_reports {

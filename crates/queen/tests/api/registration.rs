@@ -119,3 +119,20 @@ async fn what_a_forager_holds_unstarted_is_sent_again_or_taken_back() {
     assert_eq!((cancel.attempt, cancel.incarnation), (unknown, incarnation));
     assert_eq!(assigned(&mut again).await, assign);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_duplicate_registration_from_a_closed_connection_leaves_the_forager_ready() {
+    let cluster = Cluster::of(1, &SHORT_LEASE).await;
+    let (mut live, mut duplicate) = (Forager::connect(&cluster).await, Forager::connect(&cluster).await);
+    tick().await;
+    let hello = Hello { process: Some(7), ..hello("f") };
+    live.say(hello.clone()).await;
+    duplicate.say(hello).await;
+    drop(duplicate);
+    live.incarnation().await;
+    for _ in 0..200 {
+        live.beat().await;
+        tick().await;
+    }
+    assert_eq!(cluster.client().forager("f").await.expect("it is registered").state, "ready");
+}

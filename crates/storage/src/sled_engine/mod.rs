@@ -11,6 +11,7 @@ mod writer;
 #[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 mod tests;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -53,7 +54,9 @@ impl SledEngine {
     ) -> Result<QueuedEngine, StorageError> {
         EngineName::Sled.check(&SystemDisk, folder)?;
         let store = SledStore::open(folder)?;
-        let (view, write_number) = recovery::recover(&store)?;
+        // sled opens some damaged files and panics only when it reads a missing page. Recovery reads every live record.
+        let recovered = catch_unwind(AssertUnwindSafe(|| recovery::recover(&store)));
+        let (view, write_number) = recovered.map_err(|_| StorageError::damaged(folder, Damage::Engine))??;
         let acknowledged = Acknowledged::open(&SystemDisk, folder, write_number)?;
         let sync = replace(store.sync_file()?);
         let syncs = Arc::new(SyncTimer::default());

@@ -35,6 +35,11 @@ pub trait Environment: Send + Sync + 'static {
     fn run_blocking(&self, work: Work) {
         work();
     }
+
+    /// The bytes of memory that the process may use, if known. The limit can change at any time.
+    fn memory_limit(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// A cheap handle to the [`Environment`] of a process.
@@ -65,6 +70,11 @@ impl Env {
     /// A random number, uniform over all `u64`.
     pub fn random(&self) -> u64 {
         self.0.random()
+    }
+
+    /// The bytes of memory that the process may use, if known. Reads several small files.
+    pub fn memory_limit(&self) -> Option<u64> {
+        self.0.memory_limit()
     }
 
     /// A random duration below `bound`, to keep many from acting in the same moment.

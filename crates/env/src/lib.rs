@@ -4,6 +4,7 @@
 //! [`Net`]. A simulation hands them others, and one seed then decides everything.
 
 mod env;
+mod memory_limit;
 mod net;
 mod system;
 mod tcp;

@@ -46,6 +46,10 @@ impl Environment for SystemEnvironment {
     fn run_blocking(&self, work: Work) {
         self.runtime.spawn_blocking(work);
     }
+
+    fn memory_limit(&self) -> Option<u64> {
+        crate::memory_limit::current()
+    }
 }
 
 /// The system's clocks, for a process that has no runtime.

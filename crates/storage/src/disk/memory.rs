@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::StorageError;
 use crate::disk::atomic_write::folder_of;
-use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskWriter};
+use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskSpace, DiskWriter};
 
 /// A [`Disk`] in memory, for tests and simulation. Clones are the same disk.
 ///
@@ -26,6 +26,7 @@ struct Tree {
     locks: BTreeSet<PathBuf>,
     /// Counts crashes: open files and locks of before are void.
     life: u64,
+    space: Option<DiskSpace>,
 }
 
 type FileNo = usize;
@@ -83,6 +84,11 @@ impl MemoryDisk {
         Self::default()
     }
 
+    /// Sets what [`Disk::space`] returns. Writes neither change it nor are limited by it.
+    pub fn report_space(&self, space: DiskSpace) {
+        self.tree().space = Some(space);
+    }
+
     /// Cuts the power: only what was synced is left, and what is open becomes unusable.
     pub fn crash(&self) {
         let mut tree = self.tree();
@@ -122,6 +128,10 @@ impl Tree {
 }
 
 impl Disk for MemoryDisk {
+    fn space(&self, _: &Path) -> Option<DiskSpace> {
+        self.tree().space
+    }
+
     fn read(&self, path: &Path) -> Result<Vec<u8>, StorageError> {
         let tree = self.tree();
         let file = tree.find(path, "reading")?;

@@ -5,6 +5,7 @@ mod folder_lock;
 #[cfg(test)]
 mod hooked;
 mod memory;
+mod reserve;
 mod system;
 
 use std::path::Path;
@@ -17,6 +18,7 @@ pub use folder_lock::DataFolderLock;
 #[cfg(test)]
 pub(crate) use hooked::HookedDisk;
 pub use memory::MemoryDisk;
+pub use reserve::Reserve;
 pub use system::SystemDisk;
 
 /// Files and folders. Calls block; asynchronous callers use a thread for them.
@@ -61,6 +63,25 @@ pub trait Disk: Send + Sync + 'static {
     ///
     /// [`StorageError::Locked`] if anybody holds it, this process included.
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, StorageError>;
+
+    /// The space on the file system that holds a folder. `None` if it has no limit or does not report one.
+    fn space(&self, _folder: &Path) -> Option<DiskSpace> {
+        None
+    }
+
+    /// Makes a file of unspecified content take up this many bytes. A disk without a limit does nothing.
+    fn allocate(&self, _path: &Path, _bytes: u64) -> Result<(), StorageError> {
+        Ok(())
+    }
+}
+
+/// The size of a file system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// Used and free space together.
+    pub total_bytes: u64,
+    /// The space available to an unprivileged process.
+    pub free_bytes: u64,
 }
 
 /// A file that is being read.

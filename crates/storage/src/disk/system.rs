@@ -1,13 +1,16 @@
 //! The operating system's file system.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::io::Errno;
+
 use crate::StorageError;
 use crate::disk::atomic_write::folder_of;
-use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskWriter};
+use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskSpace, DiskWriter};
 
 /// The [`Disk`] of the operating system.
 #[derive(Debug, Clone, Copy, Default)]
@@ -90,6 +93,21 @@ impl Disk for SystemDisk {
             Err(TryLockError::WouldBlock) => Err(StorageError::Locked { path: path.to_owned() }),
             Err(TryLockError::Error(error)) => Err(StorageError::io(path, "locking", error)),
         }
+    }
+
+    fn space(&self, folder: &Path) -> Option<DiskSpace> {
+        let found = statvfs(folder).ok().filter(|found| found.f_blocks > 0)?;
+        let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+        Some(DiskSpace { total_bytes: bytes(found.f_blocks), free_bytes: bytes(found.f_bavail) })
+    }
+
+    fn allocate(&self, path: &Path, bytes: u64) -> Result<(), StorageError> {
+        let file = OpenOptions::new().write(true).create(true).truncate(false).open(path);
+        let allocated = file.and_then(|mut file| match fallocate(&file, FallocateFlags::empty(), 0, bytes) {
+            Err(Errno::OPNOTSUPP) => io::copy(&mut io::repeat(0).take(bytes), &mut file).map(drop),
+            other => Ok(other?),
+        });
+        allocated.map_err(|error| StorageError::io(path, "allocating", error))
     }
 }
 

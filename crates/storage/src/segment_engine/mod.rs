@@ -40,6 +40,8 @@ use crate::segment_engine::places::Places;
 use crate::segment_engine::writer::{SEGMENT_BYTES, Writer};
 use crate::sync_times::SyncTimer;
 
+const MIN_SEGMENTS_PER_DISK: u64 = 64;
+
 /// The engine on segmented append-only files.
 #[derive(Debug, Clone, Copy)]
 pub struct SegmentEngine;
@@ -50,7 +52,10 @@ impl SegmentEngine {
     /// [`StorageError::Locked`] when another process has it, [`StorageError::OtherEngine`] when another engine wrote it,
     /// [`StorageError::Damaged`] when it cannot be trusted.
     pub fn open(disk: Arc<dyn Disk>, folder: &Path) -> Result<QueuedEngine, StorageError> {
-        Self::open_with(disk, folder, SEGMENT_BYTES, QueuedEngine::on_a_thread)
+        disk.create_folders(folder)?;
+        // A purge frees only whole segments, so a small disk needs small ones.
+        let share = disk.space(folder).map_or(u64::MAX, |space| space.total_bytes / MIN_SEGMENTS_PER_DISK);
+        Self::open_with(disk, folder, SEGMENT_BYTES.min(share), QueuedEngine::on_a_thread)
     }
 
     /// As [`SegmentEngine::open`], without a thread: for simulation, and for tests that decide what is written together.

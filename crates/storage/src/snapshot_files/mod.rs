@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::StorageError;
-use crate::disk::Disk;
+use crate::disk::{Disk, DiskSpace};
 
 pub use reader::SnapshotReader;
 pub use writer::SnapshotWriter;
@@ -81,6 +81,16 @@ impl SnapshotFiles {
         SnapshotReader::open(self.disk.as_ref(), snapshot)
     }
 
+    /// Removes all snapshots but the latest, to free space. Readers that have one open can finish.
+    pub fn remove_older(&self) -> Result<(), StorageError> {
+        self.keep_newest(1)
+    }
+
+    /// The space on the disk that holds the snapshots, if known.
+    pub fn space(&self) -> Option<DiskSpace> {
+        self.disk.space(&self.folder)
+    }
+
     /// All snapshots, the oldest first.
     fn all(&self) -> Result<Vec<SnapshotFile>, StorageError> {
         let names = self.disk.list(&self.folder)?;
@@ -98,8 +108,12 @@ impl SnapshotFiles {
     }
 
     fn prune(&self) -> Result<(), StorageError> {
+        self.keep_newest(KEPT)
+    }
+
+    fn keep_newest(&self, number: usize) -> Result<(), StorageError> {
         let all = self.all()?;
-        for old in &all[..all.len().saturating_sub(KEPT)] {
+        for old in &all[..all.len().saturating_sub(number)] {
             match self.disk.remove(&old.path) {
                 // Another writer that finished at the same time may have removed it.
                 Err(error) if !error.is_not_found() => return Err(error),

@@ -1,0 +1,74 @@
+//! A file that sets disk space aside, so that its owner can still start and write after the disk has filled up.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::StorageError;
+use crate::disk::{Disk, DiskSpace};
+
+/// The size of the reserve, unless that is more than a sixteenth of the disk.
+const MAX_BYTES: u64 = 16 << 20;
+
+/// The file `reserve` in a data folder. It holds no data.
+pub struct Reserve {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+    /// This process has allocated the file. One left by an earlier process may be incomplete.
+    allocated: bool,
+}
+
+impl Reserve {
+    /// The reserve of a folder that exists.
+    pub fn new(disk: Arc<dyn Disk>, folder: &Path) -> Self {
+        Self { disk, path: folder.join("reserve"), allocated: false }
+    }
+
+    /// Removes the file if less than half its size is free on the disk. Returns whether it did.
+    pub fn release_if_full(&mut self, space: DiskSpace) -> Result<bool, StorageError> {
+        if space.free_bytes >= size(space) / 2 || !self.disk.exists(&self.path)? {
+            return Ok(false);
+        }
+        self.allocated = false;
+        self.disk.remove(&self.path)?;
+        Ok(true)
+    }
+
+    /// Allocates the file if at least twice its size is free.
+    pub fn allocate_if_room(&mut self, space: DiskSpace) -> Result<(), StorageError> {
+        if !self.allocated && space.free_bytes >= 2 * size(space) {
+            self.disk.allocate(&self.path, size(space))?;
+            self.allocated = true;
+        }
+        Ok(())
+    }
+}
+
+fn size(space: DiskSpace) -> u64 {
+    MAX_BYTES.min(space.total_bytes / 16)
+}
+
+impl std::fmt::Debug for Reserve {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Reserve").field("path", &self.path).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::MetadataExt;
+
+    use super::*;
+    use crate::SystemDisk;
+
+    #[test]
+    fn the_reserve_takes_real_blocks_until_the_disk_is_full() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let mut reserve = Reserve::new(Arc::new(SystemDisk), folder.path());
+        let mut exists_at = |free_kib: u64| {
+            let space = DiskSpace { total_bytes: 1 << 20, free_bytes: free_kib << 10 };
+            reserve.release_if_full(space).and_then(|_| reserve.allocate_if_room(space)).expect("the disk works");
+            std::fs::metadata(&reserve.path).is_ok_and(|file| file.blocks() * 512 >= 64 << 10)
+        };
+        assert_eq!([0, 127, 128, 32, 31, 95, 128].map(&mut exists_at), [false, false, true, true, false, false, true]);
+    }
+}

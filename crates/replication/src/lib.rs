@@ -5,7 +5,9 @@
 //! frames over a [`Net`](antfarm_env::Net). `DESIGN.md` beside this crate tells what is durable when.
 
 mod bootstrap;
+mod checkpoints;
 mod codec;
+mod compaction;
 mod config;
 mod core;
 mod disk_watch;
@@ -43,6 +45,8 @@ use {openraft_macros as _, openraft_rt as _};
 
 /// What a replica shows of its queues.
 pub use antfarm_storage::QueueLength;
+pub use checkpoints::Checkpoints;
+pub use compaction::{Compaction, StorageUsage};
 pub use config::{InvalidConfig, ReplicaConfig};
 pub use durations::Timed;
 pub use error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};

@@ -13,8 +13,11 @@ use antfarm_storage::{Disk, LogEngine, QueueLength};
 use openraft::AsyncRuntime;
 use tokio::sync::watch;
 
+use crate::checkpoints::Checkpoints;
+use crate::compaction::Compaction;
 use crate::config::ReplicaConfig;
 use crate::core::{Core, Proposal};
+use crate::disk_watch::DiskWatch;
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};
 use crate::feed::{Feed, Outcomes};
 use crate::levels::SupportedLevels;
@@ -27,8 +30,11 @@ use crate::succession::ElectionCause;
 /// A running replica. All clones are one replica; it stops by [`Replica::shutdown`] or by itself ([`Replica::failed`]).
 #[derive(Clone)]
 pub struct Replica {
-    core: Arc<dyn Core>,
-    feed: Feed,
+    pub(crate) core: Arc<dyn Core>,
+    pub(crate) feed: Feed,
+    pub(crate) compaction: Compaction,
+    pub(crate) checkpoints: Checkpoints,
+    pub(crate) disk_watch: DiskWatch,
 }
 
 /// A leadership that is certain: a quorum confirmed it, and everything before it is applied.
@@ -73,9 +79,7 @@ impl Replica {
         snapshots: &Path,
         max_level: FeatureLevel,
     ) -> Result<Self, StartError> {
-        let (core, feed) =
-            crate::start::start(Hooks::of::<R>(), (config, max_level), env, net, engine, disk, snapshots).await?;
-        Ok(Self { core, feed })
+        crate::start::start(Hooks::of::<R>(), (config, max_level), env, net, engine, disk, snapshots).await
     }
 
     /// Looks at the state. `f` must be short: entries are not applied meanwhile.
@@ -142,6 +146,21 @@ impl Replica {
     /// What there is to show.
     pub fn status(&self) -> ReplicaStatus {
         self.core.status()
+    }
+
+    /// Its disk usage, and the means to reduce it.
+    pub fn compaction(&self) -> &Compaction {
+        &self.compaction
+    }
+
+    /// Digests of its state, for comparison with other replicas.
+    pub fn checkpoints(&self) -> &Checkpoints {
+        &self.checkpoints
+    }
+
+    /// For how long writes to the log have been waiting without any of them becoming durable.
+    pub fn disk_stalled_for(&self) -> Duration {
+        self.disk_watch.still_for()
     }
 
     /// How much waits in its queues.

@@ -4,8 +4,6 @@
 //! with checksums of its own.
 
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use antfarm_env::Env;
 use antfarm_scheduler::{LoadError, Snapshot, State};
@@ -14,6 +12,7 @@ use openraft::RaftSnapshotBuilder;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, Kind};
+use crate::compaction::Compaction;
 use crate::durations::Durations;
 use crate::record::{LogIdV1, StoredMembershipV1, invalid};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
@@ -24,6 +23,8 @@ pub(crate) enum SnapshotContent {
     File(SnapshotFile),
     /// One that a peer has sent: whole and verified, but not among the files before it is installed.
     Received(Box<SnapshotWriter>),
+    /// Nothing was written, for lack of disk space.
+    Skipped,
 }
 
 /// A snapshot with its meta data, as openraft names it.
@@ -62,16 +63,20 @@ pub(crate) fn begin(files: &SnapshotFiles, meta: &SnapshotMeta) -> io::Result<Sn
     files.begin(index, &head).map_err(io::Error::other)
 }
 
-/// Opens a file and reads its description.
+/// Opens a file and reads its description. If a newer snapshot has just replaced the file, opens that one.
 pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(SnapshotMeta, SnapshotReader)> {
-    let reader = files.load(file).map_err(io::Error::other)?;
+    let reader = match files.load(file) {
+        Err(error) if error.is_not_found() => files.latest().and_then(|latest| files.load(&latest.ok_or(error)?)),
+        other => other,
+    };
+    let reader = reader.map_err(io::Error::other)?;
     let head: SnapshotHead = codec::decode(Kind::SnapshotHead, reader.meta()).map_err(invalid)?;
     Ok((head.try_into()?, reader))
 }
 
 /// Reads the state in a file, and how many bytes it takes there.
 pub(crate) fn read_state(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(State, u64)> {
-    let (_, reader) = open(files, file)?;
+    let reader = files.load(file).map_err(io::Error::other)?;
     let mut records = Records { reader, rest: Vec::new(), position: 0, bytes: 0 };
     let all = std::iter::from_fn(|| records.next().map_err(Unreadable).transpose());
     let state = State::load(all).map_err(|Unreadable(error)| error)?;
@@ -135,6 +140,12 @@ impl Records {
 
 const LENGTH_BYTES: usize = 4;
 
+/// With this much free space besides a multiple of the state, snapshots are written without further checks.
+const AMPLE_BYTES: u64 = 1 << 30;
+
+/// The space that a snapshot must leave for the log.
+const SPARE_BYTES: u64 = 512 << 10;
+
 /// Writes a copy of the state to a file while entries are applied to the original.
 pub(crate) struct SnapshotBuilder {
     pub(crate) files: SnapshotFiles,
@@ -142,8 +153,7 @@ pub(crate) struct SnapshotBuilder {
     pub(crate) state: Option<Snapshot>,
     pub(crate) last: Option<LogId>,
     pub(crate) membership: StoredMembership,
-    /// Where to tell how large the snapshot became.
-    pub(crate) bytes: Arc<AtomicU64>,
+    pub(crate) compaction: Compaction,
     pub(crate) env: Env,
     pub(crate) times: Durations,
 }
@@ -153,27 +163,49 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<RaftSnapshot> {
         let meta = SnapshotMeta { last_log_id: self.last, last_membership: self.membership.clone() };
-        let writer = begin(&self.files, &meta)?;
         let state = self.state.take().ok_or_else(|| io::Error::other("a builder writes one snapshot"))?;
         let began = self.env.monotonic();
+        let (files, compaction, head) = (self.files.clone(), self.compaction.clone(), meta.clone());
         // The copy is dropped there, too: what was changed meanwhile is then freed.
-        let (file, written) = self.env.blocking(move || write(&state, writer)).await?;
+        let written = self.env.blocking(move || write_if_room(&files, &head, &state, &compaction)).await?;
         let took = self.env.monotonic().saturating_sub(began);
+        self.compaction.on_snapshot_ended(written.as_ref().map(|(_, bytes)| *bytes), took);
+        let Some((file, bytes)) = written else {
+            // An error would stop the replica. openraft ignores a snapshot that is not newer than the one it has.
+            return Ok(RaftSnapshot { meta: SnapshotMeta::default(), snapshot: SnapshotContent::Skipped });
+        };
         self.times.add(took);
-        self.bytes.store(written, Ordering::Relaxed);
-        tracing::info!(index = file.index, bytes = written, ms = took.as_millis(), "snapshot written");
+        tracing::info!(index = file.index, bytes, ms = took.as_millis(), "snapshot written");
         Ok(RaftSnapshot { meta, snapshot: SnapshotContent::File(file) })
     }
 }
 
-/// Writes all records of a state, and tells how many bytes they took.
-fn write(state: &Snapshot, mut writer: SnapshotWriter) -> io::Result<(SnapshotFile, u64)> {
-    let mut written = 0;
+/// Writes a snapshot and returns its size, unless it would fill the disk. Keeps no older one if space is scarce.
+fn write_if_room(
+    files: &SnapshotFiles,
+    meta: &SnapshotMeta,
+    state: &Snapshot,
+    compaction: &Compaction,
+) -> io::Result<Option<(SnapshotFile, u64)>> {
+    let is_scarce = files.space().is_some_and(|space| space.free_bytes < 4 * state.bytes() as u64 + AMPLE_BYTES);
+    if is_scarce {
+        files.remove_older().map_err(io::Error::other)?;
+        let bytes: u64 = state.records().map(|record| (LENGTH_BYTES + record.len()) as u64).sum();
+        if files.space().is_some_and(|space| space.free_bytes < bytes + bytes / 64 + SPARE_BYTES) {
+            return Ok(None);
+        }
+    }
+    let (mut writer, mut written) = (begin(files, meta)?, 0);
     for record in state.records() {
         let length = u32::try_from(record.len()).map_err(invalid)?;
         writer.write(&length.to_le_bytes()).map_err(io::Error::other)?;
         writer.write(&record).map_err(io::Error::other)?;
         written += (LENGTH_BYTES + record.len()) as u64;
+        compaction.record(|usage| usage.partial_bytes = written);
     }
-    Ok((writer.finish().map_err(io::Error::other)?, written))
+    let file = writer.finish().map_err(io::Error::other)?;
+    if is_scarce {
+        files.remove_older().map_err(io::Error::other)?;
+    }
+    Ok(Some((file, written)))
 }

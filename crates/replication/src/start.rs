@@ -13,7 +13,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::bootstrap::{Bootstrap, Joining};
 use crate::config::ReplicaConfig;
-use crate::core::{BoxFuture, Core, RaftCore, watch_metrics};
+use crate::core::{BoxFuture, RaftCore, watch_metrics};
 use crate::disk_watch::DiskWatch;
 use crate::error::StartError;
 use crate::feed::Feed;
@@ -23,6 +23,7 @@ use crate::log_store::LogStore;
 use crate::membership::{Removed, expelled};
 use crate::metrics::Metrics;
 use crate::record::decode_vote;
+use crate::replica::Replica;
 use crate::runtime::Hooks;
 use crate::state_machine::StateMachine;
 use crate::status::Leadership;
@@ -32,9 +33,7 @@ use crate::transport::{self, Context, Gate, Handler, Heard, LifeV1, Links, Netwo
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
 
-type Started = (Arc<dyn Core>, Feed);
-
-/// Starts a replica; [`Replica::start`](crate::Replica::start) says what is true when this returns.
+/// Starts a replica; [`Replica::start`] says what is true when this returns.
 ///
 /// Boxed, not generic and never inlined, so that openraft is compiled in this crate only.
 #[inline(never)]
@@ -46,7 +45,7 @@ pub(crate) fn start(
     engine: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     snapshots: &Path,
-) -> BoxFuture<'_, Result<Started, StartError>> {
+) -> BoxFuture<'_, Result<Replica, StartError>> {
     Box::pin(hooks.scope(assemble(config, max_level, env, net, engine, disk, snapshots)))
 }
 
@@ -58,7 +57,7 @@ async fn assemble(
     engine: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     snapshots: &Path,
-) -> Result<Started, StartError> {
+) -> Result<Replica, StartError> {
     config.check()?;
     let raft_config = Arc::new(config.to_openraft()?);
     let failure = watch::Sender::new(None);
@@ -97,6 +96,7 @@ async fn assemble(
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
     let machine = StateMachine::new(feed.clone(), files.clone(), env, floor, removed.clone(), supported);
     let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
+    let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
     let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
     let listener = net.listen(&config.raft_listen).await;
@@ -104,6 +104,7 @@ async fn assemble(
     let metrics = Metrics::new(config.member, raft.metrics());
     gate.follow(metrics.clone());
     raft.run();
+    tasks.spawn(compaction.clone().run(raft.clone(), metrics.clone()));
 
     let core = RaftCore {
         raft: raft.clone(),
@@ -126,7 +127,7 @@ async fn assemble(
     };
     let hints = (core.leadership.clone(), core.members.clone());
     tasks.spawn(watch_metrics(metrics, still.subscribe(), hints, core.failure.clone()));
-    tasks.spawn(disk_watch.run(core.config.standstill(), still));
+    tasks.spawn(disk_watch.clone().run(core.config.standstill(), still));
     let (statements, heard) = mpsc::channel(succession::MAX_UNHEARD);
     let succession = Succession::new(
         context.clone(),
@@ -151,7 +152,7 @@ async fn assemble(
     };
     tasks.spawn(transport::serve(listener, Arc::new(handler)));
     begin(&core);
-    Ok((Arc::new(core), feed))
+    Ok(Replica { core: Arc::new(core), feed, compaction, checkpoints, disk_watch })
 }
 
 /// Lets the cluster begin in the background, or joins it, if that has not happened yet; and watches for the end of this

@@ -1,8 +1,6 @@
 //! openraft's state machine: applies entries to the [`Feed`], answers everybody, decides when a snapshot is due.
 
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_env::Env;
@@ -14,6 +12,8 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 
+use crate::checkpoints::Checkpoints;
+use crate::compaction::Compaction;
 use crate::drafts::Drafting;
 use crate::durations::Durations;
 use crate::feed::Feed;
@@ -38,8 +38,8 @@ pub(crate) struct StateMachine {
     supported: FeatureLevel,
     /// Bytes of entries applied since the last snapshot was begun.
     since_snapshot: u64,
-    /// Size of the last snapshot.
-    snapshot_bytes: Arc<AtomicU64>,
+    pub(crate) compaction: Compaction,
+    pub(crate) checkpoints: Checkpoints,
     snapshots: Durations,
     /// For how long other entries were held up: by the application of one, and by the copy of the state for a snapshot.
     stalls: Durations,
@@ -57,6 +57,8 @@ impl StateMachine {
     ) -> Self {
         Self {
             drafting: Drafting::new(env.clone(), feed.clone()),
+            compaction: Compaction::new(env.clone(), files.clone()),
+            checkpoints: Checkpoints::new(env.clone(), feed.clone()),
             feed,
             files,
             env,
@@ -66,7 +68,6 @@ impl StateMachine {
             removed,
             supported,
             since_snapshot: 0,
-            snapshot_bytes: Arc::default(),
             snapshots: Durations::default(),
             stalls: Durations::default(),
         }
@@ -104,6 +105,8 @@ impl StateMachine {
                 let mut drafts = self.drafting.drafts_for(&entry).await;
                 let waited = self.env.monotonic().saturating_sub(began);
                 let (outcome, removed) = self.feed.apply(position, &entry, &mut drafts);
+                self.compaction.record(|usage| usage.applied_bytes += bytes.len() as u64);
+                self.checkpoints.on_applied(entry.elapsed);
                 self.drafting.follow(position.index, &entry);
                 self.held_up(began, if waited > LONG { "a graph was being read" } else { "an entry was applied" });
                 if !removed.is_empty() {
@@ -162,11 +165,11 @@ impl StateMachine {
 
     /// Whether the log has outgrown the state, so that a snapshot costs no more than the log that it replaces.
     fn snapshot_is_due(&self) -> bool {
-        planted(Bug::PurgedAtOnce)
-            || self.since_snapshot > self.floor_bytes.max(self.snapshot_bytes.load(Ordering::Relaxed))
+        planted(Bug::PurgedAtOnce) || self.since_snapshot > self.floor_bytes.max(self.compaction.usage().snapshot_bytes)
     }
 
     fn builder(&mut self) -> SnapshotBuilder {
+        self.compaction.on_snapshot_started();
         self.since_snapshot = 0;
         let began = self.env.monotonic();
         let state = self.feed.read(antfarm_scheduler::State::snapshot);
@@ -176,7 +179,7 @@ impl StateMachine {
             state: Some(state),
             last: self.last,
             membership: self.membership.clone(),
-            bytes: self.snapshot_bytes.clone(),
+            compaction: self.compaction.clone(),
             env: self.env.clone(),
             times: self.snapshots.clone(),
         }
@@ -208,7 +211,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
-        (force || self.snapshot_is_due()).then(|| self.builder())
+        (force || self.compaction.is_snapshot_requested() || self.snapshot_is_due()).then(|| self.builder())
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
@@ -218,6 +221,7 @@ impl RaftStateMachine<Types> for StateMachine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, content: SnapshotContent) -> io::Result<()> {
         let file = match content {
             SnapshotContent::File(file) => file,
+            SnapshotContent::Skipped => return Err(io::Error::other("a skipped snapshot cannot be installed")),
             SnapshotContent::Received(writer) => {
                 let last = meta.last_log_id.map_or(0, |last| last.index);
                 tracing::debug!(last, "a snapshot of another member takes the place of the state");
@@ -240,7 +244,7 @@ impl RaftStateMachine<Types> for StateMachine {
         self.last = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.since_snapshot = 0;
-        self.snapshot_bytes.store(bytes, Ordering::Relaxed);
+        self.compaction.record(|usage| usage.snapshot_bytes = bytes);
         Ok(())
     }
 

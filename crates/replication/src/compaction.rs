@@ -1,0 +1,135 @@
+//! Frees disk space on request: writes a snapshot early and purges the whole log behind it.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::LogIndex;
+use antfarm_storage::{SnapshotFiles, StorageError};
+use openraft::Raft;
+use tokio::sync::Notify;
+
+use crate::metrics::Metrics;
+use crate::state_machine::StateMachine;
+use crate::types::Types;
+
+/// The pause before a requested snapshot, as a multiple of the time that the previous one took.
+const PAUSE_FACTOR: u32 = 2;
+
+/// The additional pause after a snapshot that did not fit on the disk.
+const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
+
+/// Tracks what a replica writes to its disk, and takes requests to compact it. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Compaction(Arc<Inner>);
+
+/// Sizes from which a queen works out how much disk it needs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StorageUsage {
+    /// All entries that this process has applied.
+    pub applied_bytes: u64,
+    /// The latest complete snapshot.
+    pub snapshot_bytes: u64,
+    /// The written part of a snapshot in progress.
+    pub partial_bytes: u64,
+}
+
+#[derive(Debug)]
+struct Inner {
+    env: Env,
+    files: SnapshotFiles,
+    requests: Notify,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    usage: StorageUsage,
+    snapshot_requested: bool,
+    /// No snapshot is requested before this monotonic time.
+    not_before: Duration,
+    no_room: bool,
+}
+
+impl Compaction {
+    pub(crate) fn new(env: Env, files: SnapshotFiles) -> Self {
+        Self(Arc::new(Inner { env, files, requests: Notify::new(), progress: Mutex::default() }))
+    }
+
+    /// The current sizes.
+    pub fn usage(&self) -> StorageUsage {
+        self.progress().usage
+    }
+
+    /// Starts the next step, a snapshot or a purge. Repeat the request for as long as space is wanted.
+    ///
+    /// The purge ignores `entries_kept`, so a follower that lags needs a snapshot.
+    pub fn request(&self) {
+        self.0.requests.notify_one();
+    }
+
+    /// Removes all snapshots but the latest. Blocks.
+    pub fn remove_older_snapshots(&self) -> Result<(), StorageError> {
+        self.0.files.remove_older()
+    }
+
+    /// Serves requests until Raft stops.
+    pub(crate) async fn run(self, raft: Raft<Types, StateMachine>, metrics: Metrics) {
+        let mut purge_requested = LogIndex(0);
+        loop {
+            self.0.requests.notified().await;
+            let status = metrics.status();
+            let step = if status.snapshot_index > status.purged_index.max(purge_requested) {
+                purge_requested = status.snapshot_index;
+                raft.trigger().purge_log(purge_requested.0).await
+            } else if status.applied_index > status.snapshot_index && self.try_request_snapshot() {
+                raft.trigger().snapshot().await
+            } else {
+                Ok(())
+            };
+            if step.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn try_request_snapshot(&self) -> bool {
+        let mut progress = self.progress();
+        progress.snapshot_requested = self.0.env.monotonic() >= progress.not_before;
+        progress.snapshot_requested
+    }
+
+    pub(crate) fn is_snapshot_requested(&self) -> bool {
+        self.progress().snapshot_requested
+    }
+
+    pub(crate) fn record(&self, change: impl FnOnce(&mut StorageUsage)) {
+        change(&mut self.progress().usage);
+    }
+
+    pub(crate) fn on_snapshot_started(&self) {
+        let mut progress = self.progress();
+        (progress.snapshot_requested, progress.not_before) = (false, Duration::MAX);
+    }
+
+    /// `written` is `None` if the snapshot was skipped because it does not fit.
+    pub(crate) fn on_snapshot_ended(&self, written: Option<u64>, took: Duration) {
+        let mut progress = self.progress();
+        progress.not_before = self.0.env.monotonic() + took * PAUSE_FACTOR;
+        progress.usage.partial_bytes = 0;
+        match written {
+            Some(bytes) => progress.usage.snapshot_bytes = bytes,
+            None => progress.not_before += NO_ROOM_PAUSE,
+        }
+        let had_room = !std::mem::replace(&mut progress.no_room, written.is_none());
+        drop(progress);
+        if had_room && written.is_none() {
+            tracing::warn!("no disk space for a snapshot; keeping the log until graphs are deleted or space is freed");
+        }
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,4 +1,4 @@
-//! A program that forks, hides from whoever looks for it by group, session or environment, does not listen to SIGTERM, and
+//! A program that forks, hides from whoever looks for it by group, session, name or environment, does not listen to SIGTERM, and
 //! keeps a ledger of its own.
 
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ const SCRIPT: &str = r#"
         case "$(cut -d ' ' -f 3 /proc/$pid/stat 2>/dev/null)" in ''|Z|X) ;; *) echo $pid >> $mine.overlaps ;; esac
     done
     echo $$ >> $mine.starts
-    (setsid env -i /bin/sh -c 'trap "" TERM; echo $$ >> $0; sleep 613; sleep 613' $mine.pids &)
+    (setsid env -i /bin/sh -c 'trap "" TERM; printf "cut\320" > /proc/self/comm; echo $$ >> $0; sleep 613; sleep 613' $mine.pids &)
     sleep 613 & echo $! >> $mine.pids
     echo $$ >> $mine.pids
     echo "about to wait" >&2

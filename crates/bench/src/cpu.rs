@@ -22,7 +22,7 @@ impl CpuTimes {
             let entry = entry.ok()?;
             let id = entry.file_name().to_str()?.parse().ok()?;
             // It may have ended meanwhile; then its parent has its time.
-            Some((id, parse(&fs::read_to_string(entry.path().join("stat")).ok()?)?))
+            Some((id, parse(&String::from_utf8_lossy(&fs::read(entry.path().join("stat")).ok()?))?))
         });
         Ok(Self(processes.collect()))
     }

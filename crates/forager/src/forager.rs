@@ -18,6 +18,7 @@ use crate::foreman::{Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, 
 use crate::host::Host;
 use crate::keeper::{self, Due, Keeper};
 use crate::memory::Memory;
+use crate::process::open_files;
 use crate::session;
 use crate::status::Status;
 use crate::take_over::{take_over, unwanted};
@@ -75,7 +76,7 @@ impl Forager {
         disk: Arc<dyn Disk>,
         net: Net,
         host: Host,
-        config: ForagerConfig,
+        mut config: ForagerConfig,
     ) -> Result<ForagerHandle, StartError> {
         config.check()?;
         let data = std::path::absolute(&config.data_dir).map_err(|source| system("finding the data folder", source))?;
@@ -107,6 +108,9 @@ impl Forager {
             None if !config.tools.is_empty() => Some(keeper::start(&line).await?),
             found => found,
         };
+        if let Some(keeper) = found.as_ref().and_then(keeper::Connection::process) {
+            open_files::fit_slots(&mut config, keeper.id());
+        }
         let lease = found.as_ref().map_or(Due::PAST, |found| found.lease);
         let keeper = Keeper::open(line, found);
         for attempt in unwanted {
@@ -127,6 +131,7 @@ impl Forager {
             frame_bytes: limits.frame_bytes as usize,
             next: AtomicU64::new(0),
             hurry: Notify::new(),
+            reachability: std::sync::Mutex::default(),
         };
         let foreman = Foreman::new(Parts {
             tools: Tools::of(&config),

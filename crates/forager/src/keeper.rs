@@ -49,7 +49,11 @@ pub(crate) const WORK_FOLDER: &str = "work";
 
 /// What those sentries of a data folder's keeper carry in their environment that guard one attempt after the other. Whoever has
 /// the folder knows it, so that they are found when the keeper is gone.
-pub(crate) fn spare_mark(data: &Path) -> u64 {
-    // Without the folder there is no keeper.
-    std::fs::metadata(data).map_or(0, |folder| folder.ino().rotate_left(32) ^ folder.dev())
+pub(crate) fn spare_mark(data: &Path) -> Result<u64, KeeperError> {
+    match std::fs::metadata(data) {
+        Ok(folder) => Ok(folder.ino().rotate_left(32) ^ folder.dev()),
+        // The mark is lost with the directory. Programs are still found by their own marks and groups.
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),
+        Err(source) => Err(KeeperError::Folder { folder: data.to_owned(), source }),
+    }
 }

@@ -25,6 +25,7 @@ mod journal;
 mod keeper;
 mod memory;
 mod process;
+mod remove_tree;
 mod report;
 mod session;
 mod status;

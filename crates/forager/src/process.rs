@@ -1,24 +1,29 @@
 //! Processes of the machine: groups, descendants, identities, and what a former forager left running.
+//!
+//! A lookup has three results: found, gone, or an error. An error never counts as gone.
 
 mod group;
 mod held;
 mod leftovers;
 mod mark;
+pub(crate) mod open_files;
 mod pauses;
 mod proc_files;
+mod requirements;
 mod search;
 mod tree;
 
 pub(crate) use group::Group;
 pub(crate) use held::Held;
-pub(crate) use leftovers::{Leftover, Unkillable, end_leftovers};
+#[cfg(test)]
+pub(crate) use held::is_running;
+pub(crate) use leftovers::{Leftover, end_leftovers};
 pub use mark::{InvalidProcessMark, ProcessMark};
 pub(crate) use pauses::Pauses;
-#[cfg(test)]
-pub(crate) use proc_files::is_running;
-pub(crate) use proc_files::{boot_id, children, load_average_percent, sentry_mark};
-pub(crate) use search::Search;
-pub(crate) use tree::kill_below;
+pub(crate) use proc_files::{boot_id, load_average_percent, sentry_mark};
+pub(crate) use requirements::check_requirements;
+pub(crate) use search::{Search, sum_all};
+pub(crate) use tree::{children, kill_below};
 
 /// The variable by which the sentry of an attempt is known. Programs do not inherit it.
 pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";

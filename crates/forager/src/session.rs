@@ -2,6 +2,7 @@
 
 mod line;
 mod pump;
+mod reachability;
 mod socket;
 
 use antfarm_protocol::{ForagerMessage, MAX_MESSAGES, QueenMessage};

@@ -9,7 +9,8 @@ use antfarm_protocol::{AttemptRef, Outcome};
 use crate::error::StartError;
 use crate::journal::{Journal, Open, Remembered};
 use crate::keeper::{Connection, KeeperError, Keeping};
-use crate::process::{Leftover, Unkillable};
+use crate::process::Leftover;
+use crate::remove_tree::{make_writable, remove_tree};
 use crate::report::Report;
 
 /// Leaves in `remembered.open` what the keeper has, running or ended. Everything else that was started is interrupted, after
@@ -49,16 +50,14 @@ pub(crate) fn unwanted(remembered: &Remembered, found: Option<&Connection>) -> V
 /// Makes the folder for programs. What is in it is the keeper's, if there is one, and of no use otherwise.
 pub(crate) async fn tidy(folder: &Path, found: Option<&Connection>) -> io::Result<()> {
     tokio::fs::create_dir_all(folder).await?;
+    // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.
+    let _ = make_writable(folder);
     if found.is_some() {
         return Ok(());
     }
     let mut entries = tokio::fs::read_dir(folder).await?;
     while let Some(entry) = entries.next_entry().await? {
-        if entry.file_type().await?.is_dir() {
-            tokio::fs::remove_dir_all(entry.path()).await?;
-        } else {
-            tokio::fs::remove_file(entry.path()).await?;
-        }
+        remove_tree(&entry.path()).await;
     }
     Ok(())
 }
@@ -69,12 +68,9 @@ fn kept(found: Option<&Connection>) -> BTreeSet<AttemptRef> {
 
 async fn end(keeping: &Keeping, lost: &BTreeMap<AttemptRef, Open>, gone: Option<&Path>) -> Result<(), KeeperError> {
     let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();
-    match keeping.end_leftovers(&left, gone).await {
-        Ok(0) => Ok(()),
-        Ok(processes) => {
-            tracing::warn!(processes, "a former process had left these running; they were killed");
-            Ok(())
-        }
-        Err(Unkillable(processes)) => Err(KeeperError::Unkillable(processes)),
+    let processes = keeping.end_leftovers(&left, gone).await?;
+    if processes > 0 {
+        tracing::warn!(processes, "a former process had left these running; they were killed");
     }
+    Ok(())
 }

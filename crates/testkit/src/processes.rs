@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use rustix::io::Errno;
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 
 use crate::wait_until;
@@ -12,9 +13,11 @@ use crate::wait_until;
 /// A signal takes effect within this time.
 const SIGNAL_WITHIN: Duration = Duration::from_secs(30);
 
-/// Whether a process with this pid runs. A zombie does not.
+/// Whether a process with this pid runs. A zombie does not, unless only its main thread has exited.
 pub fn is_alive(pid: i32) -> bool {
-    state(pid).is_some_and(|state| state != 'Z')
+    const THREADS: usize = 17;
+    let has_other_threads = || field(pid, THREADS).is_some_and(|threads| threads != "0" && threads != "1");
+    state(pid).is_some_and(|state| !"ZX".contains(state) || has_other_threads())
 }
 
 /// The processes whose command line names something in a folder, or that work in it.
@@ -101,12 +104,19 @@ fn command_line(pid: i32) -> Vec<String> {
 
 fn all() -> impl Iterator<Item = i32> {
     let entries = fs::read_dir("/proc").expect("/proc is mounted");
-    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+    entries.filter_map(|entry| entry.expect("/proc is readable").file_name().to_str()?.parse().ok())
 }
 
 /// A field of `/proc/PID/stat`, counted from the one behind the name of the program.
 fn field(pid: i32, number: usize) -> Option<String> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let stat = match fs::read(format!("/proc/{pid}/stat")) {
+        // `hidepid` denies access to the processes of other users.
+        Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH | Errno::PERM)) => {
+            return None;
+        }
+        stat => stat.expect("a failed read must not count as an exit"),
+    };
+    let stat = String::from_utf8_lossy(&stat);
     let (_, behind) = stat.rsplit_once(')')?;
     behind.split_whitespace().nth(number).map(str::to_owned)
 }

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use tokio::process::{Child, Command};
 
 use crate::keeper::KeeperError;
-use crate::process::{ProcessMark, SENTRY_VARIABLE};
+use crate::process::{ProcessMark, SENTRY_VARIABLE, open_files};
 
 /// The program that runs now, even if its file was replaced by a newer one: the sentries of a keeper, and the keeper of a
 /// forager, are of the same version.
@@ -50,5 +50,6 @@ impl KeeperCommand {
 pub(super) fn sentry(folder: &Path, mark: u64) -> Command {
     let mut command = Command::new(THIS_PROGRAM);
     command.arg0(NAME).arg("sentry").arg(folder).env_clear().env(SENTRY_VARIABLE, format!("{mark:016x}"));
+    command.envs(open_files::sentry_variable());
     command
 }

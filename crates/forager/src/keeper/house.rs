@@ -26,7 +26,7 @@ use crate::keeper::mail::Mail;
 use crate::keeper::simulated::Workshop;
 use crate::keeper::wire::{Ended, Environment, Order, Start, Tale};
 use crate::keeper::{Due, FOLDER, KeeperError, Suspension, WORK_FOLDER, spare_mark};
-use crate::process::{Held, ProcessMark};
+use crate::process::{Held, ProcessMark, open_files};
 use attend::{Attended, Report, attend};
 use door::Door;
 use folders::Folders;
@@ -59,7 +59,9 @@ fn run_boxed(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> BoxFutu
 }
 
 async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
-    let parent = match exit_with.map(Held::marked) {
+    open_files::raise();
+    let parent = exit_with.map(Held::marked).transpose();
+    let parent = match parent.map_err(|source| KeeperError::Kernel { what: "watch the --exit-with process", source })? {
         None => None,
         Some(Some(parent)) => Some(parent),
         Some(None) => return Ok(()), // it has ended already
@@ -77,7 +79,7 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     };
     let door = Door::open(&env, &folder)?;
     let house =
-        House::new(env, Trade::Programs { folders: Folders::below(data.join(WORK_FOLDER)), mark: spare_mark(&data) });
+        House::new(env, Trade::Programs { folders: Folders::below(data.join(WORK_FOLDER)), mark: spare_mark(&data)? });
     tokio::select! {
         () = house.keep(door) => Ok(()),
         () = ended(parent) => Ok(()),
@@ -90,11 +92,11 @@ pub(super) async fn pretend_keeper(env: Env, workshop: Arc<dyn Workshop>, comes:
     House::new(env, Trade::Pretence(workshop)).keep(door).await;
 }
 
-/// Waits until a process has ended; for ever if there is none, or nothing can be waited for.
+/// Waits until a process has ended; for ever if there is none.
 async fn ended(parent: Option<Held>) {
     match parent {
-        Some(parent) if parent.ended().await.is_ok() => {}
-        Some(_) | None => std::future::pending().await,
+        Some(parent) => parent.ended().await,
+        None => std::future::pending().await,
     }
 }
 

@@ -16,7 +16,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 use crate::executor::{Happening, Happenings, StopCause, end_of};
 use crate::keeper::wire::{Ended, Exit, Order, Start, Tale};
 use crate::keeper::{Due, Keeping};
-use crate::process::{Leftover, ProcessMark, Unkillable};
+use crate::process::{Leftover, ProcessMark};
 use crate::session::SessionNo;
 
 pub(crate) use connection::{Connection, find, start};
@@ -335,8 +335,9 @@ impl Line {
         tracing::warn!(programs = programs.len(), "the keeper is gone, and what it kept is interrupted");
         let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });
         let left: Vec<Leftover> = left.collect();
-        while let Err(Unkillable(processes)) = self.around.keeping.end_leftovers(&left, Some(&self.around.data)).await {
-            tracing::error!(processes, "processes of interrupted attempts were killed and hang in the kernel");
+        while let Err(error) = self.around.keeping.end_leftovers(&left, Some(&self.around.data)).await {
+            tracing::error!(%error, "interrupted attempts may still be running; retrying");
+            tokio::time::sleep(ASK).await;
         }
         for asked in std::mem::take(&mut self.logs).into_values() {
             self.answer(asked, None).await;

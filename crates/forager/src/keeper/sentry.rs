@@ -21,7 +21,7 @@ use crate::keeper::descriptors::Control;
 use crate::keeper::frame::{Inbox, encode};
 use crate::keeper::wire::{Exit, SentryOrder, SentryTale};
 use crate::keeper::{Due, Suspension};
-use crate::process::{Group, Pauses, ProcessMark, kill_below};
+use crate::process::{Group, Pauses, ProcessMark, kill_below, open_files};
 use program::Program;
 use reap::Children;
 use timer::Timer;
@@ -41,6 +41,7 @@ const LONGEST: Duration = Duration::from_hours(24);
 ///
 /// An error says that the keeper was not told: it then takes the attempt for one that nobody saw the end of.
 pub fn run_sentry() -> io::Result<()> {
+    open_files::restore();
     let mut control = Control::new(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?));
     let mut inbox = Inbox::default();
     let timer = Timer::new()?;
@@ -136,7 +137,7 @@ impl Watch<'_> {
         let own = getpid().as_raw_nonzero().get().cast_unsigned();
         let mut pauses = Pauses::new();
         while !children.reap() {
-            kill_below(own);
+            let _ = kill_below(own); // only `reap` ends this loop, so a failure is retried
             let _ = poll(&mut [], Some(&timespec(pauses.next()))); // an interruption makes it shorter
         }
         (children.exit(), self.stopped)
@@ -185,7 +186,7 @@ impl Watch<'_> {
         if !std::mem::replace(&mut self.is_told, true) {
             // Not reaped yet, so it can be looked at.
             let id = self.id();
-            let mark = ProcessMark::of(id).unwrap_or(ProcessMark { id, started_ticks: 0 });
+            let mark = ProcessMark::of(id).unwrap_or(ProcessMark { id, started_ticks: ProcessMark::UNKNOWN_START });
             let _ = tell(self.control, &SentryTale::Started(mark));
         }
     }

@@ -4,12 +4,13 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use rustix::io::Errno;
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal, test_kill_process};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-use crate::process::ProcessMark;
-use crate::process::proc_files::status;
+use crate::process::proc_files::{listed_children, status};
+use crate::process::{Pauses, ProcessMark};
 
 /// A process. As long as it has not ended, its number is its own.
 #[derive(Debug)]
@@ -19,25 +20,35 @@ pub(crate) struct Held {
 }
 
 impl Held {
-    /// Holds whatever process has this number now; none if there is none.
-    pub(crate) fn open(id: u32) -> Option<Self> {
-        let pid = i32::try_from(id).ok().and_then(Pid::from_raw)?;
-        let descriptor = pidfd_open(pid, PidfdFlags::NONBLOCK).ok()?;
-        Some(Self { id, descriptor })
+    /// Holds the process that has this id now. `None` if there is none or it has ended.
+    pub(crate) fn open(id: u32) -> io::Result<Option<Self>> {
+        let Some(pid) = pid(id) else { return Ok(None) };
+        match pidfd_open(pid, PidfdFlags::empty()) {
+            Ok(descriptor) => Ok(Some(Self { id, descriptor }).filter(|held| !held.has_ended())),
+            // Depending on the kernel, an id that names only a thread or a group causes one of the last two.
+            Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 
-    /// Holds a process if it is the one that is meant.
-    pub(crate) fn marked(mark: ProcessMark) -> Option<Self> {
-        let held = Self::open(mark.id)?;
-        // Looked at while it is held: if it has not ended by then, what was seen is its own.
-        (ProcessMark::of(mark.id) == Some(mark) && !held.has_ended()).then_some(held)
+    /// Holds the marked process. `None` if it has ended; an error if the process with its id cannot be identified.
+    pub(crate) fn marked(mark: ProcessMark) -> io::Result<Option<Self>> {
+        let Some(held) = Self::open(mark.id)? else { return Ok(None) };
+        match status(mark.id)?.filter(|_| mark.started_ticks != ProcessMark::UNKNOWN_START) {
+            // The status is that of the held process only if it still runs after the read.
+            _ if held.has_ended() => Ok(None),
+            Some(status) => Ok((status.started_ticks == mark.started_ticks).then_some(held)),
+            // The id now belongs to another user.
+            None if pid(mark.id).map(test_kill_process) == Some(Err(Errno::PERM)) => Ok(None),
+            None => Err(io::Error::other(format!("process {} is running and cannot be identified", mark.id))),
+        }
     }
 
     pub(crate) fn id(&self) -> u32 {
         self.id
     }
 
-    /// Whether it runs no more, reaped or not.
+    /// Whether all its threads are known to have exited, reaped or not.
     pub(crate) fn has_ended(&self) -> bool {
         let mut polled = [PollFd::new(&self.descriptor, PollFlags::IN)];
         let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
@@ -45,7 +56,14 @@ impl Held {
     }
 
     /// Waits until it has ended.
-    pub(crate) async fn ended(&self) -> io::Result<()> {
+    pub(crate) async fn ended(&self) {
+        let mut pauses = Pauses::new();
+        while self.readable().await.is_err() && !self.has_ended() {
+            tokio::time::sleep(pauses.next()).await;
+        }
+    }
+
+    async fn readable(&self) -> io::Result<()> {
         let copy = self.descriptor.try_clone()?;
         #[expect(
             deprecated,
@@ -56,10 +74,17 @@ impl Held {
     }
 
     /// Whether it runs as a child of another.
-    pub(crate) fn is_child_of(&self, parent: &Self) -> bool {
-        // Looked at while both are held.
-        let is_child = status(self.id).is_some_and(|status| status.parent == parent.id);
-        is_child && !self.has_ended() && !parent.has_ended()
+    pub(crate) fn is_child_of(&self, parent: &Self) -> io::Result<bool> {
+        Ok(self.has_parent(parent.id)? && !parent.has_ended())
+    }
+
+    /// Whether it runs as a child of the process that has this id now.
+    pub(super) fn has_parent(&self, parent: u32) -> io::Result<bool> {
+        let is_child = match status(self.id)? {
+            Some(status) => status.parent == parent,
+            None => listed_children(parent)?.contains(&self.id),
+        };
+        Ok(is_child && !self.has_ended())
     }
 
     /// SIGCONT: one that was stopped goes on.
@@ -74,9 +99,33 @@ impl Held {
 
     fn signal(&self, signal: Signal) {
         if let Err(error) = pidfd_send_signal(&self.descriptor, signal)
-            && error != rustix::io::Errno::SRCH
+            && error != Errno::SRCH
         {
             tracing::warn!(process = self.id, %error, "a process could not be signalled");
         }
+    }
+}
+
+fn pid(id: u32) -> Option<Pid> {
+    i32::try_from(id).ok().and_then(Pid::from_raw)
+}
+
+/// Whether any thread of a process runs.
+#[cfg(test)]
+pub(crate) fn is_running(id: u32) -> bool {
+    Held::open(id).expect("a pidfd can be opened").is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_start_time_does_not_prove_an_exit() {
+        let own = ProcessMark::of(std::process::id()).expect("this process runs");
+        let find = |started_ticks| Held::marked(ProcessMark { started_ticks, ..own });
+        assert!(matches!(find(own.started_ticks), Ok(Some(_))));
+        assert!(matches!(find(own.started_ticks + 1), Ok(None)));
+        assert!(find(ProcessMark::UNKNOWN_START).is_err());
     }
 }

@@ -27,9 +27,12 @@ const MAX_SHOWN: usize = 64;
 pub struct InvalidProcessMark(String);
 
 impl ProcessMark {
-    /// The process with that number; none if there is none.
+    /// Stands in for a start time that could not be read.
+    pub(crate) const UNKNOWN_START: u64 = 0;
+
+    /// The process with that id. `None` if it cannot be inspected, which does not prove that it is gone.
     pub fn of(id: u32) -> Option<Self> {
-        status(id).map(|status| Self { id, started_ticks: status.started_ticks })
+        status(id).ok()?.map(|status| Self { id, started_ticks: status.started_ticks })
     }
 }
 

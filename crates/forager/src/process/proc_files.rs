@@ -1,7 +1,9 @@
-//! What `/proc` says.
+//! Reads `/proc`. Names and environments are arbitrary bytes.
 
 use std::fs;
 use std::io;
+
+use rustix::io::Errno;
 
 use crate::process::{MARK_VARIABLE, SENTRY_VARIABLE};
 
@@ -18,44 +20,63 @@ pub(crate) fn load_average_percent() -> u32 {
     u32::try_from(load * 100 / ONE).unwrap_or(u32::MAX)
 }
 
-/// The direct children of a process, those that have ended and are not reaped included.
-pub(crate) fn children(parent: u32) -> Vec<u32> {
-    processes().into_iter().filter(|id| status(*id).is_some_and(|status| status.parent == parent)).collect()
-}
-
-/// Whether a process runs. One that has ended and is not reaped does not.
-#[cfg(test)]
-pub(crate) fn is_running(id: u32) -> bool {
-    status(id).is_some_and(|status| !status.zombie)
-}
-
 /// The mark of the attempt for which a process is the sentry.
-pub(crate) fn sentry_mark(id: u32) -> Option<u64> {
-    variable(&environment(id)?, SENTRY_VARIABLE)
+pub(crate) fn sentry_mark(id: u32) -> io::Result<Option<u64>> {
+    Ok(variable(&environment(id)?, SENTRY_VARIABLE))
 }
 
-/// The mark of the attempt to which a process that is no sentry belongs.
-pub(super) fn attempt_mark(id: u32) -> Option<u64> {
-    variable(&environment(id)?, MARK_VARIABLE)
+/// The mark of the attempt that a program or one of its descendants belongs to.
+pub(super) fn attempt_mark(id: u32) -> io::Result<Option<u64>> {
+    Ok(variable(&environment(id)?, MARK_VARIABLE))
 }
 
-/// A process, as `/proc/ID/stat` has it.
+/// Fields of `/proc/ID/stat`. The state is left out: it is `Z` once the main thread exits, even if other threads run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ProcessStatus {
     pub(super) parent: u32,
     pub(super) group: u32,
     pub(super) started_ticks: u64,
-    /// It has ended, and nobody has asked how.
-    pub(super) zombie: bool,
 }
 
-pub(super) fn status(id: u32) -> Option<ProcessStatus> {
-    parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?)
+/// Returns `None` if the process is gone or hidden. [`listed_children`] and pidfds still reach a hidden one.
+pub(super) fn status(id: u32) -> io::Result<Option<ProcessStatus>> {
+    let path = format!("/proc/{id}/stat");
+    let stat = match unless_gone(fs::read(&path)) {
+        Err(error) if is_denied(&error) && has_child_lists()? => None,
+        stat => stat?,
+    };
+    stat.map(|stat| parse(&stat).ok_or_else(|| malformed(&path))).transpose()
 }
 
-/// The environment with which a process started, whatever it made of it since.
-fn environment(id: u32) -> Option<Vec<u8>> {
-    fs::read(format!("/proc/{id}/environ")).ok()
+/// Whether the kernel was built with `CONFIG_PROC_CHILDREN`.
+pub(super) fn has_child_lists() -> io::Result<bool> {
+    fs::exists("/proc/thread-self/children")
+}
+
+/// The kernel's list of a process's children, including those that `hidepid` hides. Empty without [`has_child_lists`].
+///
+/// The list can skip a child while another is being reaped, so it supplements a scan and does not replace it.
+pub(super) fn listed_children(parent: u32) -> io::Result<Vec<u32>> {
+    let mut children = Vec::new();
+    for thread in threads(parent)? {
+        let path = format!("/proc/{parent}/task/{thread}/children");
+        for child in unless_gone(fs::read_to_string(&path))?.unwrap_or_default().split_ascii_whitespace() {
+            children.push(child.parse().map_err(|_| malformed(&path))?);
+        }
+    }
+    Ok(children)
+}
+
+/// The environment that a process started with. Empty if it is gone, belongs to another user or is not dumpable.
+fn environment(id: u32) -> io::Result<Vec<u8>> {
+    // A thread that has exited has no environment, and that can be the main thread.
+    for thread in empty_if_denied(threads(id))? {
+        let read = empty_if_denied(unless_gone(fs::read(format!("/proc/{id}/task/{thread}/environ"))))?;
+        if let Some(environment) = read.filter(|environment| !environment.is_empty()) {
+            return Ok(environment);
+        }
+    }
+    Ok(Vec::new())
 }
 
 /// A mark is written in hexadecimal digits.
@@ -65,22 +86,52 @@ fn variable(environment: &[u8], name: &str) -> Option<u64> {
     marks.find_map(|mark| u64::from_str_radix(mark, 16).ok())
 }
 
-/// The ids of all processes.
-pub(super) fn processes() -> Vec<u32> {
-    let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
-    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
+/// The ids of all visible processes.
+pub(super) fn processes() -> io::Result<Vec<u32>> {
+    let ids = numbered_entries("/proc")?;
+    if ids.is_empty() { Err(io::Error::other("/proc is not mounted")) } else { Ok(ids) }
 }
 
-/// The name, in parentheses, may hold anything; the fields that count follow its last parenthesis.
-fn parse(stat: &str) -> Option<ProcessStatus> {
-    let (_, fields) = stat.rsplit_once(')')?;
+fn threads(id: u32) -> io::Result<Vec<u32>> {
+    Ok(unless_gone(numbered_entries(&format!("/proc/{id}/task")))?.unwrap_or_default())
+}
+
+fn numbered_entries(directory: &str) -> io::Result<Vec<u32>> {
+    let entries = fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name().to_string_lossy().parse().ok()));
+    entries.filter_map(Result::transpose).collect()
+}
+
+/// A missing process causes `ENOENT` on open and `ESRCH` on read. Any other error leaves its fate unknown.
+fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH)) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn empty_if_denied<T: Default>(result: io::Result<T>) -> io::Result<T> {
+    result.or_else(|error| if is_denied(&error) { Ok(T::default()) } else { Err(error) })
+}
+
+fn is_denied(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::PermissionDenied
+}
+
+pub(super) fn malformed(path: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("cannot parse {path}"))
+}
+
+/// The name, in parentheses, may hold any bytes. The final newline shows that the read was complete.
+fn parse(stat: &[u8]) -> Option<ProcessStatus> {
+    let stat = String::from_utf8_lossy(stat);
+    let (_, fields) = stat.strip_suffix('\n')?.rsplit_once(')')?;
     let fields: Vec<&str> = fields.split_ascii_whitespace().collect();
     let field = |number: usize| fields.get(number - 3).copied();
     Some(ProcessStatus {
         parent: field(4)?.parse().ok()?,
-        group: field(5)?.parse().ok()?,
+        // The group is -1 while the process is being reaped.
+        group: field(5)?.parse::<i32>().ok()?.max(0).cast_unsigned(),
         started_ticks: field(22)?.parse().ok()?,
-        zombie: matches!(field(3)?, "Z" | "X"),
     })
 }
 
@@ -89,10 +140,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_with_parentheses_and_spaces_hides_nothing() {
-        let stat = "42 (a) b) S 1 40 40 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 987654 0 0";
-        assert_eq!(parse(stat), Some(ProcessStatus { parent: 1, group: 40, started_ticks: 987_654, zombie: false }));
-        assert_eq!(parse("42 (a"), None);
+    fn any_name_is_parsed_and_a_short_read_is_not() {
+        for name in [&b"a) b"[..], b"\xd0\xbe\xd0", b"", b") Z 9 9\n"] {
+            let stat = [b"42 (", name, b") S 1 40 40 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 987654 0 0\n"].concat();
+            assert_eq!(parse(&stat), Some(ProcessStatus { parent: 1, group: 40, started_ticks: 987_654 }));
+            assert!((0..stat.len()).all(|length| parse(&stat[..length]).is_none()));
+        }
+        let reaped = parse(b"42 (a) X 0 -1 -1 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 0 0 7 0 0\n");
+        assert_eq!(reaped, Some(ProcessStatus { parent: 0, group: 0, started_ticks: 7 }));
+    }
+
+    #[test]
+    fn only_two_errors_mean_that_a_process_is_gone() {
+        let is_gone = |errno: Errno| unless_gone::<()>(Err(errno.into())).is_ok();
+        assert!([Errno::NOENT, Errno::SRCH].into_iter().all(is_gone));
+        assert!(
+            ![Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::ACCESS, Errno::PERM, Errno::IO].into_iter().any(is_gone)
+        );
     }
 
     #[test]
@@ -105,8 +169,8 @@ mod tests {
     #[test]
     fn this_process_can_be_seen() {
         let id = std::process::id();
-        assert!(processes().contains(&id));
-        assert!(status(id).is_some_and(|status| status.started_ticks > 0 && !status.zombie));
+        assert!(processes().is_ok_and(|ids| ids.contains(&id)));
+        assert!(status(id).expect("it is readable").is_some_and(|status| status.started_ticks > 0));
         assert!(boot_id().is_ok_and(|id| id.len() == 36));
     }
 }

@@ -1,5 +1,6 @@
 //! When it is certain enough that none of some processes is left.
 
+use std::io;
 use std::time::Duration;
 
 use crate::process::Pauses;
@@ -11,17 +12,51 @@ const LOOKS: u32 = 2;
 #[derive(Debug)]
 pub(crate) struct Search {
     unseen: u32,
+    has_logged: bool,
     pauses: Pauses,
 }
 
 impl Search {
     pub(crate) fn new() -> Self {
-        Self { unseen: 0, pauses: Pauses::new() }
+        Self { unseen: 0, has_logged: false, pauses: Pauses::new() }
     }
 
-    /// So many were seen now. Says how long to wait before the next look; nothing if none is left.
-    pub(crate) fn saw(&mut self, count: usize) -> Option<Duration> {
-        self.unseen = if count == 0 { self.unseen + 1 } else { 0 };
+    /// Records how many processes a scan found. Returns the pause before the next scan, or `None` if none is left.
+    pub(crate) fn saw(&mut self, count: &io::Result<usize>) -> Option<Duration> {
+        if let Err(error) = count
+            && !std::mem::replace(&mut self.has_logged, true)
+        {
+            tracing::warn!(%error, "cannot inspect processes; assuming that they still run");
+        }
+        self.unseen = if matches!(count, Ok(0)) { self.unseen + 1 } else { 0 };
         (self.unseen < LOOKS).then(|| self.pauses.next())
+    }
+}
+
+/// Adds up counts. Consumes the whole iterator even after an error, so that one failure does not spare other processes.
+pub(crate) fn sum_all(counts: impl IntoIterator<Item = io::Result<usize>>) -> io::Result<usize> {
+    counts.into_iter().reduce(|sum, count| Ok(sum? + count?)).unwrap_or(Ok(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed() -> io::Result<usize> {
+        Err(io::ErrorKind::OutOfMemory.into())
+    }
+
+    #[test]
+    fn a_failed_scan_never_ends_a_search() {
+        let mut search = Search::new();
+        assert!([Ok(0), failed(), failed(), Ok(0)].iter().all(|count| search.saw(count).is_some()));
+        assert_eq!(search.saw(&Ok(0)), None);
+    }
+
+    #[test]
+    fn a_failure_spares_no_later_process() {
+        let mut kills = [Ok(1), failed(), Ok(1)].into_iter();
+        assert!(sum_all(&mut kills).is_err());
+        assert_eq!(kills.len(), 0);
     }
 }

@@ -1,44 +1,65 @@
 //! The descendants of a process, and their end.
 
 use std::collections::BTreeMap;
+use std::io;
 
-use crate::process::Held;
-use crate::process::proc_files::{processes, status};
+use crate::process::proc_files::{listed_children, processes, status};
+use crate::process::{Held, sum_all};
 
-/// Kills every process that descends from `root`.
+/// Kills the descendants of `root`, and returns how many were running. After an error it kills those that it can find.
 ///
-/// Says how many seemed to be there. What is killed may have forked in the meantime, so none is left only when that is 0; and
-/// since a list of all processes is never of one moment, somebody who has no better proof looks twice.
+/// Callers repeat this until it returns `Ok(0)`: processes can fork meanwhile, and one that `hidepid` hides is found
+/// only once it is a child of `root`, which a subreaper ensures.
 /// `root` must be this process, a child of it that nobody reaps meanwhile, or [`Held`] by the caller.
-pub(crate) fn kill_below(root: u32) -> usize {
-    let alive = processes().into_iter().filter_map(|id| Some((id, status(id)?)));
-    let parents: BTreeMap<u32, u32> =
-        alive.filter(|(_, status)| !status.zombie).map(|(id, status)| (id, status.parent)).collect();
-    let seems_below = |id: &u32| {
+pub(crate) fn kill_below(root: u32) -> io::Result<usize> {
+    let (parents, complete) = scan(root);
+    let seems_below = |id: &&u32| {
         let ancestors = std::iter::successors(parents.get(id), |id| parents.get(id)).take(parents.len());
         ancestors.into_iter().any(|ancestor| *ancestor == root)
     };
-    let found: Vec<u32> = parents.keys().copied().filter(seems_below).collect();
-    let held = found.iter().filter_map(|id| Held::open(*id));
-    held.filter(|held| descends(held, root)).for_each(|held| held.kill());
-    found.len()
+    let running = sum_all(parents.keys().filter(seems_below).map(|id| {
+        let Some(held) = Held::open(*id)? else { return Ok(0) };
+        if descends(&held, root)? {
+            held.kill();
+        }
+        Ok(1)
+    }));
+    complete.and(running)
+}
+
+/// The direct children of a process, including zombies.
+pub(crate) fn children(parent: u32) -> io::Result<Vec<u32>> {
+    let (parents, complete) = scan(parent);
+    complete.map(|()| parents.into_iter().filter(|(_, of)| *of == parent).map(|(id, _)| id).collect())
+}
+
+/// Maps every visible process and every child of `root` to its parent. With an error, the map is incomplete.
+fn scan(root: u32) -> (BTreeMap<u32, u32>, io::Result<()>) {
+    let mut parents = BTreeMap::new();
+    let visible = processes().and_then(|ids| {
+        let read = |id| status(id).map(|status| parents.extend(status.map(|status| (id, status.parent))));
+        ids.into_iter().map(read).fold(Ok(()), Result::and)
+    });
+    let listed = listed_children(root).map(|ids| parents.extend(ids.into_iter().map(|id| (id, root))));
+    (parents, visible.and(listed))
 }
 
 /// Whether a process descends from `root`, certainly: a number in a list of all processes may have passed to a stranger.
 ///
 /// It climbs from child to parent and holds both. If the child still names the parent when that is held, and both have not
 /// ended afterwards, then the one was the other's child. Who once descends from a process does so until that ends.
-fn descends(held: &Held, root: u32) -> bool {
+fn descends(held: &Held, root: u32) -> io::Result<bool> {
     let mut holder = None;
     loop {
         let child: &Held = holder.as_ref().unwrap_or(held);
-        let Some(parent) = status(child.id()).map(|status| status.parent) else { return false };
-        if parent == root {
-            return !child.has_ended();
-        }
-        match Held::open(parent).filter(|parent| child.is_child_of(parent)) {
-            Some(parent) => holder = Some(parent),
-            None => return false,
+        match status(child.id())? {
+            None => return child.has_parent(root),
+            Some(status) if status.parent == root => return Ok(!child.has_ended()),
+            Some(status) => match Held::open(status.parent)? {
+                Some(parent) if child.is_child_of(&parent)? => holder = Some(parent),
+                // The parent has just exited, so the child may have been reparented.
+                Some(_) | None => return child.has_parent(root),
+            },
         }
     }
 }
@@ -48,7 +69,7 @@ mod tests {
     use std::process::{Child, Command, Stdio};
 
     use super::*;
-    use crate::process::proc_files::{children, is_running};
+    use crate::process::is_running;
 
     /// A shell, and its children. All end with it.
     struct Family {
@@ -63,7 +84,7 @@ mod tests {
             let root = shell.args(["-c", script]).stdin(Stdio::null()).spawn().expect("there is a shell");
             let mut family = Self { root, below: Vec::new() };
             while family.below.len() < below {
-                family.below = children(family.id());
+                family.below = children(family.id()).expect("/proc is readable");
             }
             family
         }
@@ -75,7 +96,7 @@ mod tests {
 
     impl Drop for Family {
         fn drop(&mut self) {
-            while kill_below(self.id()) > 0 {}
+            while kill_below(self.id()).is_ok_and(|left| left > 0) {}
             // Fails only for one that has ended.
             let _ = self.root.kill().and_then(|()| self.root.wait());
         }
@@ -85,7 +106,7 @@ mod tests {
     fn descendants_are_killed_whatever_their_group_session_and_environment() {
         // The root is no subreaper: who loses a parent in between would be nobody's, so all are its own children.
         let family = Family::of("setsid env -i sleep 600 & sleep 600 & wait", 2);
-        while kill_below(family.id()) > 0 {}
+        while kill_below(family.id()).expect("/proc is readable") > 0 {}
         assert!(family.below.iter().all(|id| !is_running(*id)), "{:?}", family.below);
     }
 
@@ -93,7 +114,7 @@ mod tests {
     fn strangers_and_the_root_itself_live_on() {
         let stranger = Family::of("exec sleep 600", 0);
         let family = Family::of("sleep 600 & wait; exec sleep 600", 1);
-        while kill_below(family.id()) > 0 {}
+        while kill_below(family.id()).expect("/proc is readable") > 0 {}
         assert!(!is_running(family.below[0]) && is_running(family.id()) && is_running(stranger.id()));
     }
 }

@@ -1,7 +1,7 @@
 //! Keeps a session with one queen.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
@@ -10,6 +10,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::config::QueenAddress;
 use crate::session::pump::pump;
+use crate::session::reachability::Reachability;
 use crate::session::socket::{Socket, connect};
 use crate::session::{Event, OUTGOING_MESSAGES, SessionNo};
 
@@ -39,6 +40,49 @@ pub(crate) struct Surroundings {
     pub(crate) next: AtomicU64,
     /// Told when lines that wait should try at once.
     pub(crate) hurry: Notify,
+    /// Connection results of all lines.
+    pub(crate) reachability: Mutex<Reachability>,
+}
+
+impl Surroundings {
+    fn reachability(&self) -> MutexGuard<'_, Reachability> {
+        self.reachability.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn report_failure(&self, address: &QueenAddress, cause: String) {
+        tracing::debug!(queen = %address, %cause, "no session");
+        if let Some(causes) = self.reachability().failed(address.as_str(), cause, self.env.monotonic()) {
+            tracing::warn!("cannot reach any queen, retrying: {causes}");
+        }
+    }
+}
+
+/// Counts a session as open until dropped, which also happens when its line is cancelled.
+struct OpenSession<'a> {
+    around: &'a Surroundings,
+    opened_at: Duration,
+    was_stable: bool,
+}
+
+impl<'a> OpenSession<'a> {
+    fn new(address: &QueenAddress, around: &'a Surroundings) -> Self {
+        if around.reachability().opened() {
+            tracing::info!(queen = %address, "connected to a queen");
+        }
+        Self { around, opened_at: around.env.monotonic(), was_stable: true }
+    }
+
+    /// Returns whether the session lasted.
+    fn close(mut self) -> bool {
+        self.was_stable = self.around.env.monotonic().saturating_sub(self.opened_at) >= GOOD_SESSION;
+        self.was_stable
+    }
+}
+
+impl Drop for OpenSession<'_> {
+    fn drop(&mut self) {
+        self.around.reachability().closed(self.was_stable);
+    }
 }
 
 /// A line to an address. It ends when this is dropped.
@@ -70,14 +114,16 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
     loop {
         match tokio::time::timeout(CONNECT_WITHIN, connect(&around.net, address, around.frame_bytes)).await {
             Ok(Ok(socket)) => {
-                let opened_at = around.env.monotonic();
+                let session = OpenSession::new(address, around);
                 serve(socket, address, around).await;
-                if around.env.monotonic().saturating_sub(opened_at) >= GOOD_SESSION {
+                if session.close() {
                     wait = FIRST_WAIT;
+                } else {
+                    around.report_failure(address, "the session closed immediately".to_owned());
                 }
             }
-            Ok(Err(error)) => tracing::debug!(queen = %address, %error, "no session"),
-            Err(_) => tracing::debug!(queen = %address, "no session: the queen does not answer"),
+            Ok(Err(error)) => around.report_failure(address, error.to_string()),
+            Err(_) => around.report_failure(address, "the connection timed out".to_owned()),
         }
         let jitter = if planted(Bug::NoJitter) { wait / 2 } else { around.env.jitter(wait / 2) };
         // The wait goes on growing: who hurries in vain waits as long as before.

@@ -182,8 +182,7 @@ pub(crate) async fn is_gone(pid: u32) {
 
 /// Whether a process runs; one that nobody has reaped does not.
 pub(crate) fn is_alive(pid: u32) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(')').is_some_and(|(_, rest)| !rest.trim_start().starts_with('Z'))
+    antfarm_testkit::is_alive(pid.cast_signed())
 }
 
 pub(crate) fn name(text: &str) -> Name {

@@ -9,6 +9,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use crate::remove_tree::remove_tree;
+
 /// So many wait for an attempt; of more that become free, each is removed.
 const SPARE: usize = 256;
 
@@ -84,9 +86,7 @@ impl Folders {
                 return state.spare.push(folder);
             }
         }
-        if let Err(error) = remove(&folder.path).await {
-            tracing::warn!(folder = %folder.path.display(), %error, "a working folder could not be removed");
-        }
+        remove_tree(&folder.path).await;
     }
 
     /// Removes those that wait for an attempt.
@@ -129,16 +129,6 @@ impl Stamp {
     }
 }
 
-/// Removes whatever has this name.
-async fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_dir(path) {
-        Ok(()) => Ok(()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) if error.kind() == io::ErrorKind::NotADirectory => fs::remove_file(path),
-        Err(_) => tokio::fs::remove_dir_all(path).await,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::fs::Permissions;
@@ -177,7 +167,7 @@ mod tests {
             },
             |path| {
                 fs::remove_dir(path).expect("it is empty");
-                symlink("/", path).expect("the name is free");
+                symlink(".", path).expect("the name is free");
             },
         ];
         for (number, touch) in touches.into_iter().enumerate() {

@@ -30,6 +30,9 @@ const POLL: Duration = Duration::from_millis(2);
 /// A keeper that is there says what it holds within this time, or is taken for hung and ended.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(10);
 
+/// How often to connect to a keeper that listens but closes the connection.
+const ATTACH_TRIES: u32 = 20;
+
 /// A connection to a keeper, which listens to nobody else.
 #[derive(Debug)]
 pub(crate) struct Connection {
@@ -52,7 +55,7 @@ enum Body {
 
 impl Connection {
     /// The process of the keeper, whose number is its own as long as it has not ended; none if it is simulated.
-    pub(super) fn process(&self) -> Option<&process::Held> {
+    pub(crate) fn process(&self) -> Option<&process::Held> {
         match &self.keeper {
             Body::Process { held, .. } => Some(held),
             Body::Simulated(_) => None,
@@ -72,9 +75,7 @@ impl Connection {
         match self.keeper {
             Body::Process { held, child } => {
                 held.kill();
-                if let Err(error) = held.ended().await {
-                    tracing::warn!(%error, "the end of the keeper could not be waited for");
-                }
+                held.ended().await;
                 if let Some(mut child) = child {
                     // It has ended, and fails only if somebody else reaped it.
                     let _ = child.wait().await;
@@ -95,10 +96,16 @@ pub(crate) async fn find(env: &Env, keeping: &Keeping, data: &Path) -> Result<Op
     }
     let folder = data.join(FOLDER);
     make_folder(&folder)?;
-    match knock(&folder).await? {
-        Some(stream) => meet(env, stream, &folder).await,
-        None => Ok(None),
+    // A live keeper also closes connections, for example after a slow greeting. Only a closed socket proves its exit.
+    let mut pauses = process::Pauses::new();
+    for _ in 0..ATTACH_TRIES {
+        let Some(stream) = knock(&folder).await? else { return Ok(None) };
+        if let Some(connection) = meet(env, stream, &folder).await? {
+            return Ok(Some(connection));
+        }
+        tokio::time::sleep(pauses.next()).await;
     }
+    Err(KeeperError::Taken { folder })
 }
 
 /// Starts a keeper, and takes it for one's own.
@@ -114,6 +121,7 @@ pub(crate) async fn start(around: &Surroundings) -> Result<Connection, KeeperErr
 }
 
 async fn start_process(around: &Surroundings, command: &KeeperCommand) -> Result<Connection, KeeperError> {
+    process::check_requirements()?;
     let folder = around.data.join(FOLDER);
     make_folder(&folder)?;
     let log = folder.join(LOG);
@@ -167,11 +175,12 @@ async fn knock(folder: &Path) -> Result<Option<UnixStream>, KeeperError> {
     }
 }
 
-/// Attaches. None if the keeper is gone when this returns.
+/// Attaches. Returns `None` if the keeper closed the connection or had to be killed.
 async fn meet(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
     // Held before it says anything: if it does, it is the process that listened, and its number was its own all the time.
-    let keeper = peer.and_then(process::Held::open);
+    let keeper = peer.map_or(Ok(None), process::Held::open);
+    let keeper = keeper.map_err(|source| KeeperError::Kernel { what: "open a pidfd for the keeper", source })?;
     let mut mail = greet(env, stream, environment())?;
     let met = tokio::time::timeout(ATTACHES_WITHIN, attach(&mut mail)).await;
     let of = |held| Body::Process { held, child: None };

@@ -1,8 +1,9 @@
 //! The third line: a forager ends guarded programs itself, should keeper and sentry both be stopped.
 
 use std::collections::BTreeSet;
+use std::io;
 
-use crate::process::{Held, Search, children, kill_below, sentry_mark};
+use crate::process::{Held, Search, children, kill_below, sentry_mark, sum_all};
 
 /// What hangs in the kernel is not waited for longer; the keeper goes on waiting.
 const ROUNDS: u32 = 40;
@@ -11,23 +12,30 @@ const ROUNDS: u32 = 40;
 /// are left to their keeper.
 pub(super) async fn end(keeper: &Held, marks: &BTreeSet<u64>) {
     let mut search = Search::new();
-    for _ in 0..ROUNDS {
-        let left = children(keeper.id()).into_iter().map(|child| end_one(child, keeper, marks)).sum();
-        let Some(pause) = search.saw(left) else { return };
+    let mut rounds = 0;
+    while rounds < ROUNDS {
+        let left = children(keeper.id()).and_then(|ids| sum_all(ids.into_iter().map(|id| end_one(id, keeper, marks))));
+        // A failed round may have signalled nothing, so it does not count.
+        rounds += u32::from(left.is_ok());
+        let Some(pause) = search.saw(&left) else { return };
         tokio::time::sleep(pause).await;
     }
     tracing::error!("guarded programs were killed at the end of the lease, and hang in the kernel");
 }
 
 /// Says how many were alive.
-fn end_one(child: u32, keeper: &Held, marks: &BTreeSet<u64>) -> usize {
-    let Some(held) = Held::open(child).filter(|held| held.is_child_of(keeper)) else { return 0 };
-    match sentry_mark(child) {
-        Some(mark) if !marks.contains(&mark) => 0,
+fn end_one(child: u32, keeper: &Held, marks: &BTreeSet<u64>) -> io::Result<usize> {
+    let Some(held) = Held::open(child)? else { return Ok(0) };
+    if !held.is_child_of(keeper)? {
+        return Ok(0);
+    }
+    match sentry_mark(child)? {
+        Some(mark) if !marks.contains(&mark) => Ok(0),
         Some(_) => kill_below(child),
         None => {
             held.kill();
-            1 + kill_below(child)
+            // Descendants that this misses become the keeper's children, and are killed in the next round.
+            Ok(1 + kill_below(child).unwrap_or(0))
         }
     }
 }

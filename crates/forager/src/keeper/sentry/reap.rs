@@ -30,7 +30,7 @@ impl Children {
                 }
                 Ok(None) => return false,
                 Err(Errno::INTR) => {}
-                Err(_) => return true,
+                Err(error) => return error == Errno::CHILD,
             }
         }
     }

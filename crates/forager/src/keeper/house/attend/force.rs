@@ -29,10 +29,16 @@ pub(super) async fn when_due(sentry: u32, env: Env, mut due: watch::Receiver<Unt
         }
     }
     let mut search = Search::new();
-    while let Some(pause) = search.saw(kill_below(sentry)) {
+    while let Some(pause) = search.saw(&kill_below(sentry)) {
         tokio::time::sleep(pause).await;
     }
-    let Some(held) = Held::open(sentry) else { return std::future::pending().await };
+    let held = loop {
+        match Held::open(sentry) {
+            Ok(Some(held)) => break held,
+            Ok(None) => return std::future::pending().await,
+            Err(_) => tokio::time::sleep(LOOK).await,
+        }
+    };
     held.wake();
     tokio::time::sleep(SENTRY_SPEAKS_WITHIN).await;
     tracing::warn!(sentry, "a sentry does not run, and was ended with what it guarded");

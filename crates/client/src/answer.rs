@@ -48,9 +48,16 @@ impl Answer {
             r#type: "about:blank".to_owned(),
             title: self.status.to_string(),
             status: self.status.as_u16(),
-            detail: self.text().chars().take(MAX_QUOTE).collect(),
+            detail: self.text().chars().take(MAX_QUOTE).map(|c| if c.is_whitespace() { ' ' } else { c }).collect(),
             faults: Vec::new(),
         }))
+    }
+
+    /// Describes a 502, 503 or 504 that came from a proxy instead of a queen.
+    pub(crate) fn gateway_error(&self) -> Option<String> {
+        let is_foreign = |problem: Problem| !problem.r#type.starts_with("urn:antfarm:");
+        (matches!(self.status.as_u16(), 502..=504) && self.problem().is_some_and(is_foreign))
+            .then(|| format!("a proxy returned {}", self.status))
     }
 
     fn not_understood(&self, why: &str) -> ClientError {

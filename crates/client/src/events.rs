@@ -115,6 +115,23 @@ impl EventStream {
         }
     }
 
+    /// Like [`EventStream::next`], but returns `None` once a connected queen has sent no event for `idle`.
+    ///
+    /// Time without a connection does not count, so an outage is an error and not the end of the events.
+    pub async fn next_unless_idle(&mut self, idle: Duration) -> Result<Option<WatchedEvent>, ClientError> {
+        let mut deadline = Instant::now() + idle;
+        while self.ready.is_empty() {
+            if self.connection.is_none() {
+                self.advance().await?;
+                deadline = Instant::now() + idle;
+            } else {
+                let Ok(advanced) = timeout_at(deadline, self.advance()).await else { break };
+                advanced?;
+            }
+        }
+        Ok(self.pop())
+    }
+
     /// The next event that is here.
     pub(crate) fn peek(&self) -> Option<&WatchedEvent> {
         self.ready.front()
@@ -217,6 +234,9 @@ impl EventStream {
         let body = http_body_util::Limited::new(body, MAX_PROBLEM_BYTES).collect().await;
         let body = body.map(http_body_util::Collected::to_bytes).unwrap_or_default();
         let answer = Answer { server: server.clone(), status: parts.status, index: None, leader: None, body };
+        if let Some(why) = answer.gateway_error() {
+            return Err(ClientError::NoLeader(format!("{server}: {why}")));
+        }
         match answer.problem() {
             Some(problem) => Err(ClientError::Refused(problem)),
             None => Err(ClientError::NotUnderstood { server: server.clone(), why: "it began no stream".to_owned() }),
@@ -272,6 +292,19 @@ mod tests {
         let mut stream = script.client().events(Some(4), Some("g"));
         assert_eq!(read(&mut stream, 3).await, [(5, 50), (6, 60), (6, 61)]);
         assert_eq!(script.asked(), ["a:1 GET /v1/events?graph=g 4", "b:1 GET /v1/events?graph=g 5"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stream_waits_out_gateway_errors_and_does_not_count_them_as_idle() {
+        for status in [502, 503, 504] {
+            let failing = (0..8).fold(Script::default(), |script, _| script.say("a:1", Line::answer(status, "", "")));
+            let script = failing.say("a:1", Line::stream("id: 5\ndata: 50\n\n").then_silence());
+            let mut stream = script.client().events(Some(4), None);
+            for expected in [Some(5), None] {
+                let event = stream.next_unless_idle(ROUND_PAUSE).await.expect("the proxy recovers");
+                assert_eq!(event.map(|event| event.index), expected, "{status}");
+            }
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -135,3 +135,34 @@ enum Verdict {
     Final,
     AskAgain,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scripted::{Line, Script};
+
+    #[tokio::test(start_paused = true)]
+    async fn the_next_server_is_tried_after_a_gateway_error() {
+        for (status, body) in [(502, "<html>"), (503, r#"{"type": "about:blank", "status": 503}"#), (504, "")] {
+            let script =
+                Script::default().say("a:1", Line::answer(status, "", body)).say("b:1", Line::answer(200, "", ""));
+            assert_eq!(script.client().ask(&Ask::read("/")).await.expect("b responds").server, "b:1");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_has_an_unknown_outcome_after_a_gateway_error() {
+        let client = Script::default().say("a:1", Line::answer(504, "", "")).client();
+        let result = client.ask(&Ask::change(hyper::Method::POST, "/")).await;
+        assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn other_errors_are_final() {
+        for (status, body) in [(500, ""), (503, r#"{"type": "urn:antfarm:problem:future", "status": 503}"#)] {
+            let result =
+                Script::default().say("a:1", Line::answer(status, "", body)).client().ask(&Ask::read("/")).await;
+            assert!(matches!(result, Err(ClientError::Refused(_))), "{result:?}");
+        }
+    }
+}

@@ -114,7 +114,9 @@ impl Transport {
         let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
         let index = header(headers::INDEX).and_then(|index| index.parse().ok());
         let leader = header(headers::LEADER).map(ToOwned::to_owned);
-        Ok(Answer { server: server.to_owned(), status: parts.status, index, leader, body })
+        let answer = Answer { server: server.to_owned(), status: parts.status, index, leader, body };
+        // The proxy may have forwarded the request before it failed.
+        answer.gateway_error().map_or(Ok(answer), |why| Err(NoAnswer::sent(&why)))
     }
 
     /// Asks, and leaves the body to be read as it comes.

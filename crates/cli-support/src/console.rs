@@ -1,11 +1,16 @@
 //! The two streams: results on standard output, all else on standard error.
+//!
+//! Control characters are escaped here, so commands can print remote text as they receive it.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
 use serde::Serialize;
+
+use crate::escape;
 
 /// A line of progress is written over at most this often.
 const OVERWRITTEN_EVERY: Duration = Duration::from_millis(100);
@@ -24,13 +29,26 @@ struct Settings {
     is_terminal: bool,
     /// The line of progress that was written last.
     progress: Mutex<String>,
+    /// Whether the reader of standard output has gone.
+    is_closed: AtomicBool,
 }
+
+/// Ends a command whose only remaining work is to print to a closed pipe. The process exits quietly with status 0.
+#[derive(Debug, thiserror::Error)]
+#[error("standard output is closed")]
+pub struct OutputClosed;
 
 impl Console {
     /// A console that follows `--json` and `--quiet`.
     pub fn new(json: bool, quiet: bool) -> Self {
         let is_terminal = io::stderr().is_terminal();
-        Self(Arc::new(Settings { json, quiet, is_terminal, progress: Mutex::default() }))
+        Self(Arc::new(Settings {
+            json,
+            quiet,
+            is_terminal,
+            progress: Mutex::default(),
+            is_closed: AtomicBool::new(false),
+        }))
     }
 
     /// Whether results are JSON.
@@ -49,11 +67,25 @@ impl Console {
             return self.print(&text());
         }
         let json = serde_json::to_string(value).context("the result cannot be written as JSON")?;
-        self.print(&format!("{json}\n"))
+        self.write(&format!("{}\n", escape::flattened(&json)))
     }
 
-    /// Writes to standard output. A reader that went away ends the process without a word, as it does for other programs.
+    /// Writes to standard output. A closed pipe discards the text, so the command finishes and returns its real status.
     pub fn print(&self, text: &str) -> anyhow::Result<()> {
+        self.write(&escape::text(text))
+    }
+
+    /// Like [`Console::print`], but leaves the data unchanged unless standard output is a terminal.
+    pub fn print_verbatim(&self, data: &str) -> anyhow::Result<()> {
+        if io::stdout().is_terminal() { self.print(data) } else { self.write(data) }
+    }
+
+    /// Fails once the reader has gone. Only for loops that do nothing but print.
+    pub fn ensure_open(&self) -> Result<(), OutputClosed> {
+        if self.0.is_closed.load(Ordering::Relaxed) { Err(OutputClosed) } else { Ok(()) }
+    }
+
+    fn write(&self, text: &str) -> anyhow::Result<()> {
         let progress = self.lock_progress();
         let stands = self.0.is_terminal && !progress.is_empty();
         if stands {
@@ -62,7 +94,7 @@ impl Console {
         let mut out = io::stdout().lock();
         match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
             Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.0.is_closed.store(true, Ordering::Relaxed),
             Err(error) => return Err(error).context("standard output cannot be written"),
         }
         if stands {
@@ -87,6 +119,7 @@ impl Console {
 
     /// Tells what the user must know.
     pub fn tell(&self, text: &str) {
+        let text = escape::text(text);
         let mut progress = self.lock_progress();
         let mut err = io::stderr().lock();
         // Nobody can be told that standard error is gone.
@@ -108,6 +141,7 @@ impl Console {
 
     /// Shows how far something is: in place on a terminal, else as a line.
     pub fn progress(&self, line: &str) {
+        let line = escape::line(line);
         let mut progress = self.lock_progress();
         if self.0.quiet || *progress == line {
             return;
@@ -116,7 +150,7 @@ impl Console {
         // Nobody can be told that standard error is gone.
         let _ = if self.0.is_terminal { write!(err, "\r\x1b[K{line}") } else { writeln!(err, "{line}") };
         let _ = err.flush();
-        line.clone_into(&mut progress);
+        *progress = line;
     }
 
     /// Takes the line of progress away.

@@ -2,6 +2,7 @@
 
 pub mod connection;
 pub mod console;
+pub mod escape;
 pub mod exit;
 mod global;
 pub mod local_cluster;

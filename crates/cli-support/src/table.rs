@@ -18,7 +18,7 @@ impl Table {
     /// Adds a row, which has a cell for each title. Line breaks in a cell become spaces.
     pub fn row<const N: usize>(&mut self, cells: [String; N]) {
         assert_eq!(N, self.titles.len(), "a row has a cell for each title");
-        self.rows.push(cells.into_iter().map(|cell| cell.replace(['\n', '\r', '\t'], " ")).collect());
+        self.rows.push(cells.into_iter().map(|cell| crate::escape::flattened(&cell)).collect());
     }
 
     /// Titles and rows, left-aligned; a column whose cells are all whole numbers, right-aligned. Ends with a line break.

@@ -19,6 +19,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 
 use crate::exit::{Exit, Stop};
+use crate::log_fields::EscapedFields;
 use crate::source::Source;
 
 /// For this long a daemon may tidy up after its parent is gone; then the process ends, whatever it does.
@@ -52,9 +53,10 @@ impl DaemonArgs {
     }
 
     /// The parent, if this process ends with it.
-    pub(crate) fn parent(&self) -> Option<ProcessMark> {
-        let parent = getppid().filter(|_| self.exit_with_parent)?;
-        ProcessMark::of(parent.as_raw_nonzero().get().cast_unsigned())
+    pub(crate) fn parent(&self) -> anyhow::Result<Option<ProcessMark>> {
+        let Some(parent) = getppid().filter(|_| self.exit_with_parent) else { return Ok(None) };
+        let mark = ProcessMark::of(parent.as_raw_nonzero().get().cast_unsigned());
+        mark.context("cannot identify the parent process in /proc").map(Some)
     }
 
     /// Done when the parent is gone, if that is to be watched.
@@ -134,7 +136,7 @@ pub(crate) fn start_log() {
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(is_terminal).with_writer(std::io::stderr);
     // A log that cannot be written, such as on a full disk, is complained of on standard error, which is where the log goes:
     // that would end the process.
-    let log = log.log_internal_errors(false);
+    let log = log.log_internal_errors(false).fmt_fields(EscapedFields);
     if std::env::var_os(LOG_MONOTONIC).is_some() { log.with_timer(MonotonicMicros).init() } else { log.init() }
 }
 

@@ -16,6 +16,7 @@ mod help;
 mod hints;
 mod huge_pages;
 mod interrupts;
+mod log_fields;
 mod programs;
 mod source;
 mod tools_file;
@@ -25,7 +26,7 @@ mod words;
 
 use std::process::ExitCode;
 
-use antfarm_cli_support::{connection, console, exit, table};
+use antfarm_cli_support::{connection, console, escape, exit, table};
 
 use cli::Cli;
 use exit::Exit;
@@ -43,6 +44,10 @@ fn main() -> ExitCode {
     let console = cli.console();
     match cli.run(&console) {
         Ok(exit) => exit.into(),
+        Err(error) if error.is::<console::OutputClosed>() => {
+            console.end_progress();
+            Exit::Done.into()
+        }
         Err(error) => {
             console.end_progress();
             console.tell(&format!("antfarm: {error:#}"));

@@ -5,11 +5,11 @@ use std::time::Duration;
 use antfarm_client::WatchedEvent;
 use clap::Args;
 use serde_json::Value;
-use tokio::time::timeout;
 
 use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
+use crate::escape;
 use crate::exit::{Exit, Stop};
 
 /// Print what happens: graphs, nodes, foragers, tools
@@ -43,12 +43,11 @@ impl Events {
                 let event = if self.follow {
                     events.next().await?
                 } else {
-                    match timeout(SILENCE, events.next()).await {
-                        Ok(event) => event?,
-                        Err(_) => return Ok(Exit::Done),
-                    }
+                    let Some(event) = events.next_unless_idle(SILENCE).await? else { return Ok(Exit::Done) };
+                    event
                 };
                 console.result(&event.document, || sentence(&event))?;
+                console.ensure_open()?;
             }
         })
     }
@@ -70,7 +69,7 @@ pub(crate) fn sentence(WatchedEvent { index, document }: &WatchedEvent) -> Strin
         words.extend(text("forager").map(|forager| format!("on {forager}")));
     }
     words.extend(text("reason").map(|reason| format!("({reason})")));
-    format!("{index:>10}  {}\n", words.join(" "))
+    format!("{index:>10}  {}\n", escape::line(&words.join(" ")))
 }
 
 /// Instances of an array node: `[3]`, `[3..=7]`.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use antfarm_client::api::ForagerState;
 use antfarm_client::{Client, Page};
 use antfarm_model::document::ManifestDocument;
 use clap::{Args, Subcommand};
@@ -36,7 +37,7 @@ enum Command {
 
 /// List manifests
 ///
-/// Each with what it costs, what its repetition does, and how many foragers have it. What none has, nodes wait for.
+/// Each with what it costs, what its repetition does, and how many running foragers have it. What none has, nodes wait for.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-list.txt"))]
 struct List {}
@@ -102,7 +103,13 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
             break;
         }
     }
-    let foragers = forager::all(client).await?;
+    let mut foragers = forager::all(client).await?;
+    foragers.retain(|forager| {
+        matches!(
+            forager.state(),
+            ForagerState::Ready | ForagerState::Draining | ForagerState::Suspect | ForagerState::Quarantined
+        )
+    });
     let mut table = Table::new(&["tool", "class", "effects", "timeout", "retries", "foragers"]);
     for tool in &tools {
         table.row([

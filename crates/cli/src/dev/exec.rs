@@ -10,6 +10,7 @@ use antfarm_model::document::ManifestDocument;
 use serde_json::{Value, json};
 
 use crate::console::Console;
+use crate::escape;
 use crate::exit::{Exit, Stop};
 use crate::fate;
 use crate::graph_file::Submission;
@@ -126,7 +127,7 @@ impl Summary {
             let _ = writeln!(text, "  {attempts} attempts{rate}"); // a String takes all
         }
         for (node, result) in &self.results {
-            let _ = writeln!(text, "  {node}: {}", shortened(result, MOST_RESULT)); // a String takes all
+            let _ = writeln!(text, "  {node}: {}", escape::indented(&shortened(result, MOST_RESULT))); // a String takes all
         }
         text
     }

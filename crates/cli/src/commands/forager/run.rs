@@ -33,7 +33,7 @@ impl Run {
     pub(super) fn run(&self) -> anyhow::Result<Exit> {
         let config = parse(&self.daemon.read_config()?)?;
         daemon::start_log();
-        let keeper = KeeperCommand { exit_with: self.daemon.parent(), ..KeeperCommand::this_program() };
+        let keeper = KeeperCommand { exit_with: self.daemon.parent()?, ..KeeperCommand::this_program() };
         let orphaned = self.daemon.orphaned();
         daemon::block_on(serve(config, keeper, orphaned))
     }

@@ -6,6 +6,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::console::Console;
+use crate::escape;
 use crate::exit::Exit;
 use crate::table;
 
@@ -33,7 +34,7 @@ impl Results {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         if let Some(node) = &self.node {
             let result = client.result_text(&self.id, node).await?;
-            console.print(&format!("{result}\n"))?;
+            console.print_verbatim(&format!("{result}\n"))?;
             return Ok(Exit::Done);
         }
         let mut results = Vec::new();
@@ -46,8 +47,14 @@ impl Results {
             if console.json() {
                 results.extend(shown.results);
             } else {
-                let lines = table::lines(shown.results.iter().map(|one| format!("{}  {}", one.id, one.result)));
+                let lines = table::lines(
+                    shown
+                        .results
+                        .iter()
+                        .map(|one| format!("{}  {}", one.id, escape::flattened(&one.result.to_string()))),
+                );
                 console.print(&lines)?;
+                console.ensure_open()?;
             }
             if page.after.is_none() {
                 break;

@@ -96,11 +96,14 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
     if watch.graph().finished_at.is_none() {
         console.result(watch.graph(), || summary(watch.graph()))?;
     }
-    let ended = watch::each_seen(watch, console, false, |graph, seen| match seen {
-        Seen::Event(event) => console.result(&event.document, || sentence(event)),
-        Seen::Gap => {
-            console.tell("some changes are not known any more; this is how the graph is now");
-            console.result(graph, || summary(graph))
+    let ended = watch::each_seen(watch, console, false, |graph, seen| {
+        console.ensure_open()?;
+        match seen {
+            Seen::Event(event) => console.result(&event.document, || sentence(event)),
+            Seen::Gap => {
+                console.tell("some changes are not known any more; this is how the graph is now");
+                console.result(graph, || summary(graph))
+            }
         }
     });
     ended.await

@@ -7,6 +7,7 @@ use clap::Args;
 
 use super::NodePath;
 use crate::console::Console;
+use crate::escape;
 use crate::exit::Exit;
 use crate::hints;
 
@@ -34,9 +35,9 @@ impl Explain {
 
 fn text(explained: &ExplanationView) -> String {
     let ExplanationView { id, state, explanation, .. } = explained;
-    let mut text = format!("{id} is {state}: {explanation}\n");
+    let mut text = format!("{id} is {state}: {}\n", escape::indented(explanation));
     let mut line = |name: &str, value: &Option<String>| {
-        text.extend(value.iter().map(|value| format!("  {name}: {value}\n")));
+        text.extend(value.iter().map(|value| format!("  {name}: {}\n", escape::indented(value))));
     };
     line("what would change it", &explained.change);
     line("its deadline", &explained.deadline);

@@ -11,6 +11,7 @@ use crate::exit::{Exit, Stop};
 /// Print the end of what an attempt wrote to its standard error
 ///
 /// The forager that ran the attempt keeps the last 64 KiB. Without --fence, the newest attempt is taken.
+/// Control characters are escaped on a terminal, and unchanged in a pipe or file.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-logs.txt"))]
 pub(super) struct Logs {
@@ -34,8 +35,12 @@ impl Logs {
             )));
         };
         let log = client.log(graph, node, fence).await?;
-        let text = || if log.is_empty() || log.ends_with('\n') { log.clone() } else { format!("{log}\n") };
-        console.result(&json!({"graph": graph, "node": node, "fence": fence, "log": log}), text)?;
+        if console.json() {
+            console.result(&json!({"graph": graph, "node": node, "fence": fence, "log": log}), String::new)?;
+        } else {
+            let end = if log.is_empty() || log.ends_with('\n') { "" } else { "\n" };
+            console.print_verbatim(&format!("{log}{end}"))?;
+        }
         if log.is_empty() {
             console.say("the attempt wrote nothing to its standard error");
         }

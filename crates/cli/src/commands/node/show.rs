@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::NodePath;
 use crate::console::Console;
+use crate::escape;
 use crate::exit::Exit;
 use crate::table::{self, Table, shortened};
 
@@ -109,7 +110,8 @@ fn ending(state: &str, manner: Option<&String>) -> String {
 /// What somebody decided about an attempt, as a sentence.
 fn decision(attempt: &AttemptView) -> Option<String> {
     let decided = attempt.decided.as_ref()?;
-    let (verdict, by, at, why) = (&decided.verdict, &decided.by, &decided.at, &decided.why);
+    let (verdict, by, at, why) =
+        (&decided.verdict, escape::line(&decided.by), &decided.at, escape::indented(&decided.why));
     Some(format!("{by} decided {verdict} about attempt {} at {at}: {why}\n", attempt.fence))
 }
 

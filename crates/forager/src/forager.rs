@@ -11,10 +11,11 @@ use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
+use crate::binding_file::BindingFile;
 use crate::config::ForagerConfig;
 use crate::error::{StartError, StopError};
 use crate::executor::{self, Run, StopCause, Tools};
-use crate::foreman::{Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
+use crate::foreman::{Binding, Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
 use crate::host::Host;
 use crate::keeper::{self, Due, Keeper};
 use crate::memory::Memory;
@@ -82,6 +83,7 @@ impl Forager {
         let data = std::path::absolute(&config.data_dir).map_err(|source| system("finding the data folder", source))?;
         let folder = DataFolderLock::acquire(disk.as_ref(), &data)?;
         let Memory { epoch, mut journal, mut remembered } = Memory::open(&disk, &data)?;
+        let binding = Binding::new(BindingFile::open(Arc::clone(&disk), data.join("cluster"))?);
         let identity = Identity::new(remembered.registered.take(), env.random(), Arc::clone(&host.boot_id));
         let found = keeper::find(&env, &host.keeper, &data).await?;
         take_over(&mut journal, &mut remembered, (&host.keeper, found.as_ref()), &data, identity.rebooted()).await?;
@@ -140,6 +142,7 @@ impl Forager {
             folder,
             journal,
             epoch,
+            binding,
             identity,
             holdings: Holdings::of(remembered, |attempt| Run::kept(attempt, keeper.clone())),
             sessions: Sessions::new(Lines::new(Arc::new(lines), config.queens.clone())),

@@ -4,6 +4,7 @@
 //! is started or said that a crash could make untrue, and one write serves everything that arrived together.
 
 mod assign;
+mod binding;
 mod cancel;
 mod confirm;
 mod ended;
@@ -37,6 +38,7 @@ use crate::keeper::{Due, Keeping};
 use crate::session::Event;
 use crate::status::Status;
 
+pub(crate) use binding::Binding;
 use heartbeat::Pulse;
 pub(crate) use holdings::Holdings;
 pub(crate) use identity::Identity;
@@ -87,6 +89,7 @@ pub(crate) struct Parts {
     pub(crate) folder: DataFolderLock,
     pub(crate) journal: Journal,
     pub(crate) epoch: EpochFile,
+    pub(crate) binding: Binding,
     pub(crate) identity: Identity,
     pub(crate) holdings: Holdings,
     pub(crate) sessions: Sessions,
@@ -191,9 +194,11 @@ impl Foreman {
     fn take(&mut self, input: Input) -> Result<(), StorageError> {
         match input {
             Input::Order(order) => self.obey(order),
-            Input::Event(Event::Opened { session, address, outgoing }) => {
-                self.parts.sessions.opened(session, address, outgoing);
-                self.greet(session);
+            Input::Event(Event::Opened { session, address, cluster, outgoing }) => {
+                if self.admit(session, &address, cluster) {
+                    self.parts.sessions.opened(session, address, outgoing);
+                    self.greet(session);
+                }
                 Ok(())
             }
             Input::Event(Event::Received { session, messages }) => {

@@ -5,10 +5,10 @@ use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo}
 use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, Outcome, RejectReason};
 
 use crate::config::{ForagerConfig, QueenAddress};
-use crate::epoch_file;
 use crate::journal::{Record, Remembered, decode, encode};
 use crate::process::ProcessMark;
 use crate::report::Report;
+use crate::{binding_file, epoch_file};
 
 pub(crate) const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -66,6 +66,18 @@ fn records_of_the_journal() {
             let mut remembered = Remembered::default();
             let _ = records.into_iter().try_for_each(|record| remembered.take(record));
         });
+}
+
+#[test]
+fn binding_files() {
+    // The checksum is added to every input, so that mutations reach the payload.
+    let decode = |body: &[u8]| binding_file::decode(&[body, &crc32c::crc32c(body).to_le_bytes()].concat()).ok();
+    Target::new(FOLDER, "binding_files").sample([1, 1, 1, b'a', 1, 2, b'7', b'f', 1]).takes(GROWTH + 1).run(
+        decode,
+        |_, cluster| {
+            assert_eq!(binding_file::decode(&binding_file::encode(&cluster)).ok(), Some(cluster));
+        },
+    );
 }
 
 #[test]

@@ -11,7 +11,9 @@
 //! The foreman owns all state. It works in turns: it takes what has arrived, decides, writes the journal, and only then
 //! starts programs and speaks. Nothing here is global, reads a signal, or opens a socket of its own.
 
+mod binding_file;
 mod calls;
+mod cluster_identity;
 mod config;
 mod epoch_file;
 mod error;

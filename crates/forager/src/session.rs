@@ -8,6 +8,7 @@ mod socket;
 use antfarm_protocol::{ForagerMessage, MAX_MESSAGES, QueenMessage};
 use tokio::sync::mpsc;
 
+use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
 pub(crate) use line::{Line, Surroundings};
@@ -28,6 +29,8 @@ pub(crate) enum Event {
         session: SessionNo,
         /// With whom.
         address: QueenAddress,
+        /// The queen's cluster, from the handshake.
+        cluster: ClusterIdentity,
         /// To talk to it.
         outgoing: mpsc::Sender<ForagerMessage>,
     },

@@ -12,6 +12,7 @@ mod forager_message;
 mod frame;
 #[cfg(test)]
 mod fuzz;
+pub mod headers;
 mod json;
 mod json_text;
 mod outcome;

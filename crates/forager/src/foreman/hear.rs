@@ -16,6 +16,7 @@ impl Foreman {
             return Ok(());
         }
         if let Some(epoch) = message.epoch() {
+            self.bind(session)?;
             match epoch.cmp(&self.parts.epoch.seen()) {
                 Ordering::Less if !planted(Bug::LowerEpochHeard) => {
                     self.stale_messages += 1;

@@ -30,7 +30,7 @@ impl Foreman {
             class_slots.0[class.index()] = Some(*limit);
         }
         Hello {
-            cluster: config.cluster_id.clone(),
+            cluster: config.cluster_id.clone().or_else(|| self.parts.binding.cluster_name()),
             name: config.name.clone(),
             process: Some(self.parts.identity.process()),
             former: self.parts.identity.former(),

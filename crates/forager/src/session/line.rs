@@ -8,6 +8,7 @@ use antfarm_env::{Env, Net};
 use antfarm_planted::{Bug, planted};
 use tokio::sync::{Notify, mpsc, oneshot};
 
+use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 use crate::session::pump::pump;
 use crate::session::reachability::Reachability;
@@ -113,9 +114,9 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
     let mut wait = FIRST_WAIT;
     loop {
         match tokio::time::timeout(CONNECT_WITHIN, connect(&around.net, address, around.frame_bytes)).await {
-            Ok(Ok(socket)) => {
+            Ok(Ok((socket, cluster))) => {
                 let session = OpenSession::new(address, around);
-                serve(socket, address, around).await;
+                serve(socket, cluster, address, around).await;
                 if session.close() {
                     wait = FIRST_WAIT;
                 } else {
@@ -132,10 +133,10 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
     }
 }
 
-async fn serve(socket: Socket, address: &QueenAddress, around: &Surroundings) {
+async fn serve(socket: Socket, cluster: ClusterIdentity, address: &QueenAddress, around: &Surroundings) {
     let session = SessionNo(around.next.fetch_add(1, Ordering::Relaxed));
     let (outgoing, queue) = mpsc::channel(OUTGOING_MESSAGES);
-    let opened = Event::Opened { session, address: address.clone(), outgoing };
+    let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
     if around.events.send(opened).await.is_err() {
         return;
     }

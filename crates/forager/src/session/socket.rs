@@ -3,13 +3,14 @@
 use std::io;
 
 use antfarm_env::{Net, Stream};
-use antfarm_protocol::Codec;
+use antfarm_protocol::{Codec, headers};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{self};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
+use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
 /// A WebSocket on a stream of the environment's network.
@@ -36,18 +37,23 @@ pub(super) enum ConnectError {
 }
 
 /// Connects with the binary subprotocol.
-pub(super) async fn connect(net: &Net, address: &QueenAddress, frame_bytes: usize) -> Result<Socket, ConnectError> {
+pub(super) async fn connect(
+    net: &Net,
+    address: &QueenAddress,
+    frame_bytes: usize,
+) -> Result<(Socket, ClusterIdentity), ConnectError> {
     let websocket = |error| ConnectError::WebSocket(Box::new(error));
     let stream = net.connect(address.as_str()).await?;
     let mut request = format!("ws://{address}{PATH}").into_client_request().map_err(websocket)?;
     let subprotocol = HeaderValue::from_static(Codec::Binary.subprotocol());
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
+    request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
     let config = WebSocketConfig::default()
         .max_message_size(Some(frame_bytes))
         .max_frame_size(Some(frame_bytes))
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
         .max_write_buffer_size(frame_bytes + WRITE_BUFFER_BYTES);
-    let (socket, _) = client_async_with_config(request, stream, Some(config)).await.map_err(websocket)?;
-    Ok(socket)
+    let (socket, response) = client_async_with_config(request, stream, Some(config)).await.map_err(websocket)?;
+    Ok((socket, ClusterIdentity::from_headers(response.headers())))
 }

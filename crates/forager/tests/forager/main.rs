@@ -3,6 +3,7 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test names what it expects, and fails on anything else")]
 
 mod attempts;
+mod binding;
 mod crash;
 mod epochs;
 mod journal;

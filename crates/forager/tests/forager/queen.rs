@@ -39,6 +39,8 @@ pub(crate) struct Ground {
 pub(crate) struct Queen {
     id: MemberId,
     listener: Box<dyn Listener>,
+    /// Added to the response of each handshake.
+    pub(crate) headers: Vec<(&'static str, &'static str)>,
 }
 
 /// A session with a forager.
@@ -244,7 +246,7 @@ pub(crate) fn interrupted(fence: u64) -> ForagerMessage {
 impl Queen {
     pub(crate) async fn new(id: u64) -> Self {
         let listener = Net::new(TcpNetwork).listen("127.0.0.1:0").await.expect("loopback has a free port");
-        Self { id: MemberId(id), listener }
+        Self { id: MemberId(id), listener, headers: Vec::new() }
     }
 
     pub(crate) fn address(&self) -> QueenAddress {
@@ -262,6 +264,9 @@ impl Queen {
             assert_eq!(request.uri().path(), "/v1/forager");
             let chosen = HeaderValue::from_static(Codec::Binary.subprotocol());
             response.headers_mut().insert("Sec-WebSocket-Protocol", chosen);
+            for (header, value) in &self.headers {
+                response.headers_mut().insert(*header, HeaderValue::from_static(value));
+            }
             Ok(response)
         };
         let socket = timeout(PATIENCE, accept_hdr_async(stream, subprotocol)).await.expect("it greets");

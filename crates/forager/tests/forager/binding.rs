@@ -1,0 +1,28 @@
+//! A forager serves the first cluster that it joins, and no other.
+
+use antfarm_model::Epoch;
+use antfarm_protocol::headers::{CLUSTER_NAME, CLUSTER_UID};
+
+use crate::queen::{Ground, Queen, start};
+
+#[tokio::test]
+async fn sessions_with_another_cluster_end_at_the_first_epoch_and_after_a_restart() {
+    for header in [CLUSTER_NAME, CLUSTER_UID] {
+        let (ground, mut own, mut foreign) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
+        (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
+        let forager = start(ground.config(&[&own, &foreign])).await;
+        let mut early = foreign.session().await;
+        early.hello().await;
+        let (mut session, _) = own.lead(3).await;
+        early.ends().await;
+        forager.stop();
+        session.ends().await;
+        forager.wait().await.expect("it was asked to stop");
+
+        let (mut own, mut foreign) = (Queen::new(1).await, Queen::new(2).await);
+        (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
+        let _forager = start(ground.config(&[&own, &foreign])).await;
+        foreign.session().await.ends().await;
+        assert_eq!(own.lead(4).await.1.epoch_seen, Epoch(4));
+    }
+}

@@ -48,6 +48,11 @@ impl Line {
         Self { text: format!("HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{body}"), then_closes: true }
     }
 
+    /// No response at all.
+    pub(crate) fn silence() -> Self {
+        Self { text: String::new(), then_closes: false }
+    }
+
     /// The connection stays, and nothing more is said.
     pub(crate) fn then_silence(self) -> Self {
         Self { then_closes: false, ..self }
@@ -93,7 +98,7 @@ impl Script {
         self.with(|parts| parts.asked.push(asked));
         let _ = far.write_all(line.text.as_bytes()).await; // the client may have gone
         if !line.then_closes {
-            let _ = far.read_u8().await; // until the client goes
+            let _ = tokio::io::copy(&mut far, &mut tokio::io::sink()).await; // until the client goes
         }
     }
 }

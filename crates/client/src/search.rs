@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_api::{Problem, ProblemType};
 use antfarm_planted::{Bug, planted};
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::answer::Answer;
 use crate::error::ClientError;
@@ -14,18 +14,34 @@ use crate::transport::{Ask, NoAnswer, Transport};
 /// After how long without an answer the next queen is asked, too.
 const NEXT_AFTER: Duration = Duration::from_millis(300);
 
-/// How long to go on after a queen said that there is no quorum, or that it lost its own.
+/// Once a queen reports that there is no quorum, the search ends this long after the first sign of it. A queen on a slow
+/// network takes longer than this to report it, and the search then goes on for as long again.
 const AFTER_NO_QUORUM: Duration = Duration::from_secs(2);
 
 /// The pause after all queens were asked in vain.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
+
+/// A larger body goes to one queen at a time, because copies would compete for the same links.
+const LARGE_BODY_BYTES: usize = 64 << 10;
+
+/// Extra time for each byte of a large body, while its queen stays alive: upload, forwarding and replication at 1 Mbit/s.
+const TIME_PER_BYTE: Duration = Duration::from_micros(24);
+
+/// How often a queen that works on a large request is probed, and how long it has to reply.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One request on its way to some answer.
 pub(crate) struct Search<'a> {
     transport: &'a Transport,
     servers: &'a [String],
     ask: &'a Ask,
+    within: Duration,
     deadline: Instant,
+    /// Whether a large request has outlasted the deadline and restarted it.
+    was_extended: bool,
+    /// Set when a queen reports that there is no quorum.
+    no_quorum_until: Option<Instant>,
     first_no_quorum: Option<Instant>,
     may_have_arrived: bool,
     /// What the queens said last.
@@ -35,7 +51,18 @@ pub(crate) struct Search<'a> {
 impl<'a> Search<'a> {
     pub(crate) fn new(transport: &'a Transport, servers: &'a [String], ask: &'a Ask, within: Duration) -> Self {
         let deadline = Instant::now() + within;
-        Self { transport, servers, ask, deadline, first_no_quorum: None, may_have_arrived: false, last: None }
+        Self {
+            transport,
+            servers,
+            ask,
+            within,
+            deadline,
+            was_extended: false,
+            no_quorum_until: None,
+            first_no_quorum: None,
+            may_have_arrived: false,
+            last: None,
+        }
     }
 
     /// The answer, and the position of the queen that gave it; `first` is asked first.
@@ -44,7 +71,12 @@ impl<'a> Search<'a> {
             return Err(ClientError::NoServer);
         }
         loop {
-            if let Some((answer, server)) = self.round(first).await {
+            let found = if self.body_bytes() > LARGE_BODY_BYTES {
+                self.large_round(first).await
+            } else {
+                self.round(first).await
+            };
+            if let Some((answer, server)) = found {
                 return match answer.problem() {
                     None => Ok((answer, server)),
                     Some(problem) => Err(ClientError::Refused(problem)),
@@ -64,7 +96,7 @@ impl<'a> Search<'a> {
         let other = if repeats { self.ask.under_another_id() } else { None };
         let (transport, servers, ask) = (self.transport, self.servers, other.as_ref().unwrap_or(self.ask));
         let mut waiting = (0..servers.len()).map(|step| (first + step) % servers.len());
-        let asked = |server: usize| async move { (server, transport.ask(&servers[server], ask).await) };
+        let asked = |server: usize| async move { (server, Instant::now(), transport.ask(&servers[server], ask).await) };
         let mut under_way = FuturesUnordered::new();
         let mut ask_next_at = Instant::now();
         loop {
@@ -79,18 +111,10 @@ impl<'a> Search<'a> {
             }
             let until = if waiting.len() > 0 { ask_next_at.min(self.end()) } else { self.end() };
             match timeout_at(until, under_way.next()).await {
-                Ok(Some((server, Ok(answer)))) => match self.note(&answer) {
-                    Verdict::Final => return Some((answer, server)),
-                    Verdict::AskAgain => ask_next_at = Instant::now(),
+                Ok(Some((server, sent_at, result))) => match self.settle(server, sent_at, result) {
+                    Some(answer) => return Some((answer, server)),
+                    None => ask_next_at = Instant::now(),
                 },
-                Ok(Some((server, Err(NoAnswer { may_have_arrived, why })))) => {
-                    self.may_have_arrived |= may_have_arrived;
-                    // What a queen said about the quorum explains more than that another one is not there.
-                    if self.first_no_quorum.is_none() {
-                        self.last = Some(format!("{}: {why}", servers[server]));
-                    }
-                    ask_next_at = Instant::now();
-                }
                 Ok(None) => return None,
                 Err(_) if Instant::now() >= self.end() => {
                     self.may_have_arrived = true;
@@ -101,12 +125,72 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Asks each queen once, and the next only when the previous one has failed.
+    async fn large_round(&mut self, first: usize) -> Option<(Answer, usize)> {
+        let limit = self.within + TIME_PER_BYTE * u32::try_from(self.body_bytes()).unwrap_or(u32::MAX);
+        for step in 0..self.servers.len() {
+            let (server, sent_at) = ((first + step) % self.servers.len(), Instant::now());
+            let result = tokio::select! {
+                biased;
+                result = self.transport.ask(&self.servers[server], self.ask) => result,
+                _ = timeout(limit, self.until_silent(server)) => {
+                    Err(NoAnswer { may_have_arrived: true, why: "no response".to_owned() })
+                }
+            };
+            if let Some(answer) = self.settle(server, sent_at, result) {
+                return Some((answer, server));
+            }
+            // A failover late in a long upload still gets a retry, which resumes it.
+            if sent_at.elapsed() > self.within.max(PROBE_INTERVAL + 2 * PROBE_TIMEOUT)
+                && !std::mem::replace(&mut self.was_extended, true)
+            {
+                self.deadline = Instant::now() + self.within;
+            }
+            if Instant::now() >= self.end() {
+                break;
+            }
+        }
+        None
+    }
+
+    async fn until_silent(&self, server: usize) {
+        let (probe, within) = (Ask::read("/healthz"), PROBE_TIMEOUT.min(self.within));
+        loop {
+            sleep(PROBE_INTERVAL).await;
+            if !matches!(timeout(within, self.transport.ask(&self.servers[server], &probe)).await, Ok(Ok(_))) {
+                return;
+            }
+        }
+    }
+
+    fn body_bytes(&self) -> usize {
+        self.ask.body.as_ref().map_or(0, |(body, _)| body.len())
+    }
+
+    /// Returns the answer if it is final, and otherwise records why it is not.
+    fn settle(&mut self, server: usize, sent_at: Instant, result: Result<Answer, NoAnswer>) -> Option<Answer> {
+        match result {
+            Ok(answer) => matches!(self.note(&answer, sent_at.elapsed()), Verdict::Final).then_some(answer),
+            Err(NoAnswer { may_have_arrived, why }) => {
+                self.may_have_arrived |= may_have_arrived;
+                // What a queen said about the quorum explains more than that another one is not there.
+                if self.first_no_quorum.is_none() {
+                    self.last = Some(format!("{}: {why}", self.servers[server]));
+                }
+                None
+            }
+        }
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "every other problem is final, including future ones")]
-    fn note(&mut self, answer: &Answer) -> Verdict {
+    fn note(&mut self, answer: &Answer, took: Duration) -> Verdict {
         let Some(problem) = answer.problem() else { return Verdict::Final };
         match problem.problem_type() {
             kind @ (ProblemType::NoQuorum | ProblemType::OutcomeUnknown) => {
-                self.first_no_quorum.get_or_insert_with(Instant::now);
+                let first = *self.first_no_quorum.get_or_insert_with(Instant::now);
+                if kind == ProblemType::NoQuorum {
+                    self.no_quorum_until.get_or_insert(first + AFTER_NO_QUORUM.max(took));
+                }
                 self.may_have_arrived |= kind == ProblemType::OutcomeUnknown;
             }
             ProblemType::NoLeader | ProblemType::NotReady => {}
@@ -118,7 +202,7 @@ impl<'a> Search<'a> {
     }
 
     fn end(&self) -> Instant {
-        self.first_no_quorum.map_or(self.deadline, |said| self.deadline.min(said + AFTER_NO_QUORUM))
+        self.no_quorum_until.map_or(self.deadline, |until| self.deadline.min(until))
     }
 
     fn give_up(self) -> ClientError {
@@ -155,6 +239,16 @@ mod tests {
         let client = Script::default().say("a:1", Line::answer(504, "", "")).client();
         let result = client.ask(&Ask::change(hyper::Method::POST, "/")).await;
         assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_body_goes_to_the_next_queen_only_when_the_first_stops_responding() {
+        let ok = || Line::answer(200, "", "");
+        let script = Script::default().say("a:1", Line::silence()).say("b:1", ok().then_silence());
+        let script = (0..15).fold(script, |script, _| script.say("a:1", ok()));
+        let answer = script.client().ask(&Ask::post("/", vec![0; 1 << 20], "text/plain")).await;
+        assert_eq!(answer.expect("the client outlasts its timeout of 10 s").server, "b:1");
+        assert_eq!(script.asked(), [vec!["a:1 POST /"], vec!["a:1 GET /healthz"; 15], vec!["b:1 POST /"]].concat());
     }
 
     #[tokio::test(start_paused = true)]

@@ -25,11 +25,11 @@ pub struct ReplicaConfig {
     pub initial_members: BTreeMap<MemberId, Member>,
     /// Where members of the cluster take connections of their peers, if this one joins: it waits until it is added.
     pub join: Vec<String>,
-    /// How often a leader says that it is there. Must exceed the slowest usual sync of a disk.
+    /// Interval between a leader's heartbeats.
     pub heartbeat: Duration,
     /// A follower that hears no leader campaigns after at least this, at least three heartbeats.
     pub election_timeout_min: Duration,
-    /// The longest such wait, and how long a leader counts as alive after it was heard.
+    /// The longest such wait, and how long a leader counts as alive after it was heard. Measured latency is added to both.
     pub election_timeout_max: Duration,
     /// No snapshot is taken before that much was applied since the last one.
     pub snapshot_floor_bytes: u64,
@@ -139,8 +139,8 @@ impl ReplicaConfig {
         Ok(())
     }
 
-    /// How many bytes of entries go into one message, unless one entry alone has more: it must fit a frame, and be soon
-    /// durable, because a follower answers not even a heartbeat before that.
+    /// How many bytes of entries go into one message, unless one entry alone has more: it must fit the frame of a
+    /// 0.1.0 peer with the same limits.
     pub(crate) fn entries_bytes(&self) -> usize {
         BATCH_BYTES.min(self.limits.frame_bytes - FRAME_OVERHEAD_BYTES) as usize
     }
@@ -162,9 +162,10 @@ impl ReplicaConfig {
     pub(crate) fn to_openraft(&self) -> Result<Config, openraft::ConfigError> {
         Config {
             cluster_name: self.cluster.to_string(),
-            heartbeat_interval: millis(self.heartbeat),
-            election_timeout_min: millis(self.election_timeout_min),
-            election_timeout_max: millis(self.election_timeout_max),
+            enable_tick: false,
+            heartbeat_interval: OPENRAFT_HEARTBEAT_MS,
+            election_timeout_min: OPENRAFT_ELECTION_MS,
+            election_timeout_max: OPENRAFT_ELECTION_MS + 1,
             enable_leader_restore: Some(planted(Bug::OfficeResumed)),
             enable_pre_vote: Some(true),
             allow_log_reversion: Some(false),
@@ -180,6 +181,11 @@ impl ReplicaConfig {
     }
 }
 
+/// With ticks off, openraft uses these two only as request deadlines and as its leader lease. `election/` and the transport
+/// enforce shorter, measured ones.
+const OPENRAFT_HEARTBEAT_MS: u64 = 10 * 1000;
+const OPENRAFT_ELECTION_MS: u64 = 60 * 60 * 1000;
+
 /// One whole transfer of a snapshot; its chunks have deadlines of their own.
 const SNAPSHOT_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
@@ -190,7 +196,3 @@ const PURGE_BATCH_ENTRIES: u64 = 64;
 
 /// How long replication waits before it tries an unreachable peer again.
 const RECONNECT_BACKOFF: &str = "20ms 40ms ...200ms";
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}

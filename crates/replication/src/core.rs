@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
 use openraft::impls::OneshotResponder;
-use openraft::{Raft, ReadPolicy};
+use openraft::{LinearizerOption, Raft, ReadPolicy};
 use tokio::sync::{Semaphore, watch};
 
 use crate::bootstrap::Initialise;
@@ -33,6 +33,7 @@ use crate::state_machine::StateMachine;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::succession::Campaigns;
 use crate::tasks::Tasks;
+use crate::timing::Timing;
 use crate::transport::{Context, Peers, Purpose, Request, Response};
 use crate::types::{Payload, Types};
 
@@ -48,6 +49,12 @@ pub(crate) const TERM_BITS: u32 = 48;
 const LEASE_RETRIES: u32 = 250;
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(1);
 
+/// The limit for each step of a quorum read while a quorum keeps responding: the heartbeat round, and applying the log.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The least timeout of a leadership transfer. It covers syncs that have become slow since the last write.
+const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
+
 /// The operations behind the handle. The futures are boxed because the body of an `async fn` is compiled in every crate
 /// that awaits it, along with the openraft code that it calls.
 pub(crate) trait Core: Send + Sync {
@@ -58,6 +65,7 @@ pub(crate) trait Core: Send + Sync {
     fn propose<'a>(&'a self, entry: &'a Entry) -> BoxFuture<'a, Result<Proposal, ProposeError>>;
     fn quorum_acked(&self) -> Option<Duration>;
     fn leader_heard(&self) -> Option<Duration>;
+    fn timing(&self) -> &Timing;
     fn status(&self) -> ReplicaStatus;
     fn queues(&self) -> [QueueLength; 3];
     fn wall_clocks(&self, within: Duration) -> BoxFuture<'_, BTreeMap<MemberId, Option<WallTime>>>;
@@ -105,7 +113,12 @@ impl Core for RaftCore {
         Box::pin(async {
             let mut retries = 0;
             loop {
-                match self.confirm().await {
+                let confirmed = tokio::select! {
+                    biased;
+                    confirmed = self.confirm() => confirmed,
+                    () = self.quorum_lost() => Err(NotLeading::NoQuorum),
+                };
+                match confirmed {
                     Err(NotLeading::NotLeader { leader: None }) if retries < LEASE_RETRIES && self.seems_to_lead() => {
                         retries += 1;
                         tokio::time::sleep(LEASE_RETRY_PAUSE).await;
@@ -135,6 +148,10 @@ impl Core for RaftCore {
 
     fn leader_heard(&self) -> Option<Duration> {
         self.context.heard.ago()
+    }
+
+    fn timing(&self) -> &Timing {
+        &self.context.timing
     }
 
     fn status(&self) -> ReplicaStatus {
@@ -215,9 +232,19 @@ impl RaftCore {
         Epoch((u64::from(self.config.generation) << TERM_BITS) | term)
     }
 
+    /// Resolves when no quorum responds, but not before one had the time to.
+    async fn quorum_lost(&self) {
+        let timing = &self.context.timing;
+        tokio::time::sleep(timing.contact_timeout()).await;
+        while timing.has_quorum() {
+            tokio::time::sleep(timing.heartbeat).await;
+        }
+    }
+
     /// One quorum read: the term comes from its answer, which belongs to the leadership that the quorum confirmed.
     async fn confirm(&self) -> Result<Office, NotLeading> {
-        let linearizer = match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+        let read = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_TIMEOUT);
+        let linearizer = match self.raft.get_read_linearizer(read).await {
             Ok(linearizer) => linearizer,
             Err(RaftError::Fatal(_)) => return Err(NotLeading::Stopped),
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => return Err(NotLeading::NoQuorum),
@@ -227,12 +254,11 @@ impl RaftCore {
         };
         let term = linearizer.read_log_id().committed_leader_id().term;
         let index = linearizer.read_log_id().index();
-        let within = self.config.election_timeout_max * 2;
         let office = || Office { epoch: self.epoch(term), index: LogIndex(index), cause: self.campaigns.cause(term) };
         if planted(Bug::OfficeBeforeBarrier) {
             return Ok(office());
         }
-        match linearizer.try_await_ready(&self.raft, Some(within)).await {
+        match linearizer.try_await_ready(&self.raft, Some(READ_TIMEOUT)).await {
             Ok(Ok(_)) => Ok(office()),
             Ok(Err(_)) => Err(NotLeading::NoQuorum),
             Err(_) => Err(NotLeading::Stopped),
@@ -254,6 +280,11 @@ impl RaftCore {
         let limit = self.config.limits.entry_bytes;
         if bytes.len() > limit as usize {
             return Err(ProposeError::TooLarge { bytes: bytes.len() as u64, limit });
+        }
+        let timing = &self.context.timing;
+        if self.seems_to_lead() && timing.quorum_silence() > timing.contact_timeout() {
+            // Appending would only turn a certain refusal into an unknown outcome.
+            return Ok(Box::pin(std::future::ready(Err(ProposeError::NotLeading { leader: None }))));
         }
         let (responder, wait) = OneshotResponder::new_pair();
         let write = self.raft.write(Payload(Bytes::from(bytes))).with_leader(term).responder(responder);
@@ -295,7 +326,9 @@ impl RaftCore {
         let to = self.metrics.successor(to).ok_or(TransferError::NoSuchVoter)?;
         self.raft.trigger().transfer_leader(to.0).await.map_err(|_| TransferError::Stopped)?;
         let taken = leadership.wait_for(|now| *now == Leadership::Following { leader: Some(to) });
-        match tokio::time::timeout(self.config.election_timeout_max * 2, taken).await {
+        let within =
+            TRANSFER_TIMEOUT.max(self.config.election_timeout_max * 2) + self.context.timing.latency().failover();
+        match tokio::time::timeout(within, taken).await {
             Ok(Ok(_)) => Ok(to),
             Ok(Err(_)) | Err(_) => Err(TransferError::NotTaken(to)),
         }

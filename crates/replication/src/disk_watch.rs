@@ -14,8 +14,7 @@ use antfarm_planted::{Bug, planted};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// A disk stands still when it has made nothing durable for so many of the longest election time-outs. A follower whose
-/// disk takes one of them for a sync is no part of a quorum any more; ten are more than any disk needs that works.
+/// A disk stands still when it has made nothing durable for so many of the longest election time-outs.
 pub(crate) const STANDSTILL_TIMEOUTS: u32 = 10;
 
 /// How often it is looked at, in that time.

@@ -13,6 +13,7 @@ mod core;
 mod disk_watch;
 mod drafts;
 mod durations;
+mod election;
 mod error;
 mod feed;
 #[cfg(test)]
@@ -33,6 +34,7 @@ mod state_machine;
 mod status;
 mod succession;
 mod tasks;
+mod timing;
 mod transport;
 mod types;
 mod watched_engine;
@@ -60,6 +62,7 @@ pub use replica::{Office, Pending, Replica};
 pub use simulated_runtime::{SimulatedRuntime, TaskOwner};
 pub use status::{Leadership, MemberStatus, ReplicaStatus};
 pub use succession::ElectionCause;
+pub use timing::Latency;
 
 /// The runtime of production: tokio.
 pub type SystemRuntime = openraft_rt_tokio::TokioRuntime;

@@ -18,6 +18,7 @@ use openraft::{LogState, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use crate::record::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
+use crate::timing::LastSync;
 use crate::types::{LeaderId, LogId, RaftEntry, Types, Vote};
 
 /// The log of a replica. Clones read the same log.
@@ -30,6 +31,7 @@ pub(crate) struct LogStore {
     committed: Committed,
     /// For whom the last durable vote is.
     voted_for: Option<LeaderId>,
+    last_sync: LastSync,
 }
 
 /// How far the log is committed, and when that was last queued for the disk.
@@ -45,11 +47,31 @@ const SAVE_COMMITTED_EVERY: Duration = Duration::from_millis(100);
 impl LogStore {
     /// Opens the log, and repeats a purge that was cut short after its note.
     pub(crate) fn open(engine: Arc<dyn LogEngine>, env: Env, entries_bytes: usize) -> io::Result<Self> {
-        let store = Self { engine, env, entries_bytes, committed: Committed::default(), voted_for: None };
+        let store = Self {
+            engine,
+            env,
+            entries_bytes,
+            committed: Committed::default(),
+            voted_for: None,
+            last_sync: LastSync::default(),
+        };
         if let Some(purged) = store.purged()? {
             store.engine.purge_to(purged.index, unwatched());
         }
         Ok(store)
+    }
+
+    /// Records in `last_sync` how long votes and entries take to become durable.
+    pub(crate) fn timed_by(self, last_sync: LastSync) -> Self {
+        Self { last_sync, ..self }
+    }
+
+    fn timed(&self, on_durable: OnDurable) -> OnDurable {
+        let (env, last_sync, queued_at) = (self.env.clone(), self.last_sync.clone(), self.env.monotonic());
+        Box::new(move |result| {
+            last_sync.record(env.monotonic().saturating_sub(queued_at));
+            on_durable(result);
+        })
     }
 
     fn read(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<RaftEntry>> {
@@ -121,7 +143,9 @@ impl RaftLogStorage<Types> for LogStore {
             self.engine.save_vote(encode_vote(vote), unwatched());
             return Ok(());
         }
-        durable(|on_durable| self.engine.save_vote(encode_vote(vote), on_durable)).await.map_err(io::Error::other)?;
+        durable(|on_durable| self.engine.save_vote(encode_vote(vote), self.timed(on_durable)))
+            .await
+            .map_err(io::Error::other)?;
         self.voted_for = Some(vote.leader_id);
         Ok(())
     }
@@ -164,7 +188,7 @@ impl RaftLogStorage<Types> for LogStore {
             Err(_) if planted(Bug::OfficeWithoutDisk) => std::mem::forget(callback),
             result => callback.io_completed(result.map_err(io::Error::other)),
         };
-        self.engine.append(records, Box::new(on_durable));
+        self.engine.append(records, self.timed(Box::new(on_durable)));
         Ok(())
     }
 

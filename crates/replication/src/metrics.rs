@@ -60,11 +60,6 @@ impl Metrics {
         self.read(quorum_acked)
     }
 
-    /// Whether it is the only voter, which needs nobody's acknowledgement.
-    pub(crate) fn is_alone(&self) -> bool {
-        self.read(is_alone)
-    }
-
     /// All voters of the configuration in force.
     pub(crate) fn voters(&self) -> BTreeMap<MemberId, Member> {
         self.read(|metrics| {

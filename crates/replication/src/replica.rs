@@ -26,6 +26,7 @@ use crate::membership::{Change, Changed};
 use crate::runtime::Hooks;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::succession::ElectionCause;
+use crate::timing::Latency;
 
 /// A running replica. All clones are one replica; it stops by [`Replica::shutdown`] or by itself ([`Replica::failed`]).
 #[derive(Clone)]
@@ -141,6 +142,24 @@ impl Replica {
     /// How long ago this member, as a follower, last heard from a leader that it accepts. Nothing if it never did.
     pub fn leader_heard(&self) -> Option<Duration> {
         self.core.leader_heard()
+    }
+
+    /// Whether this member seems to lead although no quorum has responded for a second plus measured latency. A slow quorum
+    /// is not lost. This is a hint for giving up; leases need [`Replica::quorum_acked`].
+    pub fn has_lost_quorum(&self) -> bool {
+        let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
+        leads && !self.core.timing().has_quorum()
+    }
+
+    /// The measured latency, to be added to timeouts that wait for other members.
+    pub fn latency(&self) -> Latency {
+        self.core.timing().latency()
+    }
+
+    /// Resolves when a short exchange with `member` that starts now should be given up: after `base` plus three round
+    /// trips, and up to about 4 s later while the member keeps sending on its Raft connections.
+    pub async fn peer_timeout(&self, member: MemberId, base: Duration) {
+        self.core.timing().peer_timeout(member, base).await;
     }
 
     /// What there is to show.

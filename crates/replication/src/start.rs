@@ -15,6 +15,7 @@ use crate::bootstrap::{Bootstrap, Joining};
 use crate::config::ReplicaConfig;
 use crate::core::{BoxFuture, RaftCore, watch_metrics};
 use crate::disk_watch::DiskWatch;
+use crate::election::{Timer, Voter};
 use crate::error::StartError;
 use crate::feed::Feed;
 use crate::identity::{Identity, PeerDisks};
@@ -29,6 +30,7 @@ use crate::state_machine::StateMachine;
 use crate::status::Leadership;
 use crate::succession::{self, Campaigns, Succession};
 use crate::tasks::Tasks;
+use crate::timing::Timing;
 use crate::transport::{self, Context, Gate, Handler, Heard, LifeV1, Links, NetworkFactory, Peers};
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
@@ -74,35 +76,34 @@ async fn assemble(
         identity,
         disks: PeerDisks::new(engine.clone(), removed.clone()),
         removed: removed.clone(),
-        frame_bytes: config.limits.frame_bytes as usize,
+        frame_bytes: transport::MAX_FRAME_BYTES,
         tasks: tasks.clone(),
         refusals: watch::Sender::new(None),
         heard: Heard::new(env.clone()),
         links: Links::new(),
+        timing: Timing::new(env.clone(), &config),
         levels: Levels::new(max_level),
     });
     let peers = Arc::new(Peers::new(context.clone()));
-    let gate = Gate::new(config.election_timeout_max, still.subscribe());
-    let network = NetworkFactory {
-        env: env.clone(),
-        peers: peers.clone(),
-        files: files.clone(),
-        member: config.member,
-        append_within: config.election_timeout_max,
-        gate: gate.clone(),
-    };
+    let gate = Gate::new(context.clone(), still.subscribe());
+    let network = NetworkFactory { context: context.clone(), peers: peers.clone(), files: files.clone(), gate };
     let life = LifeV1 { began_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
     let log = LogStore::open(engine.clone(), env, config.entries_bytes()).map_err(|error| stored(&error))?;
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
     let machine = StateMachine::new(feed.clone(), files.clone(), env, floor, removed.clone(), supported);
     let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
     let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
-    let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);
+    let raft = Raft::<Types, _>::build(
+        config.member.0,
+        raft_config,
+        network,
+        log.timed_by(context.timing.last_sync.clone()),
+        machine,
+    );
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
     let listener = net.listen(&config.raft_listen).await;
     let listener = listener.map_err(|source| StartError::Listen { address: config.raft_listen.clone(), source })?;
     let metrics = Metrics::new(config.member, raft.metrics());
-    gate.follow(metrics.clone());
     raft.run();
     tasks.spawn(compaction.clone().run(raft.clone(), metrics.clone()));
 
@@ -127,7 +128,7 @@ async fn assemble(
     };
     let hints = (core.leadership.clone(), core.members.clone());
     tasks.spawn(watch_metrics(metrics, still.subscribe(), hints, core.failure.clone()));
-    tasks.spawn(disk_watch.clone().run(core.config.standstill(), still));
+    tasks.spawn(disk_watch.clone().run(core.config.standstill(), still.clone()));
     let (statements, heard) = mpsc::channel(succession::MAX_UNHEARD);
     let succession = Succession::new(
         context.clone(),
@@ -138,7 +139,12 @@ async fn assemble(
         core.config.election_timeout_max,
     );
     tasks.spawn(succession.run());
+    let voter = Arc::new(Voter::new(context.clone(), raft.clone()));
+    tasks.spawn(Timer::new(context.clone(), raft.clone(), voter.clone()).run());
+    tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), core.members.subscribe()));
     let handler = Handler {
+        voter,
+        still: still.subscribe(),
         context,
         raft,
         files,

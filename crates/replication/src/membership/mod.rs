@@ -132,7 +132,7 @@ impl RaftCore {
         if *applied.borrow_and_update() >= index {
             return Ok(true);
         }
-        match timeout(COMMIT_WITHIN, applied.wait_for(|applied| *applied >= index)).await {
+        match timeout(self.with_latency(COMMIT_WITHIN), applied.wait_for(|applied| *applied >= index)).await {
             Ok(Ok(_)) => Ok(false),
             Ok(Err(_)) => Err(ChangeError::Stopped),
             Err(_) => Err(ChangeError::UnderWay),
@@ -162,7 +162,7 @@ impl RaftCore {
             }
             Ok(())
         };
-        timeout(CATCH_UP_WITHIN, caught_up).await.unwrap_or_else(|_| {
+        timeout(self.with_latency(CATCH_UP_WITHIN), caught_up).await.unwrap_or_else(|_| {
             if !self.seems_to_lead() {
                 return Err(ChangeError::NotLeader { leader: None });
             }
@@ -193,7 +193,7 @@ impl RaftCore {
     async fn answers(&self, id: MemberId, member: &Member) -> bool {
         let asked = async {
             loop {
-                let answer = self.peers.call(id, &member.raft, Purpose::Control, &Request::Status, ANSWER_WITHIN).await;
+                let answer = self.peers.call(id, &member.raft, Purpose::Control, &Request::Status, COMMIT_WITHIN).await;
                 if matches!(answer, Ok(Response::Status(_))) {
                     return;
                 }
@@ -201,7 +201,16 @@ impl RaftCore {
                 sleep(ASK_AGAIN).await;
             }
         };
-        timeout(ANSWER_WITHIN, asked).await.is_ok()
+        tokio::select! {
+            biased;
+            () = asked => true,
+            () = self.context.timing.peer_timeout(id, ANSWER_WITHIN) => false,
+        }
+    }
+
+    /// Extends a timeout for replication by the measured latency.
+    fn with_latency(&self, base: Duration) -> Duration {
+        base + 2 * self.context.timing.latency().commit()
     }
 
     /// Lets another member lead, which is then to remove this one.
@@ -227,7 +236,7 @@ impl RaftCore {
             Precondition::CommittedLeaderId { committed_leader_id: CommittedLeaderId::new(term) },
         ];
         let appended = self.raft.append_membership(next, EntryPayload::Blank, conditions);
-        let error = match timeout(COMMIT_WITHIN, appended).await {
+        let error = match timeout(self.with_latency(COMMIT_WITHIN), appended).await {
             Ok(Ok(written)) => return Ok(LogIndex(written.log_id.index)),
             Ok(Err(RaftError::Fatal(_))) => return Err(ChangeError::Stopped),
             Ok(Err(RaftError::APIError(error))) => error,

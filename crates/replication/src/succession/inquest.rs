@@ -52,6 +52,8 @@ pub(super) struct Inquest {
     member: u64,
     /// The least time between two elections on proof; the longest election time-out.
     spacing: Duration,
+    /// How long a candidate needs to sync its vote and reach the others.
+    latency: Duration,
     /// The leader of this vote is gone, as far as this member sees.
     found: Option<Vote>,
     /// Whose end this member stated last.
@@ -84,7 +86,12 @@ impl View {
 impl Inquest {
     pub(super) fn new(member: u64, spacing: Duration) -> Self {
         let (found, own, seen, statements) = (None, None, None, BTreeMap::new());
-        Self { member, spacing, found, own, seen, statements, quorum: None, campaigned: None }
+        Self { member, spacing, latency: Duration::ZERO, found, own, seen, statements, quorum: None, campaigned: None }
+    }
+
+    /// Sets the measured latency, by which candidates keep further apart.
+    pub(super) fn allow_for(&mut self, latency: Duration) {
+        self.latency = latency;
     }
 
     /// Another member states that the leader of a vote is gone. What it stated of a later one stays.
@@ -129,7 +136,7 @@ impl Inquest {
         }
         let (_, since) = *self.quorum.get_or_insert((view.vote, now));
         let before = members.iter().filter(|member| self.goes_before(**member, stated[*member], view.last)).count();
-        let due = since + STAGGER * u32::try_from(before).unwrap_or(u32::MAX);
+        let due = since + (STAGGER + self.latency) * u32::try_from(before).unwrap_or(u32::MAX);
         if now < due {
             return Verdict::LookAgainAt(due);
         }
@@ -162,7 +169,7 @@ impl Inquest {
     /// Drops what is too old, and what is about leaders before the current vote.
     fn forget(&mut self, view: &View, now: Duration) {
         self.seen = self.seen.filter(|(vote, _)| *vote == view.vote).or(Some((view.vote, now)));
-        let (term, good_for) = (view.vote.leader_id.term, self.spacing * GOOD_FOR_TIMEOUTS);
+        let (term, good_for) = (view.vote.leader_id.term, (self.spacing + self.latency) * GOOD_FOR_TIMEOUTS);
         self.statements.retain(|_, statement| statement.vote.leader_id.term >= term && now < statement.at + good_for);
         self.found = self.found.filter(|vote| vote.leader_id.term >= term);
         self.quorum = self.quorum.filter(|(vote, _)| *vote == view.vote);

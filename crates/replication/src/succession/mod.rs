@@ -23,9 +23,10 @@ use std::time::Duration;
 use antfarm_model::MemberId;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::TransferLeaderRequest;
+use openraft::errors::Fatal;
+use openraft::raft::{TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse};
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::member::Member;
 use crate::state_machine::StateMachine;
@@ -50,6 +51,20 @@ const PROBES: u32 = 5;
 
 /// … and so long after the last try.
 const PROBE_AGAIN: Duration = Duration::from_millis(2);
+
+/// How long a successor waits for its log to be complete and durable, not counting measured latency.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Passes a leadership transfer to openraft. If it names this member, it campaigns once the request's last entry is durable.
+pub(crate) async fn take_over(
+    context: &Context,
+    raft: &Raft<Types, StateMachine>,
+    request: TransferLeaderRequest<Types>,
+) -> Result<TransferLeaderResponse<Types>, Fatal<Types>> {
+    let not_flushed = TransferLeaderError::LogNotFlushed { expected: request.last_log_id().copied(), actual: None };
+    let within = FLUSH_TIMEOUT.max(context.timing.election_min) + 2 * context.timing.latency().commit();
+    timeout(within, raft.handle_transfer_leader(request)).await.unwrap_or(Ok(Err(not_flushed)))
+}
 
 /// The task that looks for leaders that are gone.
 pub(crate) struct Succession {
@@ -123,6 +138,7 @@ impl Succession {
             self.examine(view, leader, members.get(&leader)?).await;
         }
         let now = self.context.env.monotonic();
+        self.inquest.allow_for(self.context.timing.latency().commit());
         let verdict = self.inquest.judge(view, now);
         if let Verdict::Campaign(stating) = verdict {
             self.campaign(view, stating).await;
@@ -153,8 +169,8 @@ impl Succession {
             return;
         }
         self.examined = Some((view.vote, standing));
-        for _ in 0..PROBES {
-            match probe(&self.context, leader, &member.raft, view.vote.leader_id.term).await {
+        for attempt in 1..=PROBES {
+            match probe(&self.context, leader, &member.raft, view.vote.leader_id.term, attempt).await {
                 // Something else on the way refuses, while the leader and this member talk to each other.
                 Finding::Refused if self.context.links.standing(leader).is_open => return self.inquest.withdraw(),
                 found @ (Finding::Refused | Finding::NewLife) => {
@@ -191,7 +207,7 @@ impl Succession {
         );
         self.campaigns.on_proof(&view.vote);
         let request = TransferLeaderRequest::new(view.vote, self.member, view.last);
-        match self.raft.handle_transfer_leader(request).await {
+        match take_over(&self.context, &self.raft, request).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::info!(%error, "this member does not campaign after all"),
             Err(error) => tracing::debug!(%error, "consensus has stopped"),

@@ -7,6 +7,10 @@ use antfarm_planted::{Bug, planted};
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+/// The longest frame accepted from a peer: the maximum of `limits.frame_bytes`. The local setting does not apply, because
+/// the sender's may differ, and its log may hold entries from before a limit was lowered.
+pub(crate) const MAX_FRAME_BYTES: usize = 128 << 20;
+
 const HEADER_BYTES: usize = 8;
 
 /// A frame that has begun gets at least so much room.
@@ -32,13 +36,21 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     /// The body of the next frame. The end of the stream is an error.
     pub(super) async fn next(&mut self) -> io::Result<Bytes> {
         loop {
-            if let Some(body) = self.parse()? {
+            if let Some(body) = self.advance().await? {
                 return Ok(body);
             }
-            if self.stream.read_buf(&mut self.buffer).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
         }
+    }
+
+    /// Like [`FrameReader::next`], but returns `None` when bytes arrive that do not complete the frame.
+    pub(super) async fn advance(&mut self) -> io::Result<Option<Bytes>> {
+        if let Some(body) = self.parse()? {
+            return Ok(Some(body));
+        }
+        if self.stream.read_buf(&mut self.buffer).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        self.parse()
     }
 
     fn parse(&mut self) -> io::Result<Option<Bytes>> {
@@ -68,13 +80,22 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
 
 /// Writes one frame, all of it or an error.
 pub(super) async fn write_frame<S: AsyncWrite + Unpin>(stream: &mut S, body: &[u8]) -> io::Result<()> {
+    write_rest(stream, &mut encode_frame(body)?).await
+}
+
+/// Writes what is left of an encoded frame. If dropped, it can be called again to continue.
+pub(super) async fn write_rest<S: AsyncWrite + Unpin>(stream: &mut S, frame: &mut Bytes) -> io::Result<()> {
+    stream.write_all_buf(frame).await?;
+    stream.flush().await
+}
+
+pub(super) fn encode_frame(body: &[u8]) -> io::Result<Bytes> {
     let length = u32::try_from(body.len()).map_err(|_| io::Error::from(io::ErrorKind::InvalidInput))?;
     let mut bytes = Vec::with_capacity(HEADER_BYTES + body.len());
     bytes.extend_from_slice(&length.to_le_bytes());
     bytes.extend_from_slice(&crc32c::crc32c(body).to_le_bytes());
     bytes.extend_from_slice(body);
-    stream.write_all(&bytes).await?;
-    stream.flush().await
+    Ok(bytes.into())
 }
 
 #[cfg(test)]

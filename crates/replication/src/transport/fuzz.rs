@@ -83,7 +83,7 @@ fn responses_of_peers() {
         Response::Installed { vote },
         Response::Failed,
         Response::Life(LifeV1 { began_after_term: 7 }),
-        Response::Installing,
+        Response::Progress,
     ];
     Target::new(FOLDER, "responses_of_peers")
         .samples(responses.iter().map(|response| codec::encode(Kind::Response, response)))

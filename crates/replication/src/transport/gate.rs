@@ -6,49 +6,55 @@
 //! must outlast the longest wait of a follower, and what is sent in between to learn whether somebody answers again should
 //! be short.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_planted::{Bug, planted};
 use tokio::sync::watch;
 
-use crate::metrics::Metrics;
+use crate::transport::peers::Context;
 
 /// Tells when entries must not be sent. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Gate {
-    metrics: Arc<OnceLock<Metrics>>,
-    election_timeout_max: Duration,
+    context: Arc<Context>,
+    opened_at: Duration,
     /// Whether the disk stands still.
     still: watch::Receiver<bool>,
 }
 
-/// How long a leader is silent, in the longest election time-outs. A follower gives up its leader after one; waits for two
-/// more if it has seen a longer log than its own, whose owner may be the one that is not heard; and campaigns after another
-/// one. The fifth is for what is late.
+/// How long a leader is silent, in the longest election time-outs. A follower gives up its leader after one; in 0.1.0
+/// waits for two more if it has seen a longer log than its own; and campaigns after another one.
+/// The fifth is for what is late.
 const SILENT_TIMEOUTS: u32 = 5;
 
 /// How long it asks in between whether a quorum answers.
 const PROBE_TIMEOUTS: u32 = 1;
 
 impl Gate {
-    /// A gate that is open until it [`follows`](Self::follow) a replica.
-    pub(crate) fn new(election_timeout_max: Duration, still: watch::Receiver<bool>) -> Self {
-        Self { metrics: Arc::default(), election_timeout_max, still }
+    pub(crate) fn new(context: Arc<Context>, still: watch::Receiver<bool>) -> Self {
+        Self { opened_at: context.env.monotonic(), context, still }
     }
 
-    /// Looks at this replica from now on.
-    pub(crate) fn follow(&self, metrics: Metrics) {
-        let _ = self.metrics.set(metrics);
+    /// A gate for a new replication stream, which ignores the silence before now.
+    pub(super) fn reopened(&self) -> Self {
+        Self::new(self.context.clone(), self.still.clone())
     }
 
-    /// Whether the leader should be silent, which has been leading for `age`.
-    pub(super) fn is_shut(&self, age: Duration) -> bool {
-        let Some(metrics) = self.metrics.get() else { return false };
-        if metrics.is_alone() || planted(Bug::NeverSilent) {
+    /// Whether the leader should be silent. Responses to requests that are still in flight open the gate again.
+    pub(super) fn is_shut(&self) -> bool {
+        let timing = &self.context.timing;
+        if timing.is_alone() || planted(Bug::NeverSilent) {
             return false;
         }
-        *self.still.borrow() || is_quiet(metrics.quorum_acked().unwrap_or(age), self.election_timeout_max)
+        let age = self.context.env.monotonic().saturating_sub(self.opened_at);
+        *self.still.borrow() || is_quiet(timing.quorum_silence().min(age), timing.contact_timeout())
+    }
+
+    pub(super) async fn wait_until_open(&self) {
+        while self.is_shut() {
+            tokio::time::sleep(self.context.timing.heartbeat).await;
+        }
     }
 }
 

@@ -4,30 +4,43 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
+use antfarm_model::MemberId;
 
 /// When this member last heard from a leader that it accepts, on the monotonic clock.
 pub(crate) struct Heard {
     env: Env,
-    at: Mutex<Option<Duration>>,
+    last: Mutex<Option<(MemberId, Duration)>>,
 }
 
 impl Heard {
     pub(crate) fn new(env: Env) -> Self {
-        Self { env, at: Mutex::default() }
+        Self { env, last: Mutex::default() }
     }
 
     /// A leader was heard.
-    pub(super) fn note(&self) {
-        *self.lock() = Some(self.env.monotonic());
+    pub(super) fn note(&self, leader: MemberId) {
+        *self.lock() = Some((leader, self.env.monotonic()));
+    }
+
+    /// Part of a large request arrived. From the leader this counts as a heartbeat, which may be queued behind it.
+    pub(super) fn note_bytes(&self, sender: MemberId) {
+        if let Some((_, at)) = self.lock().as_mut().filter(|(leader, _)| *leader == sender) {
+            *at = self.env.monotonic();
+        }
+    }
+
+    /// When a leader was last heard.
+    pub(crate) fn at(&self) -> Option<Duration> {
+        self.lock().map(|(_, at)| at)
     }
 
     /// How long ago that was.
     pub(crate) fn ago(&self) -> Option<Duration> {
-        let at = (*self.lock())?;
+        let at = self.at()?;
         Some(self.env.monotonic().saturating_sub(at))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Duration>> {
-        self.at.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Option<(MemberId, Duration)>> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

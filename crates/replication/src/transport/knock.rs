@@ -11,7 +11,7 @@ use crate::transport::probe::call_once;
 use crate::transport::wire::{Request, Response};
 
 /// How long an answer may take.
-const WITHIN: Duration = Duration::from_secs(1);
+const WITHIN: Duration = Duration::from_secs(3);
 
 /// What was found at an address.
 #[derive(Debug, Clone, PartialEq, Eq)]

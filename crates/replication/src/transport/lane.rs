@@ -1,19 +1,22 @@
 //! One connection to one peer for one purpose, kept up by a task of its own.
 //!
 //! Requests are answered in order. A caller that gives up leaves the connection alone: the late answer is dropped. A
-//! connection on which nothing is answered for long is opened anew.
+//! connection that makes no progress is opened anew.
 
 use std::collections::VecDeque;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
+use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::codec::{self, Kind};
-use crate::transport::frame::write_frame;
+use crate::record::invalid;
+use crate::transport::frame::{encode_frame, write_rest};
 use crate::transport::hello::{self, Connection, HandshakeError};
 use crate::transport::peers::{CallError, Context};
 use crate::transport::wire::{Purpose, Request, Response};
@@ -24,14 +27,14 @@ pub(super) const QUEUED: usize = 16;
 /// Requests on the way; more wait in the queue.
 const OUTSTANDING: usize = 64;
 
-/// A connection attempt that takes longer is given up.
+/// A connection attempt that takes longer, not counting measured latency, is given up.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A connection that answers nothing for this long is given up.
+/// A connection with neither a response nor a progress report for this long is given up.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
 
-/// A write that takes longer breaks the connection.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Extra time for each byte sent until the peer reports progress, which 0.1.0 does not: 2 Mbit/s.
+const TIME_PER_BYTE: Duration = Duration::from_micros(4);
 
 /// After a failure, calls fail at once for this long, doubled up to the most, and a random part on top.
 const BACKOFF_LEAST: Duration = Duration::from_millis(10);
@@ -59,7 +62,9 @@ impl Lane {
         let address: Arc<str> = address.into();
         let tasks = context.tasks.clone();
         let wait = Backoff { until: None, failures: 0 };
-        tasks.spawn(LaneTask { context, member, address: address.clone(), purpose, queue, wait }.run());
+        tasks.spawn(
+            LaneTask { context, member, address: address.clone(), purpose, queue, wait, has_warned: false }.run(),
+        );
         Self { calls, address }
     }
 
@@ -88,6 +93,31 @@ struct LaneTask {
     purpose: Purpose,
     queue: mpsc::Receiver<Call>,
     wait: Backoff,
+    /// Whether a failed request was logged since the last response.
+    has_warned: bool,
+}
+
+/// A request that was sent, or is being sent.
+struct Unanswered {
+    bytes: u32,
+    answer: oneshot::Sender<Result<Response, CallError>>,
+}
+
+/// Why a connection ended.
+#[derive(Debug, thiserror::Error)]
+enum Closed {
+    #[error("the peer closed the connection; if it refused the frame, its log has the reason: {0}")]
+    ByPeer(io::Error),
+    #[error("invalid frame: {0}")]
+    Invalid(io::Error),
+    #[error("no progress for {0:?}")]
+    Stalled(Duration),
+}
+
+impl From<io::Error> for Closed {
+    fn from(error: io::Error) -> Self {
+        if error.kind() == io::ErrorKind::InvalidData { Self::Invalid(error) } else { Self::ByPeer(error) }
+    }
 }
 
 /// When the next attempt to connect may be made.
@@ -119,7 +149,10 @@ impl LaneTask {
         {
             return Err(reason.clone());
         }
-        let error = match timeout(CONNECT_TIMEOUT, self.attempt()).await {
+        let timing = &self.context.timing;
+        // In their first handshake, both ends sync the other's disk id.
+        let within = CONNECT_TIMEOUT + 4 * timing.round_trip(self.member) + 2 * timing.latency().sync;
+        let error = match timeout(within, self.attempt()).await {
             Ok(Ok(connection)) => {
                 if self.wait.failures > 0 {
                     tracing::info!(member = %self.member, address = %self.address, "connected to a peer again");
@@ -128,7 +161,7 @@ impl LaneTask {
                 return Ok(connection);
             }
             Ok(Err(error)) => error,
-            Err(_) => HandshakeError::Io(std::io::ErrorKind::TimedOut.into()),
+            Err(_) => HandshakeError::Io(io::ErrorKind::TimedOut.into()),
         };
         let reason = error.to_string();
         let wait = self.after(error);
@@ -167,40 +200,72 @@ impl LaneTask {
     /// Carries calls until the connection breaks; what is unanswered then reads as broken.
     async fn serve(&mut self, connection: Connection, first: Call) {
         let link = self.context.links.open(self.member);
-        let Connection { mut reader, mut writer } = connection;
         let mut unanswered = VecDeque::new();
-        let mut heard = Instant::now();
+        let Err(error) = self.exchange(connection, first, &mut unanswered).await else { return };
+        if let Some(frame_bytes) = unanswered.iter().map(|request| request.bytes).max()
+            && !std::mem::replace(&mut self.has_warned, true)
+        {
+            tracing::warn!(member = %self.member, purpose = ?self.purpose, frame_bytes, %error, "request to a peer failed");
+        }
+        if matches!(error, Closed::ByPeer(_)) {
+            link.broke();
+        }
+    }
+
+    /// Reads while it writes, because the peer reports progress during a long write. Returns `Ok` with the last handle.
+    async fn exchange(
+        &mut self,
+        connection: Connection,
+        first: Call,
+        unanswered: &mut VecDeque<Unanswered>,
+    ) -> Result<(), Closed> {
+        let Connection { mut reader, mut writer, .. } = connection;
+        let (mut outgoing, mut is_writing) = (Bytes::new(), false);
+        let (mut progressed_at, mut reports_progress) = (Instant::now(), false);
         let mut next = Some(first);
         loop {
-            if let Some(call) = next.take()
-                && !call.answer.is_closed()
+            if let Some(Call { body, answer }) = next.take()
+                && !answer.is_closed()
             {
                 if unanswered.is_empty() {
-                    heard = Instant::now();
+                    progressed_at = Instant::now();
                 }
-                match timeout(WRITE_TIMEOUT, write_frame(&mut writer, &call.body)).await {
-                    Ok(Ok(())) => unanswered.push_back(call.answer),
-                    Ok(Err(_)) => return link.broke(),
-                    Err(_) => return,
-                }
+                (outgoing, is_writing) = (encode_frame(&body).map_err(Closed::Invalid)?, true);
+                unanswered.push_back(Unanswered { bytes: u32::try_from(body.len()).unwrap_or(u32::MAX), answer });
             }
+            let unreported = unanswered.front().filter(|_| !reports_progress).map_or(0, |request| request.bytes);
+            let patience = STALLED_AFTER + TIME_PER_BYTE * unreported;
             tokio::select! {
                 biased;
+                written = write_rest(&mut writer, &mut outgoing), if is_writing => {
+                    written?;
+                    is_writing = false;
+                }
                 frame = reader.next() => {
-                    let Ok(frame) = frame else { return link.broke() };
-                    let Ok(response) = codec::decode(Kind::Response, &frame) else { return };
-                    heard = Instant::now();
-                    if response != Response::Installing {
-                        let Some(answer) = unanswered.pop_front() else { return };
-                        let _ = answer.send(Ok(response));
+                    let response = codec::decode(Kind::Response, &frame?).map_err(invalid)?;
+                    (progressed_at, reports_progress) = (Instant::now(), response == Response::Progress);
+                    self.record_contact();
+                    if !reports_progress {
+                        let request = unanswered.pop_front().ok_or(io::Error::from(io::ErrorKind::InvalidData))?;
+                        let _ = request.answer.send(Ok(response));
+                        self.has_warned = false;
                     }
                 }
-                () = sleep_until(heard + STALLED_AFTER), if !unanswered.is_empty() && !planted(Bug::NoDeadline) => return,
-                call = self.queue.recv(), if unanswered.len() < OUTSTANDING => match call {
+                () = sleep_until(progressed_at + patience), if !unanswered.is_empty() && !planted(Bug::NoDeadline) => {
+                    return Err(Closed::Stalled(patience));
+                }
+                call = self.queue.recv(), if !is_writing && unanswered.len() < OUTSTANDING => match call {
                     Some(call) => next = Some(call),
-                    None => return,
+                    None => return Ok(()),
                 },
             }
+        }
+    }
+
+    fn record_contact(&self) {
+        self.context.timing.record_seen(self.member);
+        if self.purpose != Purpose::Control {
+            self.context.timing.record_following(self.member);
         }
     }
 }
@@ -208,7 +273,6 @@ impl LaneTask {
 #[cfg(test)]
 mod tests {
     use std::future::Future;
-    use std::io;
     use std::pin::Pin;
 
     use antfarm_env::{Env, Listener, Net, Network, Stream, SystemEnvironment};
@@ -220,6 +284,8 @@ mod tests {
     use crate::identity::{Identity, PeerDisks};
     use crate::membership::Removed;
     use crate::tasks::Tasks;
+    use crate::timing::Timing;
+    use crate::transport::frame::write_frame;
     use crate::transport::heard::Heard;
     use crate::transport::links::Links;
     use crate::transport::wire::SnapshotEndV1;
@@ -246,7 +312,9 @@ mod tests {
     fn context(member: u64, net: Net) -> Arc<Context> {
         let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::new());
         let cluster = Name::new("ants").expect("it is a name");
+        let config = crate::ReplicaConfig::new(cluster.clone(), MemberId(member), String::new(), [].into());
         Arc::new(Context {
+            timing: Timing::new(env.clone(), &config),
             levels: crate::levels::Levels::new(antfarm_model::FeatureLevel::LATEST),
             net,
             identity: Identity { cluster, member: MemberId(member), disk: member },
@@ -277,7 +345,7 @@ mod tests {
             connection.reader.next().await.expect("it asks");
             for _ in 0..installing {
                 tokio::time::sleep(STALLED_AFTER / 2).await;
-                let body = codec::encode(Kind::Response, &Response::Installing);
+                let body = codec::encode(Kind::Response, &Response::Progress);
                 write_frame(&mut connection.writer, &body).await.expect("it listens");
             }
             if installing > 0 {

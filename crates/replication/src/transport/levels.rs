@@ -14,7 +14,7 @@ use crate::transport::probe::call_once;
 use crate::transport::wire::{Request, Response};
 
 /// Covers connecting, the handshake and the response.
-const TIMEOUT: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sends a level request and returns the highest level that the member supports, or `None` if it does not respond.
 pub(crate) async fn request_level(

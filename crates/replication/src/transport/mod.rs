@@ -9,6 +9,7 @@
 //!
 //! openraft's own types never cross the wire: [`wire`] has frozen ones.
 
+mod append;
 mod convert;
 mod frame;
 #[cfg(test)]
@@ -23,10 +24,12 @@ mod levels;
 mod links;
 mod network;
 mod peers;
+mod ping;
 mod probe;
 mod server;
 mod wire;
 
+pub(crate) use frame::MAX_FRAME_BYTES;
 pub(crate) use gate::Gate;
 pub(crate) use heard::Heard;
 pub(crate) use hello::Refusal;
@@ -35,6 +38,7 @@ pub(crate) use levels::request_level;
 pub(crate) use links::{Links, Standing};
 pub(crate) use network::NetworkFactory;
 pub(crate) use peers::{Context, Peers, Refusals};
+pub(crate) use ping::ping_members;
 pub(crate) use probe::{Finding, probe};
 pub(crate) use server::{Handler, serve};
 pub(crate) use wire::{LifeV1, Purpose, ReadV1, Request, Response, StatementV1, StatusV1};

@@ -5,7 +5,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_env::Env;
 use antfarm_model::MemberId;
 use antfarm_storage::SnapshotFiles;
 use openraft::errors::{ErrorSource, NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
@@ -18,57 +17,49 @@ use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, Storag
 
 use crate::member::Member;
 use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
+use crate::transport::append::{Appender, TRANSFER_TIMEOUT};
 use crate::transport::convert;
 use crate::transport::gate::Gate;
-use crate::transport::peers::{CallError, Peers};
+use crate::transport::peers::{CallError, Context, Peers};
 use crate::transport::wire::{Purpose, Request, Response, SnapshotEndV1};
 use crate::types::{Types, Vote};
 
-/// One chunk of a snapshot.
-const CHUNK_WITHIN: Duration = Duration::from_secs(5);
-
-/// The last step of a transfer, in which the receiver loads the whole snapshot.
-const INSTALL_WITHIN: Duration = Duration::from_mins(2);
+/// The timeout of votes and leadership transfers. The election timer does not wait for it.
+const CONTROL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Makes a client for each peer and purpose.
 pub(crate) struct NetworkFactory {
-    pub(crate) env: Env,
+    pub(crate) context: Arc<Context>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) files: SnapshotFiles,
-    pub(crate) member: MemberId,
-    /// How long a batch of entries may take until it is durable at the peer.
-    pub(crate) append_within: Duration,
     pub(crate) gate: Gate,
 }
 
 /// openraft's client of one peer.
 pub(crate) struct Network {
-    env: Env,
+    context: Arc<Context>,
     peers: Arc<Peers>,
     files: SnapshotFiles,
-    member: MemberId,
     target: MemberId,
     address: String,
-    entries_by: Purpose,
-    append_within: Duration,
     gate: Gate,
-    made_at: Duration,
+    appender: Appender,
 }
 
 impl NetworkFactory {
-    fn client(&self, target: u64, member: &Member, entries_by: Purpose) -> Network {
-        Network {
-            env: self.env.clone(),
-            peers: self.peers.clone(),
-            files: self.files.clone(),
-            member: self.member,
-            target: MemberId(target),
-            address: member.raft.clone(),
-            entries_by,
-            append_within: self.append_within,
-            gate: self.gate.clone(),
-            made_at: self.env.monotonic(),
-        }
+    fn client(&self, target: u64, member: &Member, purpose: Purpose) -> Network {
+        let (context, peers, gate) = (self.context.clone(), self.peers.clone(), self.gate.reopened());
+        let (target, address) = (MemberId(target), member.raft.clone());
+        let appender = Appender {
+            context: context.clone(),
+            peers: peers.clone(),
+            gate: gate.clone(),
+            target,
+            address: address.clone(),
+            purpose,
+            missing_from: u64::MAX,
+        };
+        Network { context, peers, files: self.files.clone(), target, address, gate, appender }
     }
 }
 
@@ -98,7 +89,7 @@ impl Network {
             CallError::Unreachable { .. } | CallError::Failed => RPCError::Unreachable(Unreachable::new(error)),
             CallError::Broken => RPCError::Network(NetworkError::new(error)),
             CallError::Timeout => {
-                let (id, target) = (self.member.0, self.target.0);
+                let (id, target) = (self.context.identity.member.0, self.target.0);
                 RPCError::Timeout(Timeout { action, id, target, timeout: within })
             }
         }
@@ -113,22 +104,24 @@ impl Network {
             return Err(storage_error(io::Error::other("a snapshot that is still arriving cannot be sent")));
         };
         let (meta, mut reader) = snapshot::open(&self.files, &file).map_err(storage_error)?;
-        self.snapshot_step(Request::SnapshotBegin(SnapshotHead::from(&meta)), CHUNK_WITHIN).await?;
+        self.snapshot_step(Request::SnapshotBegin(SnapshotHead::from(&meta))).await?;
         let (mut bytes, mut crc) = (0, 0);
         while let Some(chunk) = reader.next_chunk().map_err(|error| storage_error(io::Error::other(error)))? {
             bytes += chunk.len() as u64;
             crc = crc32c::crc32c_append(crc, &chunk);
-            self.snapshot_step(Request::SnapshotChunk(chunk), CHUNK_WITHIN).await?;
+            self.snapshot_step(Request::SnapshotChunk(chunk)).await?;
         }
         let end = SnapshotEndV1 { vote: vote.into(), bytes, crc };
-        let answer = self.snapshot_step(Request::SnapshotEnd(end), INSTALL_WITHIN).await?;
+        let answer = self.snapshot_step(Request::SnapshotEnd(end)).await?;
         let Response::Installed { vote } = answer else { return Err(unexpected().into()) };
         Ok(SnapshotResponse::new(vote.into()))
     }
 
-    async fn snapshot_step(&self, request: Request, within: Duration) -> Result<Response, StreamingError<Types>> {
-        let answer = self.call(Purpose::Snapshot, &request, within).await;
-        answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, within).into())
+    async fn snapshot_step(&self, request: Request) -> Result<Response, StreamingError<Types>> {
+        // Arriving chunks put off the follower's election as heartbeats do.
+        self.gate.wait_until_open().await;
+        let answer = self.call(Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
+        answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, TRANSFER_TIMEOUT).into())
     }
 }
 
@@ -138,33 +131,34 @@ impl RaftNetworkV2<Types> for Network {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        if self.gate.is_shut(self.env.monotonic().saturating_sub(self.made_at)) {
+        if self.gate.is_shut() {
             let silent =
                 Unreachable::from_string("the quorum is lost, or the disk stands still: this leader is silent");
             return Err(RPCError::Unreachable(silent));
         }
-        let within = match self.entries_by {
-            Purpose::Append => option.soft_ttl().max(self.append_within),
-            Purpose::Control | Purpose::Heartbeat | Purpose::Snapshot | Purpose::Probe => option.soft_ttl(),
-        };
-        let request = Request::Append(convert::append_to_wire(&rpc));
-        match self.call(self.entries_by, &request, within).await {
+        let last = rpc.entries.last().map(|entry| entry.log_id);
+        match self.appender.send(convert::append_to_wire(&rpc), last).await {
             Ok(Response::Append(answer)) => Ok(convert::append_answer_from_wire(answer)),
             Ok(_) => Err(unexpected()),
-            Err(error) => Err(self.error(&error, RPCTypes::AppendEntries, within)),
+            Err(error) => Err(self.error(&error, RPCTypes::AppendEntries, TRANSFER_TIMEOUT)),
         }
     }
 
     async fn vote(
         &mut self,
         rpc: VoteRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let within = option.soft_ttl();
+        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
         match self.call(Purpose::Control, &Request::Vote(convert::vote_to_wire(&rpc)), within).await {
-            Ok(Response::Vote(answer)) => Ok(convert::vote_answer_from_wire(answer)),
+            Ok(Response::Vote(answer)) => {
+                if answer.granted {
+                    self.context.timing.record_following(self.target);
+                }
+                Ok(convert::vote_answer_from_wire(answer))
+            }
             Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
         }
@@ -173,9 +167,9 @@ impl RaftNetworkV2<Types> for Network {
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let within = option.soft_ttl();
+        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
         match self.call(Purpose::Control, &Request::PreVote(convert::vote_to_wire(&rpc)), within).await {
             Ok(Response::Vote(answer)) => Ok(convert::vote_answer_from_wire(answer)),
             Ok(_) => Err(unexpected()),
@@ -200,9 +194,9 @@ impl RaftNetworkV2<Types> for Network {
     async fn transfer_leader(
         &mut self,
         rpc: TransferLeaderRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let within = option.soft_ttl();
+        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
         match self.call(Purpose::Control, &Request::Transfer(convert::transfer_to_wire(&rpc)), within).await {
             Ok(Response::Transfer(answer)) => Ok(convert::transfer_answer_from_wire(answer)),
             Ok(_) => Err(unexpected()),

@@ -14,6 +14,7 @@ use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
 use crate::membership::Removed;
 use crate::tasks::Tasks;
+use crate::timing::Timing;
 use crate::transport::heard::Heard;
 use crate::transport::hello::Refusal;
 use crate::transport::lane::{self, Lane};
@@ -32,6 +33,7 @@ pub(crate) struct Context {
     pub(crate) refusals: Refusals,
     pub(crate) heard: Heard,
     pub(crate) links: Links,
+    pub(crate) timing: Timing,
     pub(crate) levels: Levels,
 }
 
@@ -62,7 +64,7 @@ impl Peers {
         Self { context, lanes: Mutex::default() }
     }
 
-    /// Sends a request, and waits at most `within` for the answer.
+    /// Sends a request, and waits for the answer for `within` plus the round trips of a new connection.
     pub(crate) async fn call(
         &self,
         member: MemberId,
@@ -72,6 +74,7 @@ impl Peers {
         within: Duration,
     ) -> Result<Response, CallError> {
         let lane = self.lane(member, address, purpose);
+        let within = within.saturating_add(3 * self.context.timing.round_trip(member));
         let within = if planted(Bug::NoDeadline) { Duration::MAX } else { within };
         match tokio::time::timeout(within, lane.call(request)).await {
             Ok(Ok(Response::Failed)) => Err(CallError::Failed),

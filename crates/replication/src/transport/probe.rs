@@ -13,7 +13,7 @@ use crate::transport::hello::{self, HandshakeError};
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
 
-/// A process that lives answers within this time, or nothing is known of it.
+/// The timeout of the first try, without the round trips.
 const WITHIN: Duration = Duration::from_millis(100);
 
 /// What a new connection to a member tells about its leadership of a term.
@@ -31,9 +31,10 @@ pub(crate) enum Finding {
     Unclear,
 }
 
-/// Connects to a member that led in `term`.
-pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64) -> Finding {
-    match timeout(WITHIN, ask(context, member, address)).await {
+/// Connects to a member that led in `term`. The timeout grows with `attempt`, which counts from 1.
+pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64, attempt: u32) -> Finding {
+    let within = WITHIN * attempt + 3 * context.timing.round_trip(member);
+    match timeout(within, ask(context, member, address)).await {
         Ok(Ok(began_after)) if began_after >= term => Finding::NewLife,
         Ok(Ok(_)) => Finding::Alive,
         Ok(Err(HandshakeError::Io(error))) => read(error.kind()),

@@ -9,17 +9,19 @@ use std::time::Duration;
 use antfarm_env::{Listener, Stream};
 use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_storage::{LogEngine, SnapshotFiles};
+use bytes::Bytes;
 use openraft::Raft;
-use openraft::raft::AppendEntriesResponse;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::io::WriteHalf;
-use tokio::sync::{Semaphore, mpsc, oneshot};
-use tokio::time::{sleep, timeout};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::codec::{self, Kind};
 use crate::drafts::Drafting;
+use crate::election::Voter;
 use crate::log_store::durable;
 use crate::state_machine::StateMachine;
-use crate::succession::Campaigns;
+use crate::succession::{Campaigns, take_over};
 use crate::transport::convert;
 use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, Connection};
@@ -34,8 +36,8 @@ const UNKNOWN_CONNECTIONS: usize = 32;
 /// An answer that cannot be written for this long breaks the connection.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Who sent a snapshot hears so often that it is being installed, so that it does not send it again.
-const STILL_INSTALLING: Duration = Duration::from_secs(1);
+/// Interval between progress reports while a request arrives or is processed. They keep the sender from repeating it.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// After a failed accept (no file descriptors, say).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -53,6 +55,9 @@ pub(crate) struct Handler {
     pub(crate) statements: mpsc::Sender<(MemberId, StatementV1)>,
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
+    pub(crate) voter: Arc<Voter>,
+    /// Whether the disk hangs. This member must then not count as part of a working quorum.
+    pub(crate) still: watch::Receiver<bool>,
     /// The connection of each peer for each purpose; a new one ends the old one.
     pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
 }
@@ -102,7 +107,12 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
 impl Handler {
     async fn greeted(self: Arc<Self>, stream: Stream, from: &str) -> Option<(MemberId, Purpose, Connection)> {
         let Context { identity, disks, frame_bytes, .. } = self.context.as_ref();
-        match timeout(hello::TIMEOUT, hello::receive(stream, identity, disks, *frame_bytes)).await {
+        match timeout(
+            hello::TIMEOUT + self.context.timing.latency().commit(),
+            hello::receive(stream, identity, disks, *frame_bytes),
+        )
+        .await
+        {
             Ok(Ok(greeted)) => Some(greeted),
             Ok(Err(error)) => {
                 tracing::warn!(from, %error, "a connection to the peer port was refused");
@@ -122,23 +132,31 @@ impl Handler {
                 Some(self.context.links.open(member))
             }
         };
-        if self.carry(member, connection, &mut replaced).await == End::Broke
+        if self.carry(member, purpose, connection, &mut replaced).await == End::Broke
             && let Some(link) = link
         {
             link.broke();
         }
     }
 
-    async fn carry(&self, member: MemberId, connection: Connection, replaced: &mut oneshot::Receiver<()>) -> End {
-        let Connection { mut reader, mut writer } = connection;
+    async fn carry(
+        &self,
+        member: MemberId,
+        purpose: Purpose,
+        mut connection: Connection,
+        replaced: &mut oneshot::Receiver<()>,
+    ) -> End {
         let mut incoming = None;
         loop {
             let frame = tokio::select! {
                 biased;
                 Ok(()) | Err(_) = &mut *replaced => return End::Ours,
-                frame = reader.next() => frame,
+                frame = self.receive(member, purpose, &mut connection) => frame,
             };
-            let Ok(frame) = frame else { return End::Broke };
+            let frame = match frame {
+                Ok(frame) => frame,
+                Err(end) => return end,
+            };
             if self.context.removed.contains(member) {
                 return End::Ours; // the handshake of the next connection tells why
             }
@@ -150,13 +168,13 @@ impl Handler {
                 }
             };
             let installs = matches!(request, Request::SnapshotEnd(_));
-            let mut answer = pin!(self.answer(member, request, &mut incoming));
+            let mut answer = pin!(self.answer(member, purpose, request, &mut incoming));
             let answer = loop {
                 tokio::select! {
                     biased;
                     answer = &mut answer => break answer,
-                    () = sleep(STILL_INSTALLING), if installs => {
-                        if let Err(end) = reply(&mut writer, &Response::Installing).await {
+                    () = sleep(PROGRESS_INTERVAL), if installs || (purpose != Purpose::Probe && !*self.still.borrow()) => {
+                        if let Err(end) = reply(&mut connection.writer, &Response::Progress).await {
                             return end;
                         }
                     }
@@ -166,39 +184,86 @@ impl Handler {
                 tracing::warn!(%member, %error, "a request of a peer failed");
                 Response::Failed
             });
-            if let Err(end) = reply(&mut writer, &response).await {
+            if let Err(end) = reply(&mut connection.writer, &response).await {
                 return end;
             }
+        }
+    }
+
+    /// Reads the next frame, and reports progress if it arrives slowly.
+    async fn receive(&self, member: MemberId, purpose: Purpose, connection: &mut Connection) -> Result<Bytes, End> {
+        let mut reported_at = None;
+        loop {
+            let frame = connection.reader.advance().await.map_err(|error| {
+                if error.kind() != io::ErrorKind::InvalidData {
+                    return End::Broke;
+                }
+                tracing::warn!(%member, ?purpose, %error, "refused a frame from a peer");
+                End::Ours
+            })?;
+            self.context.timing.record_seen(member);
+            if let Some(frame) = frame {
+                return Ok(frame);
+            }
+            if matches!(purpose, Purpose::Append | Purpose::Snapshot) {
+                self.context.heard.note_bytes(member);
+                if reported_at.get_or_insert_with(Instant::now).elapsed() >= PROGRESS_INTERVAL {
+                    reported_at = Some(Instant::now());
+                    reply(&mut connection.writer, &Response::Progress).await?;
+                }
+            }
+        }
+    }
+
+    /// Passes an AppendEntries request to openraft, which responds once everything accepted so far is durable.
+    ///
+    /// A heartbeat does not wait for that. Its sender learns nothing about the log from a success, only that this member had
+    /// granted no later vote when the request arrived, and the vote in memory is never behind the one on disk.
+    async fn append(
+        &self,
+        purpose: Purpose,
+        request: AppendEntriesRequest<Types>,
+    ) -> io::Result<AppendEntriesResponse<Types>> {
+        let (vote, previous) = (request.vote, request.prev_log_id);
+        let skips_sync = purpose == Purpose::Heartbeat && request.entries.is_empty() && !*self.still.borrow();
+        let is_accepted = self.raft.with_raft_state(move |state| {
+            *state.vote_ref() == vote && previous.is_none_or(|id| state.log_ids.get(id.index) == Some(id))
+        });
+        // In this order, openraft handles the request before it runs the check.
+        tokio::select! {
+            biased;
+            response = self.raft.append_entries(request) => response.map_err(io::Error::other),
+            Ok(true) = is_accepted, if skips_sync => Ok(AppendEntriesResponse::Success),
         }
     }
 
     async fn answer(
         &self,
         member: MemberId,
+        purpose: Purpose,
         request: Request,
         incoming: &mut Option<Incoming>,
     ) -> io::Result<Response> {
         let raft = &self.raft;
         Ok(match request {
             Request::Append(request) => {
-                let answer =
-                    raft.append_entries(convert::append_from_wire(&request)?).await.map_err(io::Error::other)?;
+                let answer = self.append(purpose, convert::append_from_wire(&request)?).await?;
                 if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-                    self.context.heard.note();
+                    self.context.heard.note(member);
                 }
                 Response::Append(convert::append_answer_to_wire(&answer))
             }
             Request::Vote(request) => {
                 let request = convert::vote_from_wire(request);
                 let (term, candidate) = (request.vote.leader_id.term, request.vote.leader_id.voted_for);
-                let answer = raft.vote(request).await.map_err(io::Error::other)?;
+                let answer = self.voter.vote(request).await.map_err(io::Error::other)?;
                 if answer.vote_granted {
                     tracing::debug!(term, candidate, "a candidate has this member's vote");
                 }
                 Response::Vote(convert::vote_answer_to_wire(&answer))
             }
             Request::PreVote(request) => {
-                let answer = raft.pre_vote(convert::vote_from_wire(request)).await.map_err(io::Error::other)?;
+                let answer = self.voter.pre_vote(convert::vote_from_wire(request)).await.map_err(io::Error::other)?;
                 Response::Vote(convert::vote_answer_to_wire(&answer))
             }
             Request::Transfer(request) => {
@@ -206,7 +271,7 @@ impl Handler {
                 if *request.to_node_id() == self.context.identity.member.0 {
                     self.campaigns.handed_over(request.from_leader());
                 }
-                let answer = raft.handle_transfer_leader(request).await.map_err(io::Error::other)?;
+                let answer = take_over(&self.context, raft, request).await.map_err(io::Error::other)?;
                 Response::Transfer(convert::transfer_answer_to_wire(&answer))
             }
             Request::Status => Response::Status(self.status().await?),

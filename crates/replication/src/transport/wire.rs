@@ -66,8 +66,8 @@ pub(crate) enum Response {
     Failed,
     Life(LifeV1),
     HasRead(bool),
-    /// The snapshot is being installed still; the answer follows.
-    Installing,
+    /// The request is still arriving or being processed; its response follows. Every release accepts this at any time.
+    Progress,
     SupportedLevel(u16),
 }
 
@@ -254,7 +254,7 @@ mod tests {
         let life = LifeV1 { began_after_term: 7 };
         golden(Kind::Response, &Response::Life(life), &expect!["13 01 00 07 07"]);
         golden(Kind::Response, &Response::HasRead(true), &expect!["13 01 00 08 01"]);
-        golden(Kind::Response, &Response::Installing, &expect!["13 01 00 09"]);
+        golden(Kind::Response, &Response::Progress, &expect!["13 01 00 09"]);
         golden(Kind::Response, &Response::SupportedLevel(2), &expect!["13 01 00 0a 02"]);
     }
 }

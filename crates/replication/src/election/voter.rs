@@ -1,0 +1,97 @@
+//! Replies to candidates, and refuses them while a leader or an earlier candidate may be alive (leader stickiness).
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use openraft::errors::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
+use openraft::{Raft, ServerState};
+
+use crate::state_machine::StateMachine;
+use crate::transport::Context;
+use crate::types::Types;
+
+type Reply = Result<VoteResponse<Types>, RaftError<Types>>;
+
+/// This member as a voter.
+pub(crate) struct Voter {
+    context: Arc<Context>,
+    raft: Raft<Types, StateMachine>,
+    granted: Mutex<Granted>,
+}
+
+/// Times are on the monotonic clock.
+#[derive(Clone, Copy, Default)]
+struct Granted {
+    vote_at: Option<Duration>,
+    pre_vote_at: Option<Duration>,
+}
+
+impl Voter {
+    pub(crate) fn new(context: Arc<Context>, raft: Raft<Types, StateMachine>) -> Self {
+        Self { context, raft, granted: Mutex::default() }
+    }
+
+    /// Grants a pre-vote if this member would grant the vote and is not waiting for another candidate's result.
+    pub(crate) async fn pre_vote(&self, request: VoteRequest<Types>) -> Reply {
+        let (refusal, has_leader) = self.refusal().await?;
+        let now = self.context.env.monotonic();
+        let is_free = !has_leader && now >= self.awaits_candidate_until();
+        let vote_granted = is_free && request.last_log_id >= refusal.last_log_id && request.vote >= refusal.vote;
+        if vote_granted {
+            self.granted().pre_vote_at = Some(now);
+        }
+        Ok(VoteResponse { vote_granted, ..refusal })
+    }
+
+    /// A granted vote is durable when this returns.
+    pub(crate) async fn vote(&self, request: VoteRequest<Types>) -> Reply {
+        if !request.leadership_transfer
+            && let (refusal, true) = self.refusal().await?
+        {
+            return Ok(refusal);
+        }
+        // The flag's only effect is to skip openraft's own stickiness.
+        let response = self.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await?;
+        if response.vote_granted {
+            self.granted().vote_at = Some(self.context.env.monotonic());
+        }
+        Ok(response)
+    }
+
+    /// Until when the last leader counts as alive.
+    pub(super) fn follows_leader_until(&self) -> Duration {
+        self.context.heard.at().map_or(Duration::ZERO, |at| at + self.context.timing.contact_timeout())
+    }
+
+    /// Until when the candidate that has this member's vote may need to collect the others, connect and send a heartbeat.
+    pub(super) fn awaits_candidate_until(&self) -> Duration {
+        let timing = &self.context.timing;
+        let latency = timing.latency();
+        let wait = timing.election_min + 3 * latency.round_trip + latency.sync;
+        let undecided = self.granted().vote_at.filter(|at| Some(*at) > self.context.heard.at());
+        undecided.map_or(Duration::ZERO, |at| at + wait)
+    }
+
+    /// Until when the vote request that follows a granted pre-vote may be on its way.
+    pub(super) fn awaits_request_until(&self) -> Duration {
+        self.granted().pre_vote_at.map_or(Duration::ZERO, |at| at + self.context.timing.latency().commit())
+    }
+
+    /// A refusal with the current vote and log, and whether a live leader calls for it.
+    async fn refusal(&self) -> Result<(VoteResponse<Types>, bool), RaftError<Types>> {
+        let read =
+            self.raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied(), state.server_state));
+        let (vote, last_log_id, role) = read.await?;
+        let has_leader = if role == ServerState::Leader {
+            self.context.timing.has_quorum()
+        } else {
+            vote.committed && self.context.env.monotonic() < self.follows_leader_until()
+        };
+        Ok((VoteResponse { vote, vote_granted: false, last_log_id }, has_leader))
+    }
+
+    fn granted(&self) -> MutexGuard<'_, Granted> {
+        self.granted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

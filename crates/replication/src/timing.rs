@@ -1,0 +1,200 @@
+//! Measures round trips, syncs and contact with peers, and derives the timeouts that depend on them.
+//!
+//! Only liveness depends on these values. Leases and linearizable reads use openraft's acknowledgements.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::MemberId;
+
+use crate::config::ReplicaConfig;
+
+/// Interval between two pings to a peer.
+pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A round trip is the minimum of this many samples, so a pause or a retransmission does not slow the next failover.
+const SAMPLES: usize = 3;
+
+/// A peer's round trip is ignored if its last sample is older.
+const SAMPLE_LIFETIME: Duration = Duration::from_millis(1_500);
+
+/// Caps every sample, and with it every derived timeout.
+const MAX_SAMPLE: Duration = Duration::from_secs(1);
+
+/// On a fast network, a leader has lost its quorum after this long without replies.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Extends a timeout for a peer that keeps sending on other connections. TCP repeats a lost SYN after one second.
+const EXTENSION: Duration = Duration::from_millis(1_200);
+
+/// The latency that a replica currently measures.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Latency {
+    /// Round trip to the farthest voter that replies.
+    pub round_trip: Duration,
+    /// How long the last local log write took to become durable.
+    pub sync: Duration,
+}
+
+impl Latency {
+    /// Expected time to commit a small entry that has to wait for one earlier batch.
+    pub fn commit(self) -> Duration {
+        2 * (self.round_trip + self.sync)
+    }
+
+    /// Expected time from a leader's failure to its successor's first commit, beyond the configured timeouts.
+    pub fn failover(self) -> Duration {
+        16 * self.round_trip + 6 * self.sync
+    }
+}
+
+/// The duration of the last log write. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LastSync(Arc<Mutex<Duration>>);
+
+impl LastSync {
+    pub(crate) fn record(&self, took: Duration) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = took.min(MAX_SAMPLE);
+    }
+
+    fn duration(&self) -> Duration {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The configured times of a replica, and its measurements.
+pub(crate) struct Timing {
+    pub(crate) heartbeat: Duration,
+    pub(crate) election_min: Duration,
+    pub(crate) election_max: Duration,
+    pub(crate) last_sync: LastSync,
+    env: Env,
+    member: MemberId,
+    measured: Mutex<Measured>,
+}
+
+#[derive(Default)]
+struct Measured {
+    voters: BTreeSet<MemberId>,
+    peers: BTreeMap<MemberId, Peer>,
+}
+
+/// Times are on the monotonic clock.
+#[derive(Default)]
+struct Peer {
+    round_trips: VecDeque<Duration>,
+    sampled_at: Duration,
+    /// When anything last arrived from it.
+    seen_at: Option<Duration>,
+    /// When it last granted a vote or responded to replication.
+    followed_at: Option<Duration>,
+}
+
+impl Peer {
+    fn round_trip(&self, now: Duration) -> Option<Duration> {
+        self.round_trips.iter().min().copied().filter(|_| now <= self.sampled_at + SAMPLE_LIFETIME)
+    }
+}
+
+impl Timing {
+    pub(crate) fn new(env: Env, config: &ReplicaConfig) -> Self {
+        Self {
+            heartbeat: config.heartbeat,
+            election_min: config.election_timeout_min,
+            election_max: config.election_timeout_max,
+            last_sync: LastSync::default(),
+            env,
+            member: config.member,
+            measured: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn set_voters(&self, voters: BTreeSet<MemberId>) {
+        self.measured().voters = voters;
+    }
+
+    pub(crate) fn record_round_trip(&self, member: MemberId, took: Duration) {
+        self.update(member, |peer, now| {
+            peer.round_trips.push_front(took.min(MAX_SAMPLE));
+            peer.round_trips.truncate(SAMPLES);
+            peer.sampled_at = now;
+        });
+    }
+
+    /// Records that bytes arrived from a peer.
+    pub(crate) fn record_seen(&self, member: MemberId) {
+        self.update(member, |peer, now| peer.seen_at = Some(now));
+    }
+
+    /// Records that a peer granted a vote or responded to replication.
+    pub(crate) fn record_following(&self, member: MemberId) {
+        self.update(member, |peer, now| peer.followed_at = Some(now));
+    }
+
+    /// Zero if unknown.
+    pub(crate) fn round_trip(&self, member: MemberId) -> Duration {
+        self.measured().peers.get(&member).and_then(|peer| peer.round_trip(self.env.monotonic())).unwrap_or_default()
+    }
+
+    pub(crate) fn latency(&self) -> Latency {
+        let (measured, now) = (self.measured(), self.env.monotonic());
+        let round_trips = measured.voters.iter().filter_map(|id| measured.peers.get(id)?.round_trip(now));
+        Latency { round_trip: round_trips.max().unwrap_or_default(), sync: self.last_sync.duration() }
+    }
+
+    /// How long a leader and its followers rely on each other after their last contact. It covers one TCP retransmission.
+    pub(crate) fn contact_timeout(&self) -> Duration {
+        self.election_max + 2 * self.latency().round_trip
+    }
+
+    /// Time since a quorum last responded to this member, counted from the arrival of the responses.
+    pub(crate) fn quorum_silence(&self) -> Duration {
+        let (measured, now) = (self.measured(), self.env.monotonic());
+        let silence = |id: &MemberId| {
+            let at = if *id == self.member { Some(now) } else { measured.peers.get(id).and_then(|p| p.followed_at) };
+            at.map_or(Duration::MAX, |at| now.saturating_sub(at))
+        };
+        let mut silences: Vec<Duration> = measured.voters.iter().map(silence).collect();
+        silences.sort_unstable();
+        silences.get(silences.len() / 2).copied().unwrap_or_default()
+    }
+
+    /// Whether this member is the only voter.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.measured().voters.iter().all(|id| *id == self.member)
+    }
+
+    /// Meaningful on a leader only.
+    pub(crate) fn has_quorum(&self) -> bool {
+        self.quorum_silence() <= QUORUM_TIMEOUT.max(3 * self.heartbeat) + 4 * self.latency().round_trip
+    }
+
+    /// See [`Replica::peer_timeout`](crate::Replica::peer_timeout).
+    pub(crate) async fn peer_timeout(&self, member: MemberId, base: Duration) {
+        tokio::time::sleep(base + 3 * self.round_trip(member)).await;
+        let extended = self.env.monotonic() + EXTENSION;
+        loop {
+            let until = self.measured().peers.get(&member).and_then(|peer| {
+                // The slowest sample reflects the queue that bulk data has built up.
+                let slowest = peer.round_trips.iter().max().copied().unwrap_or_default();
+                Some((peer.seen_at? + 2 * (PING_INTERVAL + slowest)).min(extended + 3 * slowest))
+            });
+            let left = until.unwrap_or_default().saturating_sub(self.env.monotonic());
+            if left.is_zero() {
+                return;
+            }
+            tokio::time::sleep(left).await;
+        }
+    }
+
+    fn update(&self, member: MemberId, change: impl FnOnce(&mut Peer, Duration)) {
+        change(self.measured().peers.entry(member).or_default(), self.env.monotonic());
+    }
+
+    fn measured(&self) -> MutexGuard<'_, Measured> {
+        self.measured.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,88 @@
+//! Sends a leader's heartbeats and batches to one follower, and waits for as long as the connection makes progress.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_model::MemberId;
+use antfarm_planted::{Bug, planted};
+use bytes::Bytes;
+use tokio::time::{sleep, timeout};
+
+use crate::transport::gate::Gate;
+use crate::transport::peers::{CallError, Context, Peers};
+use crate::transport::wire::{AppendAnswerV1, AppendV1, Purpose, Request, Response};
+use crate::types::{LogId, Vote};
+
+/// The limit for a request whose connection keeps making progress: the largest entry at 40 KB/s.
+pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_mins(30);
+
+/// A smaller batch costs less than asking whether the follower has it.
+const ASK_FIRST_BYTES: usize = 16 << 10;
+
+/// One stream of AppendEntries requests.
+pub(super) struct Appender {
+    pub(super) context: Arc<Context>,
+    pub(super) peers: Arc<Peers>,
+    pub(super) gate: Gate,
+    pub(super) target: MemberId,
+    pub(super) address: String,
+    pub(super) purpose: Purpose,
+    /// The lowest index that the follower was found to lack.
+    pub(super) missing_from: u64,
+}
+
+impl Appender {
+    /// `last` is the request's last entry.
+    ///
+    /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and reads
+    /// rest on that, so it must never come from a cache or from an earlier request.
+    pub(super) async fn send(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
+        // A new leader searches for the end of the follower's log with full batches, most of which the follower has.
+        if let Some(last) = last
+            && last.leader_id.term < Vote::from(append.vote).leader_id.term
+            && last.index < self.missing_from
+            && append.entries.iter().map(Bytes::len).sum::<usize>() > ASK_FIRST_BYTES
+        {
+            let empty = AppendV1 { previous: Some(last.into()), first_index: 0, entries: Vec::new(), ..append };
+            let response = self.call(&Request::Append(empty)).await?;
+            if response != Response::Append(AppendAnswerV1::Conflict) {
+                return Ok(response);
+            }
+            self.missing_from = last.index;
+        }
+        self.call(&Request::Append(append)).await
+    }
+
+    async fn call(&self, request: &Request) -> Result<Response, CallError> {
+        let timing = &self.context.timing;
+        // openraft sends one heartbeat at a time; repeating it keeps the interval independent of the round trip. Behind a
+        // batch, a ping makes a host that has lost the connection reset it.
+        let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
+            (request, timing.heartbeat, false)
+        } else {
+            (&Request::Life, timing.election_max, false)
+        };
+        tokio::select! {
+            biased;
+            response = self.call_once(request) => response,
+            () = sleep(interval), if gives_up => Err(CallError::Timeout),
+            never = self.repeat(keepalive, interval), if !planted(Bug::NoDeadline) => match never {},
+        }
+    }
+
+    async fn repeat(&self, request: &Request, interval: Duration) -> Infallible {
+        sleep(interval).await;
+        loop {
+            let next = sleep(interval);
+            if !self.gate.is_shut() {
+                let _ = timeout(interval, self.call_once(request)).await; // the awaited response comes first
+            }
+            next.await;
+        }
+    }
+
+    async fn call_once(&self, request: &Request) -> Result<Response, CallError> {
+        self.peers.call(self.target, &self.address, self.purpose, request, TRANSFER_TIMEOUT).await
+    }
+}

@@ -1,0 +1,52 @@
+//! Pings every other member to measure its round trip. This also keeps the connections for votes open.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_model::MemberId;
+use futures_util::future::join_all;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use crate::member::Member;
+use crate::timing::PING_INTERVAL;
+use crate::transport::peers::{Context, Peers};
+use crate::transport::wire::{Purpose, Request};
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Runs until the replica stops.
+pub(crate) async fn ping_members(
+    context: Arc<Context>,
+    peers: Arc<Peers>,
+    mut members: watch::Receiver<BTreeMap<MemberId, Member>>,
+) {
+    loop {
+        let mut others = members.borrow_and_update().clone();
+        others.remove(&context.identity.member);
+        let pings = join_all(others.iter().map(|(id, member)| ping(&context, &peers, *id, &member.raft)));
+        tokio::select! {
+            biased;
+            changed = members.changed() => if changed.is_err() { return },
+            _ = pings, if !others.is_empty() => {}
+        }
+    }
+}
+
+/// Never returns.
+async fn ping(context: &Context, peers: &Peers, member: MemberId, address: &str) {
+    // The first reply on a connection also times its handshake.
+    let mut is_connected = false;
+    loop {
+        let sent_at = context.env.monotonic();
+        // Every release replies to this request without waiting for consensus or the disk.
+        let replied = peers.call(member, address, Purpose::Control, &Request::Life, TIMEOUT).await.is_ok();
+        let took = context.env.monotonic().saturating_sub(sent_at);
+        if replied && is_connected {
+            context.timing.record_round_trip(member, took);
+        }
+        is_connected = replied;
+        sleep(PING_INTERVAL.saturating_sub(took)).await;
+    }
+}

@@ -1,0 +1,45 @@
+//! Measured timeouts cost nothing on a fast network, and never stand in for a quorum. `chaos sim --slow` covers slow ones.
+
+use std::time::Duration;
+
+use antfarm_replication::NotLeading;
+use tokio::time::{Instant, sleep};
+
+use crate::harness::{Cluster, address};
+
+#[tokio::test(start_paused = true)]
+async fn earlier_outages_do_not_slow_down_a_failover() {
+    let cluster = Cluster::running(3).await;
+    let mut times = Vec::new();
+    for _ in 0..5 {
+        cluster.agree(cluster.commit().await).await;
+        sleep(Duration::from_secs(2)).await;
+        let (former, _) = cluster.leader().await;
+        for other in (1..=3).filter(|id| *id != former) {
+            cluster.switch.cut(&address(former), &address(other));
+            cluster.switch.cut(&address(other), &address(former));
+        }
+        let cut_at = Instant::now();
+        cluster.leader_among(|id| id != former).await;
+        times.push(cut_at.elapsed());
+        cluster.switch.heal();
+    }
+    let slow = times.iter().filter(|time| **time > Duration::from_millis(610)).count();
+    assert!(slow <= 1, "only a split vote takes more than two election timeouts: {times:?}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn recent_contact_confirms_no_read_and_renews_no_acknowledgement() {
+    let cluster = Cluster::running(3).await;
+    let (leader, _) = cluster.leader().await;
+    for other in (1..=3).filter(|id| *id != leader) {
+        cluster.switch.cut(&address(other), &address(leader));
+    }
+    let (replica, cut_at) = (&cluster.replicas[&leader], Instant::now());
+    assert!(!replica.has_lost_quorum());
+    assert_eq!(replica.read_index().await, Err(NotLeading::NoQuorum));
+    assert!(replica.has_lost_quorum());
+    assert!(replica.quorum_acked() >= Some(cut_at.elapsed()));
+    cluster.shutdown().await;
+}

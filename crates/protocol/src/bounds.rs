@@ -17,3 +17,11 @@ pub const LARGEST_TEXT_BYTES: usize = 8 << 10;
 
 /// The kept end of a program's standard error, in bytes. What is no UTF-8 takes up to three times as much when it is sent.
 pub const LARGEST_LOG_BYTES: usize = 64 << 10;
+
+/// The frame size that senders aim for, so that a slow link shows progress to the receiver.
+pub(crate) const SMALL_FRAME_BYTES: usize = 256 << 10;
+
+/// How long `bytes` take at 4 Mbit/s, which leaves room for overhead on the slowest supported link. Timeouts add this.
+pub const fn transfer_time(bytes: usize) -> std::time::Duration {
+    std::time::Duration::from_micros(2 * bytes as u64)
+}

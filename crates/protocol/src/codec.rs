@@ -1,6 +1,6 @@
 //! The two encodings, chosen by the WebSocket subprotocol.
 
-use crate::bounds::LARGEST_FRAME_BYTES;
+use crate::bounds::{LARGEST_FRAME_BYTES, SMALL_FRAME_BYTES};
 use crate::direction::Direction;
 use crate::error::{DecodeError, EncodeError};
 use crate::forager_message::ForagerMessage;
@@ -42,6 +42,20 @@ impl Codec {
 
     /// Puts messages, in order, into as few frames of at most `max_bytes` as they need.
     pub fn encode<M: Message>(self, messages: &[M], max_bytes: usize) -> Result<Vec<Frame>, EncodeError> {
+        self.pack(messages, max_bytes, max_bytes)
+    }
+
+    /// Like [`encode`](Self::encode), but a frame exceeds 256 KiB only if a single message does.
+    pub fn encode_small<M: Message>(self, messages: &[M], max_bytes: usize) -> Result<Vec<Frame>, EncodeError> {
+        self.pack(messages, SMALL_FRAME_BYTES, max_bytes)
+    }
+
+    fn pack<M: Message>(
+        self,
+        messages: &[M],
+        target_bytes: usize,
+        max_bytes: usize,
+    ) -> Result<Vec<Frame>, EncodeError> {
         let limit = max_bytes.min(LARGEST_FRAME_BYTES);
         let mut frames = Vec::new();
         let mut open = OpenFrame::new::<M>(self);
@@ -55,7 +69,7 @@ impl Codec {
                 Self::Json => (json::encode(message), 1),
                 Self::Binary => M::to_binary(rest),
             };
-            if !open.takes(&bytes, count, limit) {
+            if !open.takes(&bytes, count, limit.min(target_bytes)) {
                 frames.extend(std::mem::replace(&mut open, OpenFrame::new::<M>(self)).close());
             }
             if !open.takes(&bytes, count, limit) {

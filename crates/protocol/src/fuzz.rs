@@ -3,8 +3,9 @@
 use std::fmt::Debug;
 
 use antfarm_fuzzing::Target;
+use antfarm_model::FeatureLevel;
 
-use crate::{Codec, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
+use crate::{Codec, Extension, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
 
 /// What ranges may become, however short they are: a frame full of messages, in a list that grows.
 const fn ranges<M>() -> usize {
@@ -128,4 +129,13 @@ fn json_that_is_passed_on() {
             |bytes| JsonText::new(std::str::from_utf8(bytes).ok()?).ok(),
             |bytes, text| assert_eq!(text.as_str().as_bytes(), bytes),
         );
+}
+
+#[test]
+fn protocol_extensions() {
+    let decode = |bytes: &[u8]| Extension::decode(bytes, FeatureLevel::LATEST);
+    Target::new(FOLDER, "protocol_extensions")
+        .samples(crate::extension::tests::GOLDEN)
+        .tokens(TOKENS)
+        .run(decode, |_, extension| assert_eq!(decode(extension.encode().as_bytes()), Some(extension)));
 }

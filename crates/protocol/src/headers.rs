@@ -12,3 +12,6 @@ pub const CLUSTER_UID: &str = "antfarm-cluster-uid";
 
 /// Response: present unless the cluster has accepted writes without a unique id, as an upgraded cluster has.
 pub const UID_FROM_BOOTSTRAP: &str = "antfarm-uid-from-bootstrap";
+
+/// A forager offers its highest protocol level, and the queen returns the level of the session.
+pub const LEVEL: &str = "antfarm-level";

@@ -44,9 +44,9 @@ fn invalid(error: &serde_json::Error) -> DecodeError {
 }
 
 #[derive(Deserialize)]
-struct Typed {
+pub(crate) struct Typed {
     #[serde(rename = "type")]
-    name: String,
+    pub(crate) name: String,
 }
 
 /// The messages of an array, each read as soon as its end is found; the first one that is refused ends the reading.

@@ -8,6 +8,7 @@ mod bounds;
 mod codec;
 mod direction;
 mod error;
+mod extension;
 mod forager_message;
 mod frame;
 #[cfg(test)]
@@ -21,9 +22,12 @@ mod running_digest;
 mod wire;
 
 pub use attempt::AttemptRef;
-pub use bounds::{LARGEST_FRAME_BYTES, LARGEST_LOG_BYTES, LARGEST_TEXT_BYTES, MAX_ATTEMPTS, MAX_MESSAGES, MAX_NAMES};
+pub use bounds::{
+    LARGEST_FRAME_BYTES, LARGEST_LOG_BYTES, LARGEST_TEXT_BYTES, MAX_ATTEMPTS, MAX_MESSAGES, MAX_NAMES, transfer_time,
+};
 pub use codec::{Codec, Message};
 pub use error::{Bounded, DecodeError, EncodeError};
+pub use extension::{ClusterLimits, Extension, Goodbye, Grace, negotiate_level};
 pub use forager_message::{
     Accept, Cancelled, ClassSlots, ForagerMessage, Heartbeat, Hello, Load, Log, Reject, RejectReason, Returned,
     TaskResult,

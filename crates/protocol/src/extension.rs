@@ -1,0 +1,115 @@
+//! Protocol levels, and the messages that levels above 1 add. Each is one JSON text frame, under either subprotocol.
+
+use antfarm_model::{Epoch, FeatureLevel, Name};
+use serde::{Deserialize, Serialize};
+
+use crate::attempt::AttemptRef;
+use crate::bounds::MAX_ATTEMPTS;
+use crate::json::Typed;
+
+/// The level of a session, given the peer's [`LEVEL`](crate::headers::LEVEL) header. A missing or invalid header means level 1.
+pub fn negotiate_level(own: FeatureLevel, header: Option<&str>) -> FeatureLevel {
+    let peer = header.and_then(|text| text.parse().ok()).map_or(FeatureLevel::V1, FeatureLevel);
+    own.min(peer).max(FeatureLevel::V1)
+}
+
+/// A message that may be sent only in a session of at least its [`level`](Self::level).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "type")]
+#[non_exhaustive]
+pub enum Extension {
+    /// From a leader.
+    #[serde(rename = "queen.limits")]
+    Limits(ClusterLimits),
+    /// From a leader.
+    #[serde(rename = "task.grace")]
+    Grace(Grace),
+    /// From a forager.
+    #[serde(rename = "forager.goodbye")]
+    Goodbye(Goodbye),
+}
+
+/// The cluster's limits. Precedes a leader's first assignment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterLimits {
+    /// The leader's epoch.
+    pub epoch: Epoch,
+    /// The size of the largest result.
+    pub result_bytes: u32,
+}
+
+/// Lets a guarded attempt outlive the lease. Precedes each assignment of the attempt, and never changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grace {
+    /// The attempt.
+    pub attempt: AttemptRef,
+    /// By how much it may outlive the lease.
+    pub grace_ms: u64,
+}
+
+/// The last message of a process that runs nothing and will start nothing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Goodbye {
+    /// The name in its hellos.
+    pub name: Name,
+    /// The process number in its hellos.
+    pub process: u64,
+    /// Attempts that have ended and are not confirmed.
+    pub ended: Vec<AttemptRef>,
+}
+
+impl Extension {
+    /// The level that added this message.
+    pub const fn level(&self) -> FeatureLevel {
+        match self {
+            Self::Limits(_) | Self::Grace(_) | Self::Goodbye(_) => FeatureLevel::V2,
+        }
+    }
+
+    /// The text of its frame.
+    #[expect(clippy::missing_panics_doc, reason = "names and numbers always serialize")]
+    pub fn encode(&self) -> String {
+        serde_json::to_string(self).expect("names and numbers serialize")
+    }
+
+    /// Returns `None` unless the frame is a valid extension for a session at `level`.
+    pub fn decode(frame: &[u8], level: FeatureLevel) -> Option<Self> {
+        let Typed { name } = serde_json::from_slice(frame).ok()?;
+        let extension = match name.as_str() {
+            "queen.limits" => Self::Limits(serde_json::from_slice(frame).ok()?),
+            "task.grace" => Self::Grace(serde_json::from_slice(frame).ok()?),
+            "forager.goodbye" => {
+                let goodbye: Option<Goodbye> = serde_json::from_slice(frame).ok();
+                Self::Goodbye(goodbye.filter(|goodbye| goodbye.ended.len() <= MAX_ATTEMPTS)?)
+            }
+            _ => return None,
+        };
+        (extension.level() <= level).then_some(extension)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    pub(crate) const GOLDEN: [&str; 3] = [
+        r#"{"type":"queen.limits","epoch":7,"result_bytes":65536}"#,
+        r#"{"type":"task.grace","attempt":{"graph":1,"node":2,"index":0,"fence":77},"grace_ms":300000}"#,
+        r#"{"type":"forager.goodbye","name":"forager-1","process":4242,"ended":[]}"#,
+    ];
+
+    #[test]
+    fn extensions_keep_their_documented_bytes_and_need_their_level() {
+        for text in GOLDEN {
+            assert!(include_str!("../DESIGN.md").contains(text), "{text}");
+            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V2).expect(text).encode(), text);
+            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V1), None);
+        }
+    }
+
+    #[test]
+    fn a_session_has_the_lower_of_both_levels() {
+        let offers = [None, Some("x"), Some("0"), Some("1"), Some("2"), Some("9")];
+        assert_eq!(offers.map(|offer| negotiate_level(FeatureLevel::V2, offer).0), [1, 1, 1, 1, 2, 2]);
+    }
+}

@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use built_in::BUILT_IN;
 pub(crate) use exit::end_of;
-pub(crate) use job::{Job, Surroundings};
+pub(crate) use job::{Job, ResultLimit, Surroundings};
 pub(crate) use log::{KeptLogs, Log};
 pub(crate) use run::Run;
 pub(crate) use stop::{Stop, StopCause, StopSignal};
@@ -73,7 +73,7 @@ pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happ
     let attempt = job.assign.attempt;
     match tool {
         Tool::Program(program) => {
-            surroundings.keeper.start(program::start(&program, &job, surroundings.result_bytes));
+            surroundings.keeper.start(program::start(&program, &job, surroundings.result_bytes.bytes()), job.grace);
             Run::kept(attempt, surroundings.keeper.clone())
         }
         Tool::BuiltIn(tool) => {

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::Limits;
+use antfarm_model::{FeatureLevel, Limits};
 use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -14,7 +14,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use crate::binding_file::BindingFile;
 use crate::config::ForagerConfig;
 use crate::error::{StartError, StopError};
-use crate::executor::{self, Run, StopCause, Tools};
+use crate::executor::{self, ResultLimit, Run, StopCause, Tools};
 use crate::foreman::{Binding, Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
 use crate::host::Host;
 use crate::keeper::{self, Due, Keeper};
@@ -97,12 +97,12 @@ impl Forager {
         let (happenings, happenings_in) = mpsc::channel(HAPPENINGS);
         let (status_out, status) = watch::channel(Status::default());
         let limits = Limits::default();
-        let result_bytes = limits.result_bytes as usize;
+        let result_bytes = ResultLimit::new(limits.result_bytes as usize);
         let line = keeper::Surroundings {
             env: env.clone(),
             keeping: host.keeper.clone(),
             data,
-            result_bytes,
+            result_bytes: result_bytes.clone(),
             happenings: happenings.clone(),
         };
         let found = match found {
@@ -113,7 +113,9 @@ impl Forager {
         if let Some(keeper) = found.as_ref().and_then(keeper::Connection::process) {
             open_files::fit_slots(&mut config, keeper.id());
         }
-        let lease = found.as_ref().map_or(Due::PAST, |found| found.lease);
+        let lease = found.as_ref().map_or(Due::PAST, |found| found.inventory.lease);
+        let level = found.as_ref().map_or(FeatureLevel::LATEST, |found| found.inventory.level);
+        let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
         let keeper = Keeper::open(line, found);
         for attempt in unwanted {
             tracing::warn!(%attempt, "the keeper has an attempt that the journal does not, and is told to end it");
@@ -133,6 +135,8 @@ impl Forager {
             frame_bytes: limits.frame_bytes as usize,
             next: AtomicU64::new(0),
             hurry: Notify::new(),
+            level,
+            goodbye: std::sync::OnceLock::new(),
             reachability: std::sync::Mutex::default(),
         };
         let foreman = Foreman::new(Parts {
@@ -147,6 +151,7 @@ impl Forager {
             holdings: Holdings::of(remembered, |attempt| Run::kept(attempt, keeper.clone())),
             sessions: Sessions::new(Lines::new(Arc::new(lines), config.queens.clone())),
             status: status_out,
+            graces,
             lease,
             keeping: host.keeper,
             config: Arc::new(config),

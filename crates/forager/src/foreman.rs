@@ -8,6 +8,7 @@ mod binding;
 mod cancel;
 mod confirm;
 mod ended;
+mod extension;
 mod hear;
 mod heartbeat;
 mod holdings;
@@ -20,10 +21,11 @@ mod sessions;
 mod welcome;
 mod wind_down;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::Epoch;
+use antfarm_model::{Epoch, Span};
 use antfarm_protocol::{Accept, AttemptRef};
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{mpsc, watch};
@@ -96,6 +98,8 @@ pub(crate) struct Parts {
     pub(crate) status: watch::Sender<Status>,
     /// The lease under which the keeper goes on with what a former process left.
     pub(crate) lease: Due,
+    /// The disconnect graces of attempts that have not ended.
+    pub(crate) graces: BTreeMap<AttemptRef, Span>,
     /// Who keeps the programs of this machine.
     pub(crate) keeping: Keeping,
 }
@@ -168,6 +172,9 @@ impl Foreman {
         if let Some(keeper) = self.keeper_to_end() {
             keeper.end().await;
         }
+        if ended.is_ok() {
+            self.prepare_goodbye();
+        }
         self.parts.sessions.close(&mut inboxes.events).await;
         drop(self.parts.folder);
         Ok(ended?)
@@ -203,6 +210,10 @@ impl Foreman {
             }
             Input::Event(Event::Received { session, messages }) => {
                 messages.into_iter().try_for_each(|message| self.hear(session, message))
+            }
+            Input::Event(Event::Extension { session, extension }) => {
+                self.on_extension(session, &extension);
+                Ok(())
             }
             Input::Event(Event::Closed { session }) => {
                 self.parts.sessions.closed(session);
@@ -250,7 +261,7 @@ impl Foreman {
     fn until_something_is_due(&self) -> Duration {
         let env = &self.parts.around.env;
         let beat = self.pulse.due_in(env.monotonic());
-        let lease = self.parts.holdings.runs_guarded().then(|| self.lease.stop_in(env.boot_time()));
+        let lease = self.parts.holdings.runs_guarded().then(|| self.next_stop_in(env.boot_time()));
         let phase = self.phase.due_in(env.monotonic());
         [Some(beat), lease.flatten(), phase].into_iter().flatten().fold(IDLE, Duration::min)
     }

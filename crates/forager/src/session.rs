@@ -4,8 +4,9 @@ mod line;
 mod pump;
 mod reachability;
 mod socket;
+mod watchdog;
 
-use antfarm_protocol::{ForagerMessage, MAX_MESSAGES, QueenMessage};
+use antfarm_protocol::{Extension, ForagerMessage, MAX_MESSAGES, QueenMessage};
 use tokio::sync::mpsc;
 
 use crate::cluster_identity::ClusterIdentity;
@@ -41,6 +42,8 @@ pub(crate) enum Event {
         /// What, in order.
         messages: Vec<QueenMessage>,
     },
+    /// A queen sent a message above level 1.
+    Extension { session: SessionNo, extension: Extension },
     /// It is gone.
     Closed {
         /// Which.

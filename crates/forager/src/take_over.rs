@@ -63,7 +63,7 @@ pub(crate) async fn tidy(folder: &Path, found: Option<&Connection>) -> io::Resul
 }
 
 fn kept(found: Option<&Connection>) -> BTreeSet<AttemptRef> {
-    found.iter().flat_map(|found| &found.held).map(|held| held.attempt).collect()
+    found.iter().flat_map(|found| &found.inventory.held).map(|held| held.attempt).collect()
 }
 
 async fn end(keeping: &Keeping, lost: &BTreeMap<AttemptRef, Open>, gone: Option<&Path>) -> Result<(), KeeperError> {

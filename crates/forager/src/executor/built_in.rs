@@ -81,7 +81,7 @@ pub(super) async fn run(tool: BuiltIn, job: &Job, around: &Surroundings, mut sto
                 with_args(args, |Milliseconds { ms }| spin::spin(&around.env, Duration::from_millis(ms))).await
             }
             BuiltIn::Noop | BuiltIn::Echo | BuiltIn::Fail => {
-                tool.at_once(args, around.result_bytes).unwrap_or_else(succeeded)
+                tool.at_once(args, around.result_bytes.bytes()).unwrap_or_else(succeeded)
             }
         }
     };

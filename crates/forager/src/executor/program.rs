@@ -9,7 +9,7 @@ use crate::process::MARK_VARIABLE;
 
 /// What the keeper is told to run.
 pub(super) fn start(program: &ToolProgram, job: &Job, result_bytes: usize) -> Start {
-    let Job { assign, mark } = job;
+    let Job { assign, mark, .. } = job;
     Start {
         attempt: assign.attempt,
         mark: *mark,

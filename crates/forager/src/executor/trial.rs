@@ -78,17 +78,18 @@ impl Trial {
             env: env.clone(),
             keeping: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
             data: data.clone(),
-            result_bytes: 1_000,
+            result_bytes: super::ResultLimit::new(1_000),
             happenings: happenings.clone(),
         };
         let keeper = Keeper::open(line, None);
-        let around = Surroundings { env, disk, forager: name("f"), keeper, result_bytes: 1_000 };
+        let around =
+            Surroundings { env, disk, forager: name("f"), keeper, result_bytes: super::ResultLimit::new(1_000) };
         Self { around: Arc::new(around), data, happenings, happened: Mutex::new(happened) }
     }
 
     pub(super) fn start(&self, tool: Tool, assign: Assign) -> Going<'_> {
         self.around.keeper.lease_until(Due::NEVER);
-        let job = Job { assign: Arc::new(assign), mark: self.around.env.random() };
+        let job = Job { assign: Arc::new(assign), grace: antfarm_model::Span(0), mark: self.around.env.random() };
         Going { run: start(tool, job, &self.around, self.happenings.clone()), trial: self }
     }
 

@@ -108,7 +108,8 @@ impl Foreman {
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "an attempt begins");
             self.note_call(&attempt);
             let parts = &mut self.parts;
-            let run = executor::start(tool, Job { assign, mark }, &parts.around, parts.happenings.clone());
+            let grace = parts.graces.get(&attempt).copied().unwrap_or_default();
+            let run = executor::start(tool, Job { assign, mark, grace }, &parts.around, parts.happenings.clone());
             parts.holdings.launched(&attempt, run);
             self.accepted.push(attempt);
         }
@@ -156,7 +157,7 @@ impl Foreman {
     fn outcome_at_once(&self, assign: &Assign) -> Option<Outcome> {
         match self.parts.tools.find(&assign.work.tool) {
             Some(Tool::BuiltIn(tool)) if assign.work.effects == EffectClass::Pure => {
-                tool.at_once(&assign.work.args, self.parts.around.result_bytes)
+                tool.at_once(&assign.work.args, self.parts.around.result_bytes.bytes())
             }
             Some(Tool::BuiltIn(_) | Tool::Program(_)) | None => None,
         }

@@ -46,6 +46,7 @@ impl Foreman {
             self.parts.journal.note_end_durably(report.clone())?;
         }
         self.parts.sessions.tell_leader(report.message().clone());
+        self.parts.graces.remove(&report.attempt());
         self.parts.holdings.end(report);
         Ok(())
     }

@@ -72,7 +72,15 @@ impl Foreman {
         self.begin_held()
     }
 
-    /// Stops what is guarded when there is no lease any more.
+    /// Time until the lease ends, or after that until the next disconnect grace does.
+    pub(super) fn next_stop_in(&self, boot_time: Duration) -> Option<Duration> {
+        self.lease.stop_in(boot_time).or_else(|| {
+            let stops = self.parts.graces.values().map(|grace| self.lease.due().extended(grace.to_std()).stop_at);
+            stops.filter(|stop_at| *stop_at > boot_time).min()?.checked_sub(boot_time)
+        })
+    }
+
+    /// Stops the guarded attempts whose lease and disconnect grace are over.
     pub(super) fn watch_lease(&mut self) {
         let env = &self.parts.around.env;
         let boot_time = env.boot_time();
@@ -83,7 +91,9 @@ impl Foreman {
         }
         let stop = Stop { grace: self.lease.grace, cause: StopCause::Interrupted };
         for (attempt, running) in self.parts.holdings.all_running_mut() {
-            if running.is_launched() && !running.is_stopping && running.effects == EffectClass::Guarded {
+            let grace = self.parts.graces.get(attempt).copied().unwrap_or_default();
+            let is_due = self.lease.due().extended(grace.to_std()).stop_at <= boot_time;
+            if is_due && running.is_launched() && !running.is_stopping && running.effects == EffectClass::Guarded {
                 tracing::warn!(%attempt, "stopped, because the lease is over");
                 running.stop(stop);
             }

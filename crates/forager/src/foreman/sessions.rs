@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId};
-use antfarm_protocol::{ForagerMessage, MemberAddress};
+use antfarm_protocol::{ForagerMessage, Goodbye, MemberAddress};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
@@ -229,6 +229,11 @@ impl Sessions {
         QueueLength { name: "messages to a queen", length, limit: OUTGOING_MESSAGES }
     }
 
+    /// Sets the last message of every session.
+    pub(super) fn end_with(&self, goodbye: Goodbye) {
+        self.lines.around.goodbye.get_or_init(|| goodbye);
+    }
+
     /// Ends all sessions, after what waits has been sent.
     pub(super) async fn close(mut self, events: &mut mpsc::Receiver<Event>) {
         self.flush();
@@ -237,7 +242,7 @@ impl Sessions {
             while !open.is_empty() {
                 match events.recv().await {
                     Some(Event::Closed { session }) => open.retain(|other| *other != session),
-                    Some(Event::Opened { .. } | Event::Received { .. }) => {}
+                    Some(Event::Opened { .. } | Event::Received { .. } | Event::Extension { .. }) => {}
                     None => break,
                 }
             }

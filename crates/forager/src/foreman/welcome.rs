@@ -9,7 +9,10 @@ use crate::session::SessionNo;
 impl Foreman {
     pub(super) fn welcome(&mut self, session: SessionNo, welcome: &Welcome) -> Result<(), StorageError> {
         self.parts.sessions.welcomed(session, welcome.member);
-        self.pulse.set_interval(welcome.heartbeat_ms);
+        // A follower's settings may be out of date.
+        if welcome.leading || self.parts.sessions.leader().is_none() {
+            self.pulse.set_interval(welcome.heartbeat_ms);
+        }
         self.parts.sessions.learn_members(&welcome.members, welcome.leading);
         let Some(epoch) = welcome.epoch.filter(|_| welcome.leading) else {
             self.parts.sessions.unfollow(session);

@@ -26,6 +26,13 @@ impl Due {
         Self { stop_at: now, kill_at: now.saturating_add(grace).min(LATEST) }
     }
 
+    /// The deadlines of an attempt with this disconnect grace. No grace extends a missing or revoked lease.
+    #[must_use]
+    pub(crate) fn extended(self, grace: Duration) -> Self {
+        let later = |at: Duration| at.saturating_add(grace).min(LATEST);
+        if self == Self::PAST { self } else { Self { stop_at: later(self.stop_at), kill_at: later(self.kill_at) } }
+    }
+
     /// The earlier of both, for each step by itself.
     #[must_use]
     pub(crate) fn and(self, other: Self) -> Self {

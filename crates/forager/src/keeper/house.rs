@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::{Env, Stream};
-use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, negotiate_level};
 use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
 use futures_util::future::BoxFuture;
 use rustix::process::{getpid, set_child_subreaper, setsid};
@@ -24,7 +25,7 @@ use tokio::sync::{mpsc, watch};
 use crate::executor::{Log, StopCause};
 use crate::keeper::mail::Mail;
 use crate::keeper::simulated::Workshop;
-use crate::keeper::wire::{Ended, Environment, Order, Start, Tale};
+use crate::keeper::wire::{Ended, Environment, LEVEL_VARIABLE, Order, Start, Tale};
 use crate::keeper::{Due, FOLDER, KeeperError, Suspension, WORK_FOLDER, spare_mark};
 use crate::process::{Held, ProcessMark, open_files};
 use attend::{Attended, Report, attend};
@@ -213,7 +214,15 @@ impl House {
     }
 
     /// The forager that speaks now counts. What one from before said and was not read yet is never read.
-    fn attach(&mut self, mut forager: Mail<Order>, environment: Environment) {
+    fn attach(&mut self, mut forager: Mail<Order>, mut environment: Environment) {
+        let offer = environment.pop_if(|(name, _)| name.as_c_str() == LEVEL_VARIABLE);
+        let level = negotiate_level(FeatureLevel::LATEST, offer.as_ref().and_then(|(_, value)| value.to_str().ok()));
+        if level >= FeatureLevel::V2 {
+            tell(&mut forager, &Tale::Level(level.0));
+            for (attempt, kept) in self.attempts.iter().filter(|(_, kept)| kept.grace > Span(0)) {
+                tell(&mut forager, &Tale::Grace { attempt: *attempt, grace_ms: kept.grace.0 });
+            }
+        }
         self.environment = environment.into();
         let holds = self.attempts.iter().map(|(attempt, kept)| Tale::Holds(kept.held(*attempt)));
         let ended = self.attempts.iter().filter_map(|(attempt, kept)| {
@@ -230,7 +239,8 @@ impl House {
         match order {
             Order::Attach { .. } => {} // it has
             Order::Lease(lease) => self.take_lease(lease),
-            Order::Start(start) => self.start(start),
+            Order::Start(start) => self.start(start, Span(0)),
+            Order::StartWithGrace { start, grace_ms } => self.start(start, Span(grace_ms)),
             Order::Stop { attempt, grace_ms, cause } => {
                 let due = Due::within(Duration::from_millis(grace_ms), self.env.boot_time());
                 if let Some(kept) = self.attempts.get_mut(&attempt) {
@@ -258,12 +268,12 @@ impl House {
         self.attempts.values_mut().filter(|kept| kept.guarded).for_each(|kept| kept.lease_until(lease));
     }
 
-    fn start(&mut self, start: Start) {
+    fn start(&mut self, start: Start, grace: Span) {
         let attempt = start.attempt;
         if self.attempts.contains_key(&attempt) {
             return;
         }
-        let (kept, due) = Kept::new(&start, self.lease, self.env.monotonic());
+        let (kept, due) = Kept::new(&start, grace, self.lease, self.env.monotonic());
         let log = Arc::clone(&kept.log);
         self.attempts.insert(attempt, kept);
         if self.attempts.len() > MAX_ATTEMPTS {

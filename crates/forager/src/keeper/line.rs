@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
+use antfarm_model::{FeatureLevel, Span};
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-use crate::executor::{Happening, Happenings, StopCause, end_of};
+use crate::executor::{Happening, Happenings, ResultLimit, StopCause, end_of};
 use crate::keeper::wire::{Ended, Exit, Order, Start, Tale};
 use crate::keeper::{Due, Keeping};
 use crate::process::{Leftover, ProcessMark};
@@ -47,7 +48,7 @@ pub(crate) struct Surroundings {
     /// The forager's data folder.
     pub(crate) data: PathBuf,
     /// The largest result, in bytes.
-    pub(crate) result_bytes: usize,
+    pub(crate) result_bytes: ResultLimit,
     /// Where the foreman listens.
     pub(crate) happenings: Happenings,
 }
@@ -61,7 +62,7 @@ pub(crate) struct Keeper {
 
 #[derive(Debug)]
 enum Errand {
-    Start(Start),
+    Start(Start, Span),
     Stop { attempt: AttemptRef, grace: Duration, cause: StopCause },
     Forget(Vec<AttemptRef>),
     Log { attempt: AttemptRef, session: SessionNo, request: u64 },
@@ -72,13 +73,19 @@ impl Keeper {
     /// Opens the line, by the connection that was found, if there was one.
     pub(crate) fn open(around: Surroundings, found: Option<Connection>) -> Self {
         let (errands, run) = mpsc::channel(ERRANDS);
-        let lease = found.as_ref().map_or(Due::PAST, |found| found.lease);
+        let lease = found.as_ref().map_or(Due::PAST, |found| found.inventory.lease);
         let (lease, due) = watch::channel(lease);
         let mut asks = interval(ASK);
         asks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let held = found.iter().flat_map(|found| &found.held);
+        let held = found.iter().flat_map(|found| &found.inventory.held);
         let programs = held.map(|held| {
-            let program = Program { mark: held.mark, guarded: held.guarded, process: held.program };
+            let grace = found.as_ref().and_then(|found| found.inventory.graces.get(&held.attempt)).copied();
+            let program = Program {
+                mark: held.mark,
+                grace: grace.unwrap_or_default(),
+                guarded: held.guarded,
+                process: held.program,
+            };
             (held.attempt, program)
         });
         let line = Line {
@@ -98,8 +105,8 @@ impl Keeper {
     }
 
     /// Runs a program. Its end follows as a happening, whatever becomes of it.
-    pub(crate) fn start(&self, start: Start) {
-        self.run(Errand::Start(start));
+    pub(crate) fn start(&self, start: Start, grace: Span) {
+        self.run(Errand::Start(start, grace));
     }
 
     /// Ends a program.
@@ -143,6 +150,8 @@ impl Keeper {
 struct Program {
     mark: u64,
     guarded: bool,
+    /// By how much it may outlive the lease.
+    grace: Span,
     process: Option<ProcessMark>,
 }
 
@@ -199,8 +208,10 @@ impl Line {
     async fn next(&mut self) -> Input {
         let is_connected = self.connection.is_some();
         let waits = is_connected && !self.programs.is_empty();
-        let guards = is_connected && self.programs.values().any(|program| program.guarded);
-        let due_in = self.lease.borrow().kill_at.saturating_sub(self.around.env.boot_time());
+        let shortest = self.programs.values().filter(|program| program.guarded).map(|program| program.grace).min();
+        let guards = is_connected && shortest.is_some();
+        let due = self.lease.borrow().extended(shortest.unwrap_or_default().to_std());
+        let due_in = due.kill_at.saturating_sub(self.around.env.boot_time());
         let tale = async {
             match &mut self.connection {
                 Some(connection) => connection.mail.next().await,
@@ -219,7 +230,7 @@ impl Line {
     /// Hands back who waits for the end, if that is the errand.
     async fn run_errand(&mut self, errand: Errand) -> Option<oneshot::Sender<()>> {
         match errand {
-            Errand::Start(start) => self.start(start).await,
+            Errand::Start(start, grace) => self.start(start, grace).await,
             Errand::Stop { attempt, grace, cause } => {
                 let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
                 self.tell(&Order::Stop { attempt, grace_ms, cause });
@@ -241,7 +252,7 @@ impl Line {
         None
     }
 
-    async fn start(&mut self, start: Start) {
+    async fn start(&mut self, start: Start, grace: Span) {
         let attempt = start.attempt;
         if self.connection.is_none() {
             match connection::start(&self.around).await {
@@ -252,9 +263,14 @@ impl Line {
             }
         }
         self.tell_lease();
-        let program = Program { mark: start.mark, guarded: start.guarded, process: None };
+        let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None };
         let Some(connection) = &mut self.connection else { return };
-        if let Err(error) = connection.mail.tell(&Order::Start(start)) {
+        let order = if grace > Span(0) && connection.inventory.level >= FeatureLevel::V2 {
+            Order::StartWithGrace { start, grace_ms: grace.0 }
+        } else {
+            Order::Start(start)
+        };
+        if let Err(error) = connection.mail.tell(&order) {
             let why = format!("its arguments and environment could not be handed to the keeper: {error}");
             return self.never_began(attempt, why).await;
         }
@@ -296,12 +312,12 @@ impl Line {
                     self.answer(asked, text).await;
                 }
             }
-            Tale::Pong | Tale::Holds(_) | Tale::Attached { .. } => {}
+            Tale::Pong | Tale::Level(_) | Tale::Grace { .. } | Tale::Holds(_) | Tale::Attached { .. } => {}
         }
     }
 
     async fn ended(&mut self, attempt: AttemptRef, ended: Ended) {
-        let (end, log) = end_of(ended, self.around.result_bytes);
+        let (end, log) = end_of(ended, self.around.result_bytes.bytes());
         self.happens(attempt, Happening::Ended { end, log: Some(log) }).await;
     }
 
@@ -352,12 +368,14 @@ impl Line {
     /// The lease is over, and guarded programs have not been reported as ended: keeper and sentries may be stopped.
     async fn enforce(&mut self) {
         let Some(connection) = &self.connection else { return };
-        let guarded = self.programs.values().filter(|program| program.guarded).map(|program| program.mark).collect();
+        let (lease, now) = (*self.lease.borrow(), self.around.env.boot_time());
+        let is_due = |program: &Program| program.guarded && lease.extended(program.grace.to_std()).kill_at <= now;
+        let guarded = self.programs.values().filter(|program| is_due(program)).map(|program| program.mark).collect();
         if let Some(keeper) = connection.process() {
             guarded::end(keeper, &guarded).await;
         }
         // They are dead; that they have ended is for the keeper to say, or for its end.
-        self.programs.values_mut().for_each(|program| program.guarded = false);
+        self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
     }
 
     /// Tells the keeper to end, and waits for it.

@@ -1,6 +1,6 @@
 //! What forager, keeper and sentry say to each other. Frozen: variants are appended, and a changed field is a new variant.
 
-use std::ffi::CString;
+use std::ffi::{CStr, CString};
 use std::path::PathBuf;
 
 use antfarm_protocol::AttemptRef;
@@ -12,6 +12,10 @@ use crate::process::ProcessMark;
 
 /// Names and values of an environment, which need not be UTF-8. Each is read in one piece, not byte by byte.
 pub(crate) type Environment = Vec<(CString, CString)>;
+
+/// The variable in [`Order::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it there, but would
+/// close the connection on an unknown message.
+pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
 
 /// From a forager to its keeper.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +54,8 @@ pub(crate) enum Order {
     Ping,
     /// End as soon as nothing runs, whatever is kept.
     End,
+    /// Like `Start`, for a guarded program that may outlive the lease. Needs level 2.
+    StartWithGrace { start: Start, grace_ms: u64 },
 }
 
 /// A program to be run.
@@ -104,6 +110,10 @@ pub(crate) enum Tale {
     },
     /// It is there.
     Pong,
+    /// The negotiated level, sent first. Needs level 2.
+    Level(u16),
+    /// The disconnect grace of a held attempt, sent before `Attached`. Needs level 2.
+    Grace { attempt: AttemptRef, grace_ms: u64 },
 }
 
 /// An attempt that a keeper has.
@@ -242,6 +252,10 @@ mod tests {
             input: "d".into(),
             output_bytes: 11,
         };
+        check(
+            &[Order::StartWithGrace { start: start.clone(), grace_ms: 12 }],
+            &["140000000108010203040a01010161010162016301640b0c"],
+        );
         let attempts = vec![attempt()];
         let orders = [
             Order::Attach { environment: vec![(c"e".into(), c"f".into())] },
@@ -273,6 +287,10 @@ mod tests {
             Tale::Pong,
         ];
         check(&tales, &golden::TALES);
+        check(
+            &[Tale::Level(2), Tale::Grace { attempt: attempt(), grace_ms: 12 }],
+            &["03000000010602", "070000000107010203040c"],
+        );
     }
 
     #[test]

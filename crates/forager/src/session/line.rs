@@ -1,18 +1,20 @@
 //! Keeps a session with one queen.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
+use antfarm_model::FeatureLevel;
 use antfarm_planted::{Bug, planted};
+use antfarm_protocol::Goodbye;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
-use crate::session::pump::pump;
+use crate::session::pump::{Pump, pump};
 use crate::session::reachability::Reachability;
-use crate::session::socket::{Socket, connect};
+use crate::session::socket::{Connection, connect};
+use crate::session::watchdog::Watchdog;
 use crate::session::{Event, OUTGOING_MESSAGES, SessionNo};
 
 /// The wait before the first new try; it doubles.
@@ -23,6 +25,12 @@ const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
 /// Opening a connection, greeting included, is given up after this.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
+/// The same for a replacement, which must get several tries within a lease.
+const REPLACE_WITHIN: Duration = Duration::from_secs(2);
+
+/// The shortest pause between two tries to replace a connection.
+const REPLACE_PAUSE: Duration = Duration::from_millis(200);
 
 /// A session that lasted this long was a good one: the next try is soon again.
 const GOOD_SESSION: Duration = Duration::from_secs(1);
@@ -41,6 +49,10 @@ pub(crate) struct Surroundings {
     pub(crate) next: AtomicU64,
     /// Told when lines that wait should try at once.
     pub(crate) hurry: Notify,
+    /// The highest protocol level to offer.
+    pub(crate) level: FeatureLevel,
+    /// The last message of every session, once the forager has stopped cleanly.
+    pub(crate) goodbye: OnceLock<Goodbye>,
     /// Connection results of all lines.
     pub(crate) reachability: Mutex<Reachability>,
 }
@@ -113,10 +125,12 @@ impl Line {
 async fn keep(address: &QueenAddress, around: &Surroundings) {
     let mut wait = FIRST_WAIT;
     loop {
-        match tokio::time::timeout(CONNECT_WITHIN, connect(&around.net, address, around.frame_bytes)).await {
-            Ok(Ok((socket, cluster))) => {
+        match tokio::time::timeout(CONNECT_WITHIN, connect(address, around)).await {
+            Ok(Ok(mut connection)) => {
                 let session = OpenSession::new(address, around);
-                serve(socket, cluster, address, around).await;
+                while let Some(replacement) = serve(connection, address, around).await {
+                    connection = replacement;
+                }
                 if session.close() {
                     wait = FIRST_WAIT;
                 } else {
@@ -133,15 +147,35 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
     }
 }
 
-async fn serve(socket: Socket, cluster: ClusterIdentity, address: &QueenAddress, around: &Surroundings) {
+/// Runs a session. Returns the connection that replaces it, if it stalled.
+async fn serve(connection: Connection, address: &QueenAddress, around: &Surroundings) -> Option<Connection> {
+    let Connection { socket, cluster, level, watchdog } = connection;
     let session = SessionNo(around.next.fetch_add(1, Ordering::Relaxed));
     let (outgoing, queue) = mpsc::channel(OUTGOING_MESSAGES);
     let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
-    if around.events.send(opened).await.is_err() {
-        return;
+    around.events.send(opened).await.ok()?;
+    let replacement = tokio::select! {
+        biased;
+        why = pump(socket, Pump { session, level, watchdog: &watchdog, around }, queue) => {
+            tracing::debug!(queen = %address, %why, "a session has ended");
+            None
+        }
+        replacement = replace_when_stalled(&watchdog, address, around) => Some(replacement),
+    };
+    around.events.send(Event::Closed { session }).await.ok()?;
+    replacement
+}
+
+/// The old connection is kept until a new one works. If the queen or the whole link is down, it may still recover first.
+async fn replace_when_stalled(watchdog: &Watchdog, address: &QueenAddress, around: &Surroundings) -> Connection {
+    loop {
+        watchdog.stalled().await;
+        if let Ok(Ok(connection)) = tokio::time::timeout(REPLACE_WITHIN, connect(address, around)).await
+            && watchdog.is_stalled()
+        {
+            tracing::warn!(queen = %address, "heartbeats are not answered; replacing the connection");
+            return connection;
+        }
+        tokio::time::sleep(REPLACE_PAUSE + around.env.jitter(REPLACE_PAUSE)).await;
     }
-    let why = pump(socket, session, queue, &around.events, around.frame_bytes).await;
-    tracing::debug!(queen = %address, %why, "a session has ended");
-    // Without a foreman nobody wants to know.
-    let _ = around.events.send(Event::Closed { session }).await;
 }

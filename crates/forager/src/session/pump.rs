@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use antfarm_protocol::{Codec, DecodeError, EncodeError, ForagerMessage, Frame, MAX_MESSAGES};
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{Codec, DecodeError, EncodeError, Extension, ForagerMessage, Frame, MAX_MESSAGES};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use crate::session::socket::Socket;
-use crate::session::{Event, SessionNo};
+use crate::session::watchdog::Watchdog;
+use crate::session::{Event, SessionNo, Surroundings};
 
 /// A queen answers every heartbeat; one that is silent for this long is not there.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -43,30 +45,29 @@ pub(super) enum Ended {
     Encode(#[from] EncodeError),
 }
 
+/// What both directions of a session use.
+#[derive(Clone, Copy)]
+pub(super) struct Pump<'a> {
+    pub(super) session: SessionNo,
+    pub(super) level: FeatureLevel,
+    pub(super) watchdog: &'a Watchdog,
+    pub(super) around: &'a Surroundings,
+}
+
 /// Moves messages until something ends it. Both directions go on by themselves: a full pipe in one does not stop the other.
-pub(super) async fn pump(
-    socket: Socket,
-    session: SessionNo,
-    mut queue: mpsc::Receiver<ForagerMessage>,
-    events: &mpsc::Sender<Event>,
-    frame_bytes: usize,
-) -> Ended {
+pub(super) async fn pump(socket: Socket, pump: Pump<'_>, mut queue: mpsc::Receiver<ForagerMessage>) -> Ended {
     let (mut sink, mut stream) = socket.split();
     let ended = tokio::select! {
-        ended = receive(&mut stream, session, events, frame_bytes) => ended,
-        ended = send(&mut sink, &mut queue, frame_bytes) => ended,
+        ended = receive(&mut stream, pump) => ended,
+        ended = send(&mut sink, &mut queue, pump) => ended,
     };
     // A farewell is a courtesy.
     let _ = tokio::time::timeout(CLOSE_WITHIN, sink.close()).await;
     ended
 }
 
-async fn receive(
-    stream: &mut SplitStream<Socket>,
-    session: SessionNo,
-    events: &mpsc::Sender<Event>,
-    frame_bytes: usize,
-) -> Ended {
+async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
+    let Pump { session, level, watchdog, around: &Surroundings { ref events, frame_bytes, .. } } = pump;
     let mut patience = FIRST_ANSWER;
     loop {
         let frame = match tokio::time::timeout(patience, stream.next()).await {
@@ -75,6 +76,14 @@ async fn receive(
             Ok(Some(Err(error))) => return error.into(),
             Ok(Some(Ok(frame))) => frame,
         };
+        if let Message::Text(text) = &frame
+            && let Some(extension) = Extension::decode(text.as_bytes(), level)
+        {
+            if events.send(Event::Extension { session, extension }).await.is_err() {
+                return Ended::ByForeman;
+            }
+            continue;
+        }
         let messages = match frame {
             Message::Binary(bytes) => match Codec::Binary.decode(&bytes, frame_bytes) {
                 Ok(messages) => messages,
@@ -88,6 +97,7 @@ async fn receive(
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
         };
         patience = SILENCE;
+        watchdog.received(&messages);
         if events.send(Event::Received { session, messages }).await.is_err() {
             return Ended::ByForeman;
         }
@@ -97,17 +107,18 @@ async fn receive(
 async fn send(
     sink: &mut SplitSink<Socket, Message>,
     queue: &mut mpsc::Receiver<ForagerMessage>,
-    frame_bytes: usize,
+    Pump { level, watchdog, around, .. }: Pump<'_>,
 ) -> Ended {
     let mut messages = Vec::new();
     while queue.recv_many(&mut messages, MAX_MESSAGES).await > 0 {
-        let frames = match Codec::Binary.encode(&messages, frame_bytes) {
+        let frames = match Codec::Binary.encode_small(&messages, around.frame_bytes) {
             Ok(frames) => frames,
             Err(error) => {
                 tracing::error!(%error, "a message was not sent, which is a bug");
                 return error.into();
             }
         };
+        watchdog.begin_write(&messages, frames.iter().map(|frame| frame.as_bytes().len()).sum());
         messages.clear();
         for frame in frames {
             let message = match frame {
@@ -118,6 +129,14 @@ async fn send(
                 return error.into();
             }
         }
+        watchdog.end_write();
+    }
+    let goodbye = around.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.level() <= level);
+    if let Some(goodbye) = goodbye
+        && sink.send(Message::text(goodbye.encode())).await.is_ok()
+    {
+        // The queen closes the session. Closing it first, with unread data, would reset it and could lose the goodbye.
+        tokio::time::sleep(CLOSE_WITHIN).await;
     }
     Ended::ByForeman
 }

@@ -14,7 +14,7 @@ const MAX_LINES: usize = 64;
 
 /// The lines.
 pub(crate) struct Lines {
-    around: Arc<Surroundings>,
+    pub(super) around: Arc<Surroundings>,
     configured: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
     /// Addresses of queens with which there is a session at another address.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use antfarm_model::Span;
 use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
@@ -15,6 +16,8 @@ use crate::process::ProcessMark;
 pub(super) struct Kept {
     mark: u64,
     pub(super) guarded: bool,
+    /// By how much it may outlive the lease.
+    pub(super) grace: Span,
     /// When it was taken, on the monotonic clock.
     pub(super) began: Duration,
     pub(super) program: Option<ProcessMark>,
@@ -47,11 +50,11 @@ impl Until {
 
 impl Kept {
     /// An attempt that is about to be started, and where it hears until when it may run.
-    pub(super) fn new(start: &Start, lease: Due, began: Duration) -> (Self, watch::Receiver<Until>) {
-        let lease = if start.guarded { lease } else { Due::NEVER };
+    pub(super) fn new(start: &Start, grace: Span, lease: Due, began: Duration) -> (Self, watch::Receiver<Until>) {
+        let lease = if start.guarded { lease.extended(grace.to_std()) } else { Due::NEVER };
         let (until, due) = watch::channel(Until { lease, stop: Due::NEVER, cause: None });
         let (mark, guarded) = (start.mark, start.guarded);
-        (Self { mark, guarded, began, program: None, log: Arc::default(), ended: None, until }, due)
+        (Self { mark, guarded, grace, began, program: None, log: Arc::default(), ended: None, until }, due)
     }
 
     pub(super) fn runs(&self) -> bool {
@@ -69,7 +72,7 @@ impl Kept {
     }
 
     pub(super) fn lease_until(&mut self, lease: Due) {
-        self.until.send_modify(|until| until.lease = lease);
+        self.until.send_modify(|until| until.lease = lease.extended(self.grace.to_std()));
     }
 
     pub(super) fn stop(&mut self, due: Due, cause: StopCause) {

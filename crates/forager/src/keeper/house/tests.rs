@@ -164,3 +164,25 @@ fn an_end_waits_for_others_while_others_run_and_nobody_has_asked_for_it() {
     assert_eq!(end(&mut house, two), None, "somebody waits for it");
     assert_eq!(end(&mut house, three), None, "no other runs");
 }
+
+#[test]
+fn a_grace_extends_a_running_attempt_but_starts_nothing() {
+    let (mut house, clocks) = house();
+    let second = Duration::from_secs(1);
+    let with_grace = |attempt| {
+        let Order::Start(start) = start_of(attempt, true) else { unreachable!() };
+        Order::StartWithGrace { start, grace_ms: 60_000 }
+    };
+    house.obey(lease(&house, second));
+    house.obey(with_grace(attempt()));
+    for _ in 0..2 {
+        assert_eq!(house.attempts[&attempt()].due().kill_at, house.lease.kill_at + 60 * second);
+        house.obey(lease(&house, 2 * second));
+    }
+    clocks.pass(2 * second);
+    let late = AttemptRef { index: 1, ..attempt() };
+    house.obey(with_grace(late));
+    assert!(!house.attempts[&late].runs());
+    house.obey(Order::Lease(Due::PAST));
+    assert_eq!(house.attempts[&attempt()].due(), Due::PAST);
+}

@@ -1,5 +1,6 @@
 //! Finding a keeper, or starting one, and becoming the forager that it listens to.
 
+use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -8,13 +9,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use antfarm_env::{ByteStream, Env};
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_protocol::AttemptRef;
 use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::Surroundings;
 use crate::keeper::address::{Address, make_folder};
 use crate::keeper::mail::Mail;
-use crate::keeper::wire::{Environment, Held, Order, Tale};
+use crate::keeper::wire::{Environment, Held, LEVEL_VARIABLE, Order, Tale};
 use crate::keeper::{Due, FOLDER, KeeperCommand, KeeperError, Keeping, SimulatedKeeper};
 use crate::process;
 
@@ -38,10 +41,22 @@ const ATTACH_TRIES: u32 = 20;
 pub(crate) struct Connection {
     pub(super) mail: Mail<Tale>,
     keeper: Body,
+    pub(crate) inventory: Inventory,
+}
+
+/// What a keeper reports when a forager attaches.
+#[derive(Debug)]
+pub(crate) struct Inventory {
+    pub(crate) level: FeatureLevel,
+    pub(crate) graces: BTreeMap<AttemptRef, Span>,
     /// What the keeper held when it was met.
     pub(crate) held: Vec<Held>,
     /// The lease that it had been told of.
     pub(crate) lease: Due,
+}
+
+impl Inventory {
+    const EMPTY: Self = Self { level: FeatureLevel::V1, graces: BTreeMap::new(), held: Vec::new(), lease: Due::PAST };
 }
 
 /// What a keeper is.
@@ -101,11 +116,25 @@ pub(crate) async fn find(env: &Env, keeping: &Keeping, data: &Path) -> Result<Op
     for _ in 0..ATTACH_TRIES {
         let Some(stream) = knock(&folder).await? else { return Ok(None) };
         if let Some(connection) = meet(env, stream, &folder).await? {
-            return Ok(Some(connection));
+            return Ok(replace_if_outdated(connection).await);
         }
         tokio::time::sleep(pauses.next()).await;
     }
     Err(KeeperError::Taken { folder })
+}
+
+/// Stops an idle keeper of an older version. A busy one stays, and limits the forager to its level.
+async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
+    if connection.inventory.level < FeatureLevel::LATEST {
+        if connection.inventory.held.is_empty() {
+            connection.end().await;
+            return None;
+        }
+        tracing::warn!(
+            "the keeper is an older version; newer features stay off until this forager is restarted while idle"
+        );
+    }
+    Some(connection)
 }
 
 /// Starts a keeper, and takes it for one's own.
@@ -186,10 +215,10 @@ async fn meet(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Con
     let of = |held| Body::Process { held, child: None };
     match (met, keeper) {
         (Ok(None), _) => Ok(None),
-        (Ok(Some((held, lease))), Some(keeper)) => Ok(Some(Connection { mail, keeper: of(keeper), held, lease })),
+        (Ok(Some(inventory)), Some(keeper)) => Ok(Some(Connection { mail, keeper: of(keeper), inventory })),
         (Err(_), Some(keeper)) => {
             tracing::error!(keeper = keeper.id(), "the keeper does not answer, and is ended with all that it keeps");
-            Connection { mail, keeper: of(keeper), held: Vec::new(), lease: Due::PAST }.end().await;
+            Connection { mail, keeper: of(keeper), inventory: Inventory::EMPTY }.end().await;
             Ok(None)
         }
         (Ok(Some(_)) | Err(_), None) => Err(KeeperError::Taken { folder: folder.to_owned() }),
@@ -199,12 +228,13 @@ async fn meet(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Con
 /// Attaches to a keeper that is simulated. None if none runs.
 async fn meet_simulated(env: &Env, keeper: &SimulatedKeeper) -> Option<Connection> {
     let mut mail = greet(env, keeper.knock()?, Environment::new()).ok()?;
-    let (held, lease) = attach(&mut mail).await?;
-    Some(Connection { mail, keeper: Body::Simulated(keeper.clone()), held, lease })
+    let inventory = attach(&mut mail).await?;
+    Some(Connection { mail, keeper: Body::Simulated(keeper.clone()), inventory })
 }
 
 /// Says that this is a forager.
-fn greet(env: &Env, stream: impl ByteStream, environment: Environment) -> Result<Mail<Tale>, KeeperError> {
+fn greet(env: &Env, stream: impl ByteStream, mut environment: Environment) -> Result<Mail<Tale>, KeeperError> {
+    environment.extend(CString::new(FeatureLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
     let mut mail = Mail::open(env, stream);
     match mail.tell(&Order::Attach { environment }) {
         Ok(()) => Ok(mail),
@@ -216,12 +246,14 @@ fn greet(env: &Env, stream: impl ByteStream, environment: Environment) -> Result
 }
 
 /// Hears what the keeper holds; nothing if it is gone.
-async fn attach(mail: &mut Mail<Tale>) -> Option<(Vec<Held>, Due)> {
-    let mut all = Vec::new();
+async fn attach(mail: &mut Mail<Tale>) -> Option<Inventory> {
+    let mut inventory = Inventory::EMPTY;
     loop {
         match mail.next().await? {
-            Tale::Holds(held) => all.push(held),
-            Tale::Attached { lease } => return Some((all, lease)),
+            Tale::Holds(held) => inventory.held.push(held),
+            Tale::Level(level) => inventory.level = FeatureLevel(level),
+            Tale::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
+            Tale::Attached { lease } => return Some(Inventory { lease, ..inventory }),
             Tale::Started { .. } | Tale::Ended { .. } | Tale::Log { .. } | Tale::Pong => {}
         }
     }

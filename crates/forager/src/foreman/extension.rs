@@ -1,0 +1,44 @@
+//! Handles the messages above protocol level 1.
+
+use antfarm_model::Span;
+use antfarm_protocol::{Extension, Goodbye, Grace, MAX_ATTEMPTS};
+
+use crate::foreman::holdings::Known;
+use crate::foreman::wind_down::Phase;
+use crate::foreman::{Foreman, Parts};
+use crate::report::Report;
+use crate::session::SessionNo;
+
+/// At this many graces, those whose assignment never arrived are dropped.
+const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
+
+impl Foreman {
+    pub(super) fn on_extension(&mut self, session: SessionNo, extension: &Extension) {
+        let Parts { sessions, graces, holdings, around, epoch, .. } = &mut self.parts;
+        if !sessions.is_open(session) {
+            return;
+        }
+        if let Extension::Limits(limits) = extension
+            && limits.epoch >= epoch.seen()
+        {
+            around.result_bytes.set(limits.result_bytes as usize);
+        }
+        // An attempt's grace is the same under every leader, so it needs no fencing.
+        if let Extension::Grace(Grace { attempt, grace_ms }) = *extension {
+            if graces.len() >= MAX_GRACES {
+                graces.retain(|attempt, _| matches!(holdings.know(attempt), Known::Running(_) | Known::Unstarted));
+            }
+            graces.insert(attempt, Span(grace_ms));
+        }
+    }
+
+    /// Makes every session end with a goodbye, unless the next process is to take over. No turn may follow.
+    pub(super) fn prepare_goodbye(&self) {
+        let Parts { sessions, holdings, config, identity, .. } = &self.parts;
+        if self.phase != Phase::HandingOver {
+            assert_eq!(holdings.running_count(), 0, "a goodbye gives up the lease");
+            let ended = holdings.ended().map(Report::attempt).collect();
+            sessions.end_with(Goodbye { name: config.name.clone(), process: identity.process(), ended });
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Detects a connection that was dropped silently, without mistaking a slow one for it.
+//!
+//! Queens answer every heartbeat. A connection has stalled if an answer is overdue and no byte arrives, after allowing for
+//! the time that unacknowledged data needs on a slow link.
+
+use std::collections::VecDeque;
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use antfarm_env::Stream;
+use antfarm_protocol::{ForagerMessage, QueenMessage, transfer_time};
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::time::{Instant, sleep_until};
+
+/// An answer may take this fraction of a lease.
+const LEASE_DIVISOR: u64 = 5;
+/// The timeout until the connection has carried a lease.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Allows for a slow round trip, however short the lease is.
+const MIN_TIMEOUT: Duration = Duration::from_millis(500);
+/// Most unanswered heartbeats tracked.
+const MAX_PENDING: usize = 1_024;
+
+/// Watches one connection. Clones share their state.
+#[derive(Clone, Default)]
+pub(super) struct Watchdog(Arc<Mutex<Traffic>>);
+
+#[derive(Default)]
+struct Traffic {
+    read_at: Option<Instant>,
+    writing_since: Option<Instant>,
+    /// Unanswered heartbeats: sequence number, time sent, and `written` at that time.
+    pending: VecDeque<(u64, Instant, usize)>,
+    written: usize,
+    /// How many of the written bytes are known to have arrived.
+    acknowledged: usize,
+    longest_lease_ms: Option<u64>,
+}
+
+impl Watchdog {
+    /// Wraps the stream, so that part of a frame counts as progress.
+    pub(super) fn watch(&self, stream: Stream) -> Stream {
+        let (reader, writer) = tokio::io::split(stream);
+        Box::new(tokio::io::join(Watched { reader, watchdog: self.clone() }, writer))
+    }
+
+    pub(super) fn begin_write(&self, messages: &[ForagerMessage], bytes: usize) {
+        let (traffic, now) = (&mut *self.traffic(), Instant::now());
+        traffic.writing_since = Some(now);
+        for message in messages {
+            if let ForagerMessage::Heartbeat(heartbeat) = message
+                && traffic.pending.len() < MAX_PENDING
+            {
+                traffic.pending.push_back((heartbeat.sequence, now, traffic.written));
+            }
+        }
+        traffic.written = traffic.written.wrapping_add(bytes);
+    }
+
+    pub(super) fn end_write(&self) {
+        self.traffic().writing_since = None;
+    }
+
+    pub(super) fn received(&self, messages: &[QueenMessage]) {
+        let traffic = &mut *self.traffic();
+        for message in messages {
+            if let QueenMessage::HeartbeatAck(ack) = message {
+                while let Some((.., written)) = traffic.pending.pop_front_if(|(sequence, ..)| *sequence <= ack.sequence)
+                {
+                    traffic.acknowledged = written;
+                }
+                traffic.longest_lease_ms = traffic.longest_lease_ms.max(ack.lease_ms);
+            } else if let QueenMessage::Welcome(welcome) = message {
+                traffic.longest_lease_ms = traffic.longest_lease_ms.max(welcome.lease_ms);
+            }
+        }
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        self.deadline().is_some_and(|deadline| deadline <= Instant::now())
+    }
+
+    pub(super) async fn stalled(&self) {
+        while !self.is_stalled() {
+            let recheck = Instant::now() + MIN_TIMEOUT;
+            sleep_until(self.deadline().map_or(recheck, |deadline| deadline.min(recheck))).await;
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        let traffic = self.traffic();
+        let waiting_since = traffic.pending.front().map(|(_, sent_at, _)| *sent_at).or(traffic.writing_since)?;
+        let timeout = traffic.longest_lease_ms.map_or(DEFAULT_TIMEOUT, |ms| Duration::from_millis(ms / LEASE_DIVISOR));
+        let backlog = transfer_time(traffic.written.wrapping_sub(traffic.acknowledged));
+        waiting_since.max(traffic.read_at.unwrap_or(waiting_since)).checked_add(timeout.max(MIN_TIMEOUT) + backlog)
+    }
+
+    fn traffic(&self) -> MutexGuard<'_, Traffic> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct Watched<R> {
+    reader: R,
+    watchdog: Watchdog,
+}
+
+impl<R: AsyncRead + Unpin> AsyncRead for Watched<R> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let polled = Pin::new(&mut self.reader).poll_read(context, buffer);
+        if polled.is_ready() {
+            self.watchdog.traffic().read_at = Some(Instant::now());
+        }
+        polled
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::Epoch;
+    use antfarm_protocol::{Heartbeat, HeartbeatAck, Load};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::time::sleep;
+
+    use super::*;
+
+    fn beat(watchdog: &Watchdog, sequence: u64) {
+        let heartbeat = Heartbeat { epoch_seen: Epoch(1), sequence, load: Load::default(), running_digest: 0 };
+        watchdog.begin_write(&[heartbeat.into()], 0);
+        watchdog.end_write();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_upload_gets_its_time_but_then_a_drop_is_detected_in_a_fifth_of_a_lease() {
+        let watchdog = Watchdog::default();
+        watchdog.begin_write(&[], 5_000_000);
+        beat(&watchdog, 1);
+        sleep(Duration::from_millis(8_150)).await; // 5 Mbit/s and a round trip
+        assert!(!watchdog.is_stalled());
+        watchdog
+            .received(&[HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(4_000) }.into()]);
+        assert_eq!(watchdog.deadline(), None);
+        beat(&watchdog, 2);
+        let sent_at = Instant::now();
+        watchdog.stalled().await;
+        assert_eq!(sent_at.elapsed(), Duration::from_millis(800));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_frame_that_arrives_slowly_is_progress() {
+        let (watchdog, (near, mut far)) = (Watchdog::default(), tokio::io::duplex(1));
+        let mut stream = watchdog.watch(Box::new(near));
+        beat(&watchdog, 1);
+        for _ in 0..10 {
+            sleep(Duration::from_secs(1)).await;
+            assert!(!watchdog.is_stalled());
+            far.write_u8(0).await.expect("it is open");
+            stream.read_u8().await.expect("it is open");
+        }
+        sleep(DEFAULT_TIMEOUT).await;
+        assert!(watchdog.is_stalled());
+    }
+}

@@ -27,6 +27,8 @@ pub(crate) enum Kind {
     Request = 18,
     /// Its answer.
     Response = 19,
+    /// The last frame of a handshake in protocol version 2.
+    Lineage = 20,
 }
 
 /// Why bytes could not be read.

@@ -168,7 +168,7 @@ impl ReplicaConfig {
             election_timeout_max: OPENRAFT_ELECTION_MS + 1,
             enable_leader_restore: Some(planted(Bug::OfficeResumed)),
             enable_pre_vote: Some(true),
-            allow_log_reversion: Some(false),
+            allow_log_reversion: Some(true),
             install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.entries_between_questions()),
             replication_lag_threshold: u64::MAX,

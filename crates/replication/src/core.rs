@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, FeatureLevel, LogIndex, MemberId, WallTime};
+use antfarm_model::{Epoch, FeatureLevel, LogIndex, MemberId, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Entry, Outcome};
 use antfarm_storage::{LogEngine, QueueLength};
@@ -73,6 +73,7 @@ pub(crate) trait Core: Send + Sync {
     fn change_membership<'a>(&'a self, change: &'a Change) -> BoxFuture<'a, Result<Changed, ChangeError>>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
     fn supported_levels(&self) -> BoxFuture<'_, SupportedLevels>;
+    fn context(&self) -> &Context;
     fn max_level(&self) -> FeatureLevel;
     fn initial_level(&self) -> FeatureLevel;
     fn has_failed(&self) -> bool;
@@ -169,8 +170,12 @@ impl Core for RaftCore {
     fn wall_clocks(&self, within: Duration) -> BoxFuture<'_, BTreeMap<MemberId, Option<WallTime>>> {
         Box::pin(async move {
             let voters = self.metrics.voters();
-            let clocks = voters.into_iter().map(async |(id, member)| (id, self.wall_clock(id, &member, within).await));
-            join_all(clocks).await.into_iter().collect()
+            let env = &self.context.env;
+            let read = async |(id, member)| (id, self.wall_clock(id, &member, within).await, env.monotonic());
+            let readings = join_all(voters.into_iter().map(read)).await;
+            // Early readings have aged while the slowest voter was awaited.
+            let age = |read_at| Span(u64::try_from(env.monotonic().saturating_sub(read_at).as_millis()).unwrap_or(0));
+            readings.into_iter().map(|(id, clock, read_at)| (id, clock.map(|clock| clock.plus(age(read_at))))).collect()
         })
     }
 
@@ -197,6 +202,10 @@ impl Core for RaftCore {
             let members = self.metrics.status().members.into_iter().map(|(id, status)| (id, status.member)).collect();
             levels::supported_by(&self.context, &members).await
         })
+    }
+
+    fn context(&self) -> &Context {
+        &self.context
     }
 
     fn max_level(&self) -> FeatureLevel {

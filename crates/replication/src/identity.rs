@@ -87,15 +87,27 @@ impl PeerDisks {
         Self { engine, removed, seen: Mutex::default() }
     }
 
+    /// The first disk id that was seen for a member.
+    pub(crate) fn recorded(&self, member: MemberId) -> Option<u64> {
+        codec::decode(Kind::PeerDisk, &self.engine.fact(Fact::PeerDisk(member.0))?).ok()
+    }
+
+    /// Refuses a removed member or a changed disk, and records nothing.
+    pub(crate) fn verify(&self, member: MemberId, disk: u64) -> Result<(), DiskRefused> {
+        if self.removed.contains(member) {
+            Err(DiskRefused::Removed(member))
+        } else if self.recorded(member).is_some_and(|recorded| recorded != disk) {
+            Err(DiskRefused::Changed(member))
+        } else {
+            Ok(())
+        }
+    }
+
     /// Accepts the disk that was first seen of a member, and no other; none of a removed one. A first sight is durable when this returns.
     pub(crate) async fn check(&self, member: MemberId, disk: u64) -> Result<(), DiskRefused> {
-        if self.removed.contains(member) {
-            return Err(DiskRefused::Removed(member));
-        }
-        match self.seen().get(&member) {
-            Some(seen) if *seen == disk => return Ok(()),
-            Some(_) => return Err(DiskRefused::Changed(member)),
-            None => {}
+        self.verify(member, disk)?;
+        if self.seen().get(&member) == Some(&disk) {
+            return Ok(());
         }
         let mut noted = Ok(());
         durable(|on_durable| noted = self.note(member, disk, on_durable)).await?;

@@ -20,11 +20,13 @@ mod feed;
 mod fuzz;
 mod identity;
 mod levels;
+mod lineage;
 mod log_store;
 mod member;
 mod membership;
 mod metrics;
 mod record;
+mod regressions;
 mod replica;
 mod runtime;
 mod simulated_runtime;
@@ -58,11 +60,13 @@ pub use member::Member;
 pub use membership::{Change, Changed};
 pub use openraft::AsyncRuntime;
 pub use record::{StoredVote, stored_vote, term_of_record};
+pub use regressions::LogRegression;
 pub use replica::{Office, Pending, Replica};
 pub use simulated_runtime::{SimulatedRuntime, TaskOwner};
 pub use status::{Leadership, MemberStatus, ReplicaStatus};
 pub use succession::ElectionCause;
 pub use timing::Latency;
+pub use transport::ForeignQueen;
 
 /// The runtime of production: tokio.
 pub type SystemRuntime = openraft_rt_tokio::TokioRuntime;

@@ -45,6 +45,7 @@ fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, Gaps), StorageError<C>
         env,
         SNAPSHOT_FLOOR_BYTES,
         Removed::new(),
+        crate::lineage::Lineage::default(),
         antfarm_model::FeatureLevel::LATEST,
     );
     Ok((log, Gaps { feed, files, machine }))

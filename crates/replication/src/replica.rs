@@ -23,10 +23,12 @@ use crate::feed::{Feed, Outcomes};
 use crate::levels::SupportedLevels;
 use crate::member::Member;
 use crate::membership::{Change, Changed};
+use crate::regressions::LogRegression;
 use crate::runtime::Hooks;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::succession::ElectionCause;
 use crate::timing::Latency;
+use crate::transport::{ForeignQueen, check_not_foreign};
 
 /// A running replica. All clones are one replica; it stops by [`Replica::shutdown`] or by itself ([`Replica::failed`]).
 #[derive(Clone)]
@@ -212,6 +214,18 @@ impl Replica {
     /// Hands leadership to a voter, or to the one with the longest log, and tells to whom.
     pub async fn transfer(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
         self.core.transfer(to).await
+    }
+
+    /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its repair.
+    pub fn log_regressions(&self) -> Vec<LogRegression> {
+        let context = self.core.context();
+        context.regressions.recent().into_iter().filter(|found| !context.removed.contains(found.member)).collect()
+    }
+
+    /// Checks that the queen at a Raft address does not belong to another cluster. An unreachable queen passes: the
+    /// handshake of every later connection checks again.
+    pub async fn check_not_foreign(&self, address: &str) -> Result<(), ForeignQueen> {
+        check_not_foreign(self.core.context(), address).await
     }
 
     /// Changes the membership, and returns when the change is in force; also if it was before.

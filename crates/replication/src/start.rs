@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use antfarm_env::{Env, Net};
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine, SnapshotFiles};
 use openraft::Raft;
@@ -20,10 +20,12 @@ use crate::error::StartError;
 use crate::feed::Feed;
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
+use crate::lineage::Lineage;
 use crate::log_store::LogStore;
 use crate::membership::{Removed, expelled};
 use crate::metrics::Metrics;
 use crate::record::decode_vote;
+use crate::regressions::Regressions;
 use crate::replica::Replica;
 use crate::runtime::Hooks;
 use crate::state_machine::StateMachine;
@@ -83,6 +85,8 @@ async fn assemble(
         links: Links::new(),
         timing: Timing::new(env.clone(), &config),
         levels: Levels::new(max_level),
+        lineage: Lineage::default(),
+        regressions: Regressions::default(),
     });
     let peers = Arc::new(Peers::new(context.clone()));
     let gate = Gate::new(context.clone(), still.subscribe());
@@ -90,21 +94,18 @@ async fn assemble(
     let life = LifeV1 { began_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
     let log = LogStore::open(engine.clone(), env, config.entries_bytes()).map_err(|error| stored(&error))?;
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
-    let machine = StateMachine::new(feed.clone(), files.clone(), env, floor, removed.clone(), supported);
+    let machine =
+        StateMachine::new(feed.clone(), files.clone(), env, floor, removed.clone(), context.lineage.clone(), supported);
     let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
     let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
-    let raft = Raft::<Types, _>::build(
-        config.member.0,
-        raft_config,
-        network,
-        log.timed_by(context.timing.last_sync.clone()),
-        machine,
-    );
+    let log = log.timed_by(context.timing.last_sync.clone());
+    let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
     let listener = net.listen(&config.raft_listen).await;
     let listener = listener.map_err(|source| StartError::Listen { address: config.raft_listen.clone(), source })?;
     let metrics = Metrics::new(config.member, raft.metrics());
     raft.run();
+    context.lineage.add_members(logged_members(&raft).await?);
     tasks.spawn(compaction.clone().run(raft.clone(), metrics.clone()));
 
     let core = RaftCore {
@@ -183,6 +184,13 @@ fn begin(core: &RaftCore) {
             failure.send_replace(Some(refused));
         }
     });
+}
+
+/// The members in the log. After a restart the applied state can be behind, and even look empty.
+async fn logged_members(raft: &Raft<Types, StateMachine>) -> Result<Vec<MemberId>, StartError> {
+    let members =
+        raft.with_raft_state(|state| state.membership_state.effective().nodes().map(|(id, _)| MemberId(*id)).collect());
+    members.await.map_err(|fatal| stored(&fatal))
 }
 
 /// The term of a stored vote.

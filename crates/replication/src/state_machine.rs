@@ -17,6 +17,7 @@ use crate::compaction::Compaction;
 use crate::drafts::Drafting;
 use crate::durations::Durations;
 use crate::feed::Feed;
+use crate::lineage::Lineage;
 use crate::membership::Removed;
 use crate::record::invalid;
 use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
@@ -35,6 +36,7 @@ pub(crate) struct StateMachine {
     last: Option<LogId>,
     membership: StoredMembership,
     removed: Removed,
+    lineage: Lineage,
     supported: FeatureLevel,
     /// Bytes of entries applied since the last snapshot was begun.
     since_snapshot: u64,
@@ -53,6 +55,7 @@ impl StateMachine {
         env: Env,
         floor_bytes: u64,
         removed: Removed,
+        lineage: Lineage,
         supported: FeatureLevel,
     ) -> Self {
         Self {
@@ -66,6 +69,7 @@ impl StateMachine {
             last: None,
             membership: StoredMembership::default(),
             removed,
+            lineage,
             supported,
             since_snapshot: 0,
             snapshots: Durations::default(),
@@ -121,6 +125,7 @@ impl StateMachine {
             EntryPayload::Membership(membership) => {
                 let before = std::mem::replace(&mut self.membership, StoredMembership::new(Some(id), membership));
                 self.skip_membership(position, &before);
+                self.publish_identity();
                 Ok(None)
             }
         }
@@ -153,14 +158,18 @@ impl StateMachine {
             let still = |id: &u64| self.membership.get_node(id).is_some();
             let gone = before.nodes().map(|(id, _)| *id).filter(|id| !still(id)).map(MemberId);
             self.feed.skip_membership(position, gone);
-            self.learn_removed();
             let voters: Vec<u64> = self.membership.voter_ids().collect();
             tracing::debug!(index = position.index.0, ?voters, "a configuration is applied");
         }
     }
 
-    fn learn_removed(&self) {
-        self.feed.read(|state| self.removed.learn(state.removed_members()));
+    /// Copies what handshakes need, so that they do not wait for the state's lock.
+    fn publish_identity(&self) {
+        self.feed.read(|state| {
+            let members = self.membership.nodes().map(|(id, _)| MemberId(*id));
+            self.removed.learn(state.removed_members());
+            self.lineage.add_members(members.chain(state.removed_members().iter().copied()));
+        });
     }
 
     /// Whether the log has outgrown the state, so that a snapshot costs no more than the log that it replaces.
@@ -240,9 +249,9 @@ impl RaftStateMachine<Types> for StateMachine {
         let former = self.feed.install(state);
         self.drafting.clear(applied);
         self.free(former);
-        self.learn_removed();
         self.last = meta.last_log_id;
         self.membership = meta.last_membership.clone();
+        self.publish_identity();
         self.since_snapshot = 0;
         self.compaction.record(|usage| usage.snapshot_bytes = bytes);
         Ok(())

@@ -31,6 +31,11 @@ pub(super) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) 
     let Some(member) = addresses else {
         return Err(Problem::bad_request("http and raft are missing: where the queen is reached (host:port)"));
     };
+    api.shared
+        .replica
+        .check_not_foreign(&member.raft)
+        .await
+        .map_err(|foreign| Problem::conflict(foreign.to_string()))?;
     let changed = api.change(Change::Add { id, member }).await?;
     api.answer(id, changed)
 }

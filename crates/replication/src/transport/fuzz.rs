@@ -12,6 +12,7 @@ use super::wire::{
 };
 use crate::codec::{self, Kind};
 use crate::fuzz::{FOLDER, GROWTH, decode, head, is_the_same_again};
+use crate::lineage::LineageV2;
 use crate::record::{self, LogIdV1, VoteV1};
 use crate::types::{SnapshotMeta, Vote, log_id};
 
@@ -97,21 +98,34 @@ fn greetings_of_peers() {
     let hello = [&[16, 1, 0][..], b"ANTFQUEN", &[1, 4], b"ants", &[1, 2, 251, 44, 1, 2]].concat();
     let welcomes =
         [&[17, 1, 0, 0, 2, 7][..], &[17, 1, 0, 1, 2, 1], &[17, 1, 0, 1, 0, 1, b'a', 1, b'b'], &[17, 1, 0, 1, 4]];
-    Target::new(FOLDER, "greetings_of_peers").sample(hello).samples(welcomes).run(
-        |bytes| {
-            let hello = codec::decode::<HelloV1>(Kind::Hello, bytes).ok();
-            let welcome = codec::decode::<WelcomeV1>(Kind::Welcome, bytes).ok();
-            (hello.is_some() || welcome.is_some()).then_some((hello, welcome))
-        },
-        |_, (hello, welcome)| {
-            if let Some(hello) = hello {
-                is_the_same_again(Kind::Hello, &hello);
-            }
-            if let Some(welcome) = welcome {
-                is_the_same_again(Kind::Welcome, &welcome);
-            }
-        },
-    );
+    Target::new(FOLDER, "greetings_of_peers")
+        .sample(hello)
+        .samples(welcomes)
+        .sample([17, 1, 0, 2, 2, 7, 0, 1, 1, 1, 11, 1, 4])
+        .takes(GROWTH * size_of::<(u64, Option<u64>)>())
+        .run(
+            |bytes| {
+                let hello = codec::decode::<HelloV1>(Kind::Hello, bytes).ok();
+                let welcome = codec::decode::<WelcomeV1>(Kind::Welcome, bytes).ok();
+                (hello.is_some() || welcome.is_some()).then_some((hello, welcome))
+            },
+            |_, (hello, welcome)| {
+                if let Some(hello) = hello {
+                    is_the_same_again(Kind::Hello, &hello);
+                }
+                if let Some(welcome) = welcome {
+                    is_the_same_again(Kind::Welcome, &welcome);
+                }
+            },
+        );
+}
+
+#[test]
+fn lineages_of_peers() {
+    Target::new(FOLDER, "lineages_of_peers")
+        .sample([20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0])
+        .takes(GROWTH * size_of::<(u64, Option<u64>)>())
+        .run(decode(Kind::Lineage), |_, lineage: LineageV2| is_the_same_again(Kind::Lineage, &lineage));
 }
 
 /// All frames that stand in the bytes.

@@ -1,24 +1,36 @@
-//! The handshake: both ends say who they are and with which disk, before anything else is read.
+//! The handshake: both ends prove that they belong to one cluster before any request is read.
+//!
+//! ```text
+//! dialer ── Hello ─────────▶ acceptor
+//!        ◀─ Introduction ──            its lineage, and its verdict on the dialer's member id and disk
+//!        ── Lineage ───────▶           requests follow without another round trip
+//! ```
+//!
+//! Lineages are compared first: the member ids, disks and removals of another cluster must not be recorded or believed.
+//! A 0.1.0 peer refuses protocol version 2 and is dialed again with version 1, which has no lineage.
 
 use std::io;
 use std::time::Duration;
 
 use antfarm_env::Stream;
 use antfarm_model::{MemberId, Name};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{ReadHalf, WriteHalf};
 
 use crate::codec::{self, Kind};
-use crate::identity::{DiskRefused, Identity, PeerDisks};
+use crate::identity::DiskRefused;
+use crate::lineage::LineageV2;
 use crate::transport::frame::{FrameReader, write_frame};
-use crate::transport::wire::Purpose;
+use crate::transport::peers::Context;
+use crate::transport::wire::{Purpose, Request, Response};
 
 const MAGIC: [u8; 8] = *b"ANTFQUEN";
 
-/// The protocol version of long-lived connections, which every release accepts.
+/// The protocol version of Antfarm 0.1.0.
 pub(super) const PROTOCOL: u16 = 1;
 
-/// The newest protocol version that this build accepts.
+/// The newest protocol version that this build speaks.
 const NEWEST_PROTOCOL: u16 = 2;
 
 /// No honest greeting is longer.
@@ -49,8 +61,18 @@ pub(super) struct HelloV1 {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum WelcomeV1 {
-    Welcome { member: MemberId, disk: u64 },
+    Welcome {
+        member: MemberId,
+        disk: u64,
+    },
     Refused(Refusal),
+    /// The response in protocol version 2.
+    Introduction {
+        member: MemberId,
+        disk: u64,
+        lineage: LineageV2,
+        refusal: Option<Refusal>,
+    },
 }
 
 /// Why an end does not talk to the other.
@@ -68,13 +90,16 @@ pub(crate) enum Refusal {
     Busy,
     #[error("member {0} was removed from the cluster, and its id is never used again")]
     Removed(MemberId),
+    /// Never sent: each end finds it out by itself.
+    #[error("it holds the log of another cluster with the same name")]
+    ForeignLog,
 }
 
 impl Refusal {
     /// Whether it says that the refused one does not belong here, as it is now.
     pub(super) fn is_final(&self) -> bool {
         match self {
-            Self::OtherCluster { .. } | Self::OtherDisk(_) | Self::Removed(_) => true,
+            Self::OtherCluster { .. } | Self::OtherDisk(_) | Self::Removed(_) | Self::ForeignLog => true,
             Self::OtherMember { .. } | Self::OtherProtocol { .. } | Self::Busy => false,
         }
     }
@@ -91,69 +116,143 @@ pub(super) enum HandshakeError {
     Refused(Refusal),
 }
 
-/// Greets whoever accepted the stream, who should be member `to`, if it must not be [`ANYBODY`].
-pub(super) async fn greet(
-    stream: Stream,
+/// Connects to member `to`, or to [`ANYBODY`], with at least that protocol version. The caller sets the timeout.
+pub(super) async fn connect(
+    context: &Context,
+    address: &str,
     to: MemberId,
     purpose: Purpose,
-    protocol: u16,
-    identity: &Identity,
-    disks: &PeerDisks,
-    max_frame_bytes: usize,
+    min_protocol: u16,
 ) -> Result<Connection, HandshakeError> {
-    let (reader, mut writer) = tokio::io::split(stream);
-    let mut reader = FrameReader::new(reader, MAX_BYTES);
-    let hello = HelloV1 {
-        magic: MAGIC,
-        protocol,
-        cluster: identity.cluster.clone(),
-        from: identity.member,
-        to,
-        disk: identity.disk,
-        purpose,
-    };
-    write_frame(&mut writer, &codec::encode(Kind::Hello, &hello)).await?;
-    match codec::decode(Kind::Welcome, &reader.next().await?).map_err(invalid)? {
-        WelcomeV1::Refused(refusal) => Err(HandshakeError::RefusedByPeer(refusal)),
-        WelcomeV1::Welcome { member, disk } => {
-            if to != ANYBODY && member != to {
-                return Err(HandshakeError::Refused(Refusal::OtherMember { ours: member, asked: to }));
+    // Every member of a cluster with a unique id has run a newer build, so a 0.1.0 peer is a newcomer or foreign.
+    Dial { context, address, to, purpose, expect_newcomer: context.lineage.has_uid() }.connect(min_protocol).await
+}
+
+/// Completes a handshake with a queen that is about to be added.
+pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), HandshakeError> {
+    let dial = Dial { context, address, to: ANYBODY, purpose: Purpose::Probe, expect_newcomer: true };
+    dial.connect(PROTOCOL).await.map(drop)
+}
+
+struct Dial<'a> {
+    context: &'a Context,
+    address: &'a str,
+    to: MemberId,
+    purpose: Purpose,
+    /// A 0.1.0 peer is foreign unless it is empty or its disk is already recorded.
+    expect_newcomer: bool,
+}
+
+impl Dial<'_> {
+    async fn connect(&self, min_protocol: u16) -> Result<Connection, HandshakeError> {
+        let (mut connection, mut welcome) = self.send_hello(NEWEST_PROTOCOL).await?;
+        if min_protocol == PROTOCOL
+            && matches!(welcome, WelcomeV1::Refused(Refusal::OtherProtocol { ours: PROTOCOL, .. }))
+        {
+            (connection, welcome) = self.send_hello(PROTOCOL).await?;
+        }
+        let (member, disk) = self.check_welcome(welcome, &mut connection).await?;
+        if self.to != ANYBODY && member != self.to {
+            return Err(HandshakeError::Refused(Refusal::OtherMember { ours: member, asked: self.to }));
+        }
+        self.context.disks.check(member, disk).await?;
+        connection.reader.allow(self.context.frame_bytes);
+        Ok(connection)
+    }
+
+    async fn send_hello(&self, protocol: u16) -> io::Result<(Connection, WelcomeV1)> {
+        let Self { context: Context { net, identity, .. }, address, to, purpose, .. } = *self;
+        let mut connection = Connection::new(net.connect(address).await?);
+        let (cluster, from, disk) = (identity.cluster.clone(), identity.member, identity.disk);
+        connection.send(Kind::Hello, &HelloV1 { magic: MAGIC, protocol, cluster, from, to, disk, purpose }).await?;
+        let welcome = connection.receive(Kind::Welcome).await?;
+        Ok((connection, welcome))
+    }
+
+    /// Returns the peer's member id and disk id.
+    async fn check_welcome(
+        &self,
+        welcome: WelcomeV1,
+        connection: &mut Connection,
+    ) -> Result<(MemberId, u64), HandshakeError> {
+        let Context { identity, disks, lineage, .. } = self.context;
+        let foreign = Err(HandshakeError::Refused(Refusal::ForeignLog));
+        match welcome {
+            WelcomeV1::Refused(Refusal::OtherDisk(_) | Refusal::Removed(_)) if self.expect_newcomer => foreign,
+            WelcomeV1::Refused(refusal) => Err(HandshakeError::RefusedByPeer(refusal)),
+            WelcomeV1::Welcome { member, disk } => {
+                if self.expect_newcomer && disks.recorded(member) != Some(disk) && connection.peer_has_log().await? {
+                    return foreign;
+                }
+                Ok((member, disk))
             }
-            disks.check(member, disk).await.map_err(|refused| HandshakeError::Refused(refusal(&refused)))?;
-            reader.allow(max_frame_bytes);
-            Ok(Connection { reader, writer })
+            WelcomeV1::Introduction { member, disk, lineage: theirs, refusal } => {
+                let ours = lineage.describe(identity, disks, member);
+                let is_foreign = ours.is_foreign_to(&theirs, [identity.member, member]);
+                if !is_foreign && refusal.is_none() {
+                    disks.verify(member, disk)?; // an empty peer that is refused must not adopt this lineage
+                }
+                connection.send(Kind::Lineage, &ours).await?;
+                if is_foreign {
+                    return foreign;
+                }
+                refusal.map_or(Ok((member, disk)), |refusal| Err(HandshakeError::RefusedByPeer(refusal)))
+            }
         }
     }
 }
 
-/// Waits for the greeting on an accepted stream, and answers it.
+/// Performs the handshake on an accepted stream. The caller sets the timeout.
 pub(super) async fn receive(
     stream: Stream,
-    identity: &Identity,
-    disks: &PeerDisks,
-    max_frame_bytes: usize,
+    context: &Context,
 ) -> Result<(MemberId, Purpose, Connection), HandshakeError> {
-    let (reader, mut writer) = tokio::io::split(stream);
-    let mut reader = FrameReader::new(reader, MAX_BYTES);
-    let hello: HelloV1 = codec::decode(Kind::Hello, &reader.next().await?).map_err(invalid)?;
+    let Context { identity, disks, lineage, .. } = context;
+    let (member, disk) = (identity.member, identity.disk);
+    let mut connection = Connection::new(stream);
+    let hello: HelloV1 = connection.receive(Kind::Hello).await?;
     if hello.magic != MAGIC {
-        return Err(invalid(io::Error::from(io::ErrorKind::InvalidData)).into());
+        return Err(io::Error::from(io::ErrorKind::InvalidData).into());
     }
-    let answer = match judge(&hello, identity, disks).await {
-        Ok(()) => WelcomeV1::Welcome { member: identity.member, disk: identity.disk },
-        Err(refusal) => WelcomeV1::Refused(refusal),
-    };
-    write_frame(&mut writer, &codec::encode(Kind::Welcome, &answer)).await?;
-    if let WelcomeV1::Refused(refusal) = answer {
+    if let Err(refusal) = check_hello(&hello, context) {
+        connection.send(Kind::Welcome, &WelcomeV1::Refused(refusal.clone())).await?;
         return Err(HandshakeError::Refused(refusal));
     }
-    reader.allow(max_frame_bytes);
-    Ok((hello.from, hello.purpose, Connection { reader, writer }))
+    let refusal = if hello.from == member {
+        Some(Refusal::OtherDisk(member))
+    } else {
+        disks.verify(hello.from, hello.disk).err().map(Refusal::from)
+    };
+    if hello.protocol == PROTOCOL {
+        let welcome = refusal.clone().map_or(WelcomeV1::Welcome { member, disk }, WelcomeV1::Refused);
+        connection.send(Kind::Welcome, &welcome).await?;
+    } else {
+        let ours = lineage.describe(identity, disks, hello.from);
+        let introduction = WelcomeV1::Introduction { member, disk, lineage: ours.clone(), refusal: refusal.clone() };
+        connection.send(Kind::Welcome, &introduction).await?;
+        let theirs = connection.receive(Kind::Lineage).await?;
+        let may_replicate = refusal.is_none() && hello.purpose != Purpose::Probe;
+        if ours.is_foreign_to(&theirs, [member, hello.from]) || (may_replicate && !lineage.adopt(&theirs)) {
+            return Err(HandshakeError::Refused(Refusal::ForeignLog));
+        }
+    }
+    if let Some(refusal) = refusal {
+        return Err(HandshakeError::Refused(refusal));
+    }
+    disks.check(hello.from, hello.disk).await?;
+    if hello.purpose == Purpose::Append {
+        // The entry that added this leader may arrive late.
+        lineage.set_source(hello.from);
+    }
+    connection.reader.allow(context.frame_bytes);
+    Ok((hello.from, hello.purpose, connection))
 }
 
-async fn judge(hello: &HelloV1, identity: &Identity, disks: &PeerDisks) -> Result<(), Refusal> {
+/// The checks that do not depend on the dialer's lineage.
+fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Context) -> Result<(), Refusal> {
+    let other_protocol = Err(Refusal::OtherProtocol { ours: NEWEST_PROTOCOL, theirs: hello.protocol });
     if !(PROTOCOL..=NEWEST_PROTOCOL).contains(&hello.protocol) {
-        return Err(Refusal::OtherProtocol { ours: NEWEST_PROTOCOL, theirs: hello.protocol });
+        return other_protocol;
     }
     if hello.cluster != identity.cluster {
         return Err(Refusal::OtherCluster { ours: identity.cluster.clone(), theirs: hello.cluster.clone() });
@@ -161,17 +260,49 @@ async fn judge(hello: &HelloV1, identity: &Identity, disks: &PeerDisks) -> Resul
     if hello.to != ANYBODY && hello.to != identity.member {
         return Err(Refusal::OtherMember { ours: identity.member, asked: hello.to });
     }
-    if hello.from == identity.member {
-        return Err(Refusal::OtherDisk(hello.from)); // nobody talks to itself
+    // Only a recorded disk shows that a 0.1.0 peer belongs to a cluster with a unique id.
+    if hello.protocol == PROTOCOL && lineage.has_uid() && disks.recorded(hello.from) != Some(hello.disk) {
+        return other_protocol;
     }
-    disks.check(hello.from, hello.disk).await.map_err(|refused| refusal(&refused))
+    Ok(())
 }
 
-fn refusal(refused: &DiskRefused) -> Refusal {
-    match refused {
-        DiskRefused::Changed(member) => Refusal::OtherDisk(*member),
-        DiskRefused::Removed(member) => Refusal::Removed(*member),
-        DiskRefused::Unreadable(_) | DiskRefused::TooMany | DiskRefused::Storage(_) => Refusal::Busy,
+impl Connection {
+    fn new(stream: Stream) -> Self {
+        let (reader, writer) = tokio::io::split(stream);
+        Self { reader: FrameReader::new(reader, MAX_BYTES), writer }
+    }
+
+    async fn send(&mut self, kind: Kind, message: &impl Serialize) -> io::Result<()> {
+        write_frame(&mut self.writer, &codec::encode(kind, message)).await
+    }
+
+    async fn receive<T: DeserializeOwned>(&mut self, kind: Kind) -> io::Result<T> {
+        codec::decode(kind, &self.reader.next().await?).map_err(invalid)
+    }
+
+    async fn peer_has_log(&mut self) -> io::Result<bool> {
+        self.send(Kind::Request, &Request::Status).await?;
+        let Response::Status(status) = self.receive(Kind::Response).await? else {
+            return Err(io::ErrorKind::InvalidData.into());
+        };
+        Ok(status.initialised)
+    }
+}
+
+impl From<DiskRefused> for Refusal {
+    fn from(refused: DiskRefused) -> Self {
+        match refused {
+            DiskRefused::Changed(member) => Self::OtherDisk(member),
+            DiskRefused::Removed(member) => Self::Removed(member),
+            DiskRefused::Unreadable(_) | DiskRefused::TooMany | DiskRefused::Storage(_) => Self::Busy,
+        }
+    }
+}
+
+impl From<DiskRefused> for HandshakeError {
+    fn from(refused: DiskRefused) -> Self {
+        Self::Refused(refused.into())
     }
 }
 
@@ -206,6 +337,10 @@ mod tests {
             .assert_eq(&hex(&codec::encode(Kind::Hello, &hello)));
         let welcome = WelcomeV1::Welcome { member: MemberId(2), disk: 7 };
         expect!["11 01 00 00 02 07"].assert_eq(&hex(&codec::encode(Kind::Welcome, &welcome)));
+        let lineage = codec::decode(Kind::Lineage, &[20, 1, 0, 0, 0]).expect("it is an empty lineage");
+        let introduction =
+            WelcomeV1::Introduction { member: MemberId(2), disk: 7, lineage, refusal: Some(Refusal::Busy) };
+        expect!["11 01 00 02 02 07 00 00 01 04"].assert_eq(&hex(&codec::encode(Kind::Welcome, &introduction)));
         let refused = WelcomeV1::Refused(Refusal::OtherDisk(MemberId(1)));
         expect!["11 01 00 01 02 01"].assert_eq(&hex(&codec::encode(Kind::Welcome, &refused)));
         let removed = WelcomeV1::Refused(Refusal::Removed(MemberId(1)));

@@ -170,9 +170,7 @@ impl LaneTask {
     }
 
     async fn attempt(&self) -> Result<Connection, HandshakeError> {
-        let Context { net, identity, disks, frame_bytes, .. } = self.context.as_ref();
-        let stream = net.connect(&self.address).await?;
-        hello::greet(stream, self.member, self.purpose, hello::PROTOCOL, identity, disks, *frame_bytes).await
+        hello::connect(&self.context, &self.address, self.member, self.purpose, hello::PROTOCOL).await
     }
 
     /// How long to wait after a failure; says so once per series of them.
@@ -325,6 +323,8 @@ mod tests {
             refusals: watch::Sender::new(None),
             heard: Heard::new(env.clone()),
             links: Links::new(),
+            lineage: crate::lineage::Lineage::default(),
+            regressions: crate::regressions::Regressions::default(),
             env,
         })
     }
@@ -339,9 +339,7 @@ mod tests {
         let end = Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 0, crc: 0 });
         let mut serve = async |installing: u32| {
             let stream = accepted.recv().await.expect("it connects");
-            let Context { identity, disks, frame_bytes, .. } = peer.as_ref();
-            let (_, _, mut connection) =
-                hello::receive(stream, identity, disks, *frame_bytes).await.expect("they know each other");
+            let (_, _, mut connection) = hello::receive(stream, &peer).await.expect("they know each other");
             connection.reader.next().await.expect("it asks");
             for _ in 0..installing {
                 tokio::time::sleep(STALLED_AFTER / 2).await;

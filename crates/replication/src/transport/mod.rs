@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! connect ── Hello ──▶ accept        magic, protocol version, cluster, member from and to, disk id, purpose
-//!         ◀─ Welcome ─               who answers, with which disk; or why not
+//!         ◀─ Welcome ─               who answers, with which disk and lineage; or why not (see [`hello`])
 //!         ── Request(n) ──▶          one after the other; answered in the same order
 //!         ◀─ Response(n) ─
 //! ```
@@ -11,6 +11,7 @@
 
 mod append;
 mod convert;
+mod foreign;
 mod frame;
 #[cfg(test)]
 mod fuzz;
@@ -29,6 +30,8 @@ mod probe;
 mod server;
 mod wire;
 
+pub use foreign::ForeignQueen;
+pub(crate) use foreign::check_not_foreign;
 pub(crate) use frame::MAX_FRAME_BYTES;
 pub(crate) use gate::Gate;
 pub(crate) use heard::Heard;

@@ -139,8 +139,13 @@ impl RaftNetworkV2<Types> for Network {
             return Err(RPCError::Unreachable(silent));
         }
         let last = rpc.entries.last().map(|entry| entry.log_id);
+        let sent = self.context.regressions.sending(self.target, &rpc);
         match self.appender.send(convert::append_to_wire(&rpc), last).await {
-            Ok(Response::Append(answer)) => Ok(convert::append_answer_from_wire(answer)),
+            Ok(Response::Append(answer)) => {
+                let answer = convert::append_answer_from_wire(answer);
+                sent.answered(&answer);
+                Ok(answer)
+            }
             Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::AppendEntries, TRANSFER_TIMEOUT)),
         }

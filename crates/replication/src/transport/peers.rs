@@ -12,7 +12,9 @@ use tokio::sync::watch;
 
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
+use crate::lineage::Lineage;
 use crate::membership::Removed;
+use crate::regressions::Regressions;
 use crate::tasks::Tasks;
 use crate::timing::Timing;
 use crate::transport::heard::Heard;
@@ -35,6 +37,8 @@ pub(crate) struct Context {
     pub(crate) links: Links,
     pub(crate) timing: Timing,
     pub(crate) levels: Levels,
+    pub(crate) lineage: Lineage,
+    pub(crate) regressions: Regressions,
 }
 
 /// The last member that refused this one for good, and why.

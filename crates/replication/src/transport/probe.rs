@@ -69,10 +69,7 @@ pub(super) async fn call_once(
     address: &str,
     request: &Request,
 ) -> Result<Response, HandshakeError> {
-    let Context { net, identity, disks, frame_bytes, .. } = context;
-    let stream = net.connect(address).await?;
-    let mut connection =
-        hello::greet(stream, member, Purpose::Probe, request.protocol(), identity, disks, *frame_bytes).await?;
+    let mut connection = hello::connect(context, address, member, Purpose::Probe, request.protocol()).await?;
     write_frame(&mut connection.writer, &codec::encode(Kind::Request, request)).await?;
     Ok(codec::decode(Kind::Response, &connection.reader.next().await?).map_err(invalid)?)
 }

@@ -106,12 +106,8 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
 
 impl Handler {
     async fn greeted(self: Arc<Self>, stream: Stream, from: &str) -> Option<(MemberId, Purpose, Connection)> {
-        let Context { identity, disks, frame_bytes, .. } = self.context.as_ref();
-        match timeout(
-            hello::TIMEOUT + self.context.timing.latency().commit(),
-            hello::receive(stream, identity, disks, *frame_bytes),
-        )
-        .await
+        match timeout(hello::TIMEOUT + self.context.timing.latency().commit(), hello::receive(stream, &self.context))
+            .await
         {
             Ok(Ok(greeted)) => Some(greeted),
             Ok(Err(error)) => {

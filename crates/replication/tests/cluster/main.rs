@@ -12,6 +12,7 @@ mod members;
 mod overload;
 mod propose;
 mod restart;
+mod rollback;
 mod show;
 mod snapshot;
 mod stop;

@@ -1,0 +1,149 @@
+//! Decides whether two replicas of the same cluster name hold the same log.
+//!
+//! Unique cluster ids decide when both have one. Otherwise the replicas compare the members that their logs name, and the
+//! random disk ids that they have seen for those members. Neither needs stored data that 0.1.0 cannot read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use antfarm_model::MemberId;
+use serde::{Deserialize, Serialize};
+
+use crate::identity::{Identity, PeerDisks};
+
+/// Keeps a description within the handshake's frame limit.
+const MAX_DESCRIBED_MEMBERS: usize = 128;
+
+/// What this replica knows about the origin of its log. Clones share it, so a handshake never waits for `apply`.
+#[derive(Clone, Default)]
+pub(crate) struct Lineage {
+    known: Arc<Mutex<Known>>,
+}
+
+#[derive(Default)]
+struct Known {
+    /// The applied id, or else that of the first cluster that began to replicate to this replica.
+    uid: Option<[u64; 2]>,
+    /// Current and former members. Empty if there is no log.
+    members: BTreeSet<MemberId>,
+    /// The last member that opened a connection to send entries.
+    source: Option<MemberId>,
+}
+
+/// A lineage as the handshake sends it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LineageV2 {
+    uid: Option<[u64; 2]>,
+    /// The disk id of each member, if the sender has seen it. Empty if the sender has no log.
+    disks: Vec<(MemberId, Option<u64>)>,
+}
+
+impl Lineage {
+    pub(crate) fn has_uid(&self) -> bool {
+        self.known().uid.is_some()
+    }
+
+    pub(crate) fn add_members(&self, members: impl IntoIterator<Item = MemberId>) {
+        self.known().members.extend(members);
+    }
+
+    pub(crate) fn set_source(&self, member: MemberId) {
+        self.known().source = Some(member);
+    }
+
+    /// Ties an empty replica to the sender's cluster, so that two clusters cannot fill one log. Returns false if another
+    /// cluster came first.
+    pub(crate) fn adopt(&self, sender: &LineageV2) -> bool {
+        let mut known = self.known();
+        if known.members.is_empty() {
+            known.uid = known.uid.or(sender.uid);
+        }
+        known.uid.zip(sender.uid).is_none_or(|(ours, theirs)| ours == theirs)
+    }
+
+    /// Describes the lineage. `peer` is listed too, because its membership entry may not be applied yet.
+    pub(crate) fn describe(&self, own: &Identity, disks: &PeerDisks, peer: MemberId) -> LineageV2 {
+        let known = self.known();
+        let mut members: BTreeSet<MemberId> = known.members.iter().copied().take(MAX_DESCRIBED_MEMBERS).collect();
+        if !members.is_empty() {
+            members.extend([peer, own.member].into_iter().chain(known.source));
+        }
+        let disk = |member| if member == own.member { Some(own.disk) } else { disks.recorded(member) };
+        LineageV2 { uid: known.uid, disks: members.into_iter().map(|member| (member, disk(member))).collect() }
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LineageV2 {
+    /// Whether the two replicas belong to different clusters. Symmetric, so both ends of a handshake agree.
+    pub(crate) fn is_foreign_to(&self, other: &Self, ends: [MemberId; 2]) -> bool {
+        if let (Some(ours), Some(theirs)) = (self.uid, other.uid) {
+            return ours != theirs;
+        }
+        if self.disks.is_empty() || other.disks.is_empty() {
+            return false;
+        }
+        let theirs: BTreeMap<MemberId, Option<u64>> = other.disks.iter().copied().collect();
+        let (mut share_third_member, mut disks_differ) = (false, false);
+        for (member, ours) in &self.disks {
+            let Some(theirs) = theirs.get(member) else { continue };
+            match ours.zip(*theirs) {
+                Some((ours, theirs)) if ours == theirs => return false,
+                Some(_) => disks_differ = true,
+                None => {}
+            }
+            share_third_member |= !ends.contains(member);
+        }
+        // Adding a queen is enough to list it, so the two ends prove nothing. If they had never met within one cluster,
+        // a third member would have passed the log between them.
+        disks_differ || !share_third_member
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Zero stands for an unknown id or disk.
+    fn lineage(uid: u64, disks: &[(u64, u64)]) -> LineageV2 {
+        let disks = disks.iter().map(|(member, disk)| (MemberId(*member), (*disk > 0).then_some(*disk))).collect();
+        LineageV2 { uid: (uid > 0).then_some([uid; 2]), disks }
+    }
+
+    #[test]
+    fn unique_ids_decide_first_and_disks_second() {
+        let ours = lineage(7, &[(1, 11), (2, 12), (3, 0), (4, 0)]);
+        for (case, theirs, is_foreign) in [
+            ("the same id", lineage(7, &[(4, 14)]), false),
+            ("another id on the same disks", lineage(8, &[(1, 11), (4, 14)]), true),
+            ("no log", lineage(0, &[]), false),
+            ("one common disk", lineage(0, &[(1, 91), (2, 12), (4, 14)]), false),
+            ("common members that only one side met", lineage(0, &[(1, 0), (3, 13), (4, 14)]), false),
+            ("the same member ids on other disks", lineage(0, &[(1, 91), (2, 92), (4, 94)]), true),
+            ("a cluster of its own", lineage(0, &[(4, 94)]), true),
+            ("other members", lineage(0, &[(4, 94), (5, 95), (6, 96)]), true),
+        ] {
+            let ends = [MemberId(1), MemberId(4)];
+            assert_eq!(
+                (ours.is_foreign_to(&theirs, ends), theirs.is_foreign_to(&ours, ends)),
+                (is_foreign, is_foreign),
+                "{case}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_empty_replica_stays_with_the_first_cluster() {
+        let empty = Lineage::default();
+        assert_eq!([7, 8, 7].map(|uid| empty.adopt(&lineage(uid, &[]))), [true, false, true]);
+    }
+
+    #[test]
+    fn a_lineage_keeps_its_golden_bytes() {
+        let bytes = crate::codec::encode(crate::codec::Kind::Lineage, &lineage(7, &[(1, 11), (2, 0)]));
+        assert_eq!(bytes, [20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0]);
+    }
+}

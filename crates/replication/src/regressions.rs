@@ -1,0 +1,118 @@
+//! Detects followers that have lost entries which they acknowledged, as after a start from an old copy of their data.
+//!
+//! openraft repairs such a follower by replicating to it again (`allow_log_reversion`), but does not report it.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_model::{LogIndex, MemberId};
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use tokio::time::Instant;
+
+use crate::types::{LogId, Types};
+
+/// A repair can take milliseconds. The report outlasts it by this long, so that monitoring sees it.
+const REPORT_FOR: Duration = Duration::from_mins(10);
+
+/// A follower that lost acknowledged entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LogRegression {
+    /// The follower.
+    pub member: MemberId,
+    /// The last entry that it had acknowledged.
+    pub lost_index: LogIndex,
+    /// Whether it has acknowledged that entry again.
+    pub repaired: bool,
+}
+
+/// What each follower has acknowledged to this process.
+#[derive(Default)]
+pub(crate) struct Regressions(Mutex<BTreeMap<MemberId, Follower>>);
+
+#[derive(Default)]
+struct Follower {
+    /// `acknowledged` holds for this term only: a later leader may truncate the follower's log.
+    term: u64,
+    acknowledged: Option<LogId>,
+    /// With the time at which the report ends.
+    regression: Option<(LogRegression, Instant)>,
+}
+
+/// An append request or heartbeat that waits for its response.
+pub(crate) struct Sent<'a> {
+    regressions: &'a Regressions,
+    member: MemberId,
+    term: u64,
+    /// What the follower had acknowledged before the request, if that includes the request's previous entry.
+    must_have: Option<LogId>,
+    last: Option<LogId>,
+}
+
+impl Regressions {
+    /// Call before sending a request, and pass the response to [`Sent::answered`].
+    pub(crate) fn sending(&self, member: MemberId, request: &AppendEntriesRequest<Types>) -> Sent<'_> {
+        let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
+        let followers = self.followers();
+        let acknowledged =
+            followers.get(&member).filter(|known| known.term == term).and_then(|known| known.acknowledged);
+        let must_have = acknowledged.filter(|_| previous <= acknowledged);
+        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
+        Sent { regressions: self, member, term, must_have, last }
+    }
+
+    pub(crate) fn recent(&self) -> Vec<LogRegression> {
+        let followers = self.followers();
+        let reports = followers.values().filter_map(|follower| follower.regression);
+        reports.filter(|(_, until)| Instant::now() < *until).map(|(regression, _)| regression).collect()
+    }
+
+    fn followers(&self) -> MutexGuard<'_, BTreeMap<MemberId, Follower>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Sent<'_> {
+    pub(crate) fn answered(self, response: &AppendEntriesResponse<Types>) {
+        let Self { regressions, member, term, must_have, last } = self;
+        let mut followers = regressions.followers();
+        let follower = followers.entry(member).or_default();
+        if term < follower.term {
+            return;
+        }
+        if term > follower.term {
+            (follower.term, follower.acknowledged) = (term, None);
+        }
+        match (response, must_have) {
+            (AppendEntriesResponse::Success, _) => follower.acknowledge(last),
+            (AppendEntriesResponse::PartialSuccess(last), _) => follower.acknowledge(*last),
+            (AppendEntriesResponse::Conflict, Some(lost)) => follower.regress(member, LogIndex(lost.index)),
+            (AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_), _) => {}
+        }
+    }
+}
+
+impl Follower {
+    fn acknowledge(&mut self, last: Option<LogId>) {
+        self.acknowledged = self.acknowledged.max(last);
+        let Some((regression, until)) = self.regression.as_mut().filter(|(known, _)| !known.repaired) else { return };
+        *until = Instant::now() + REPORT_FOR;
+        if last.is_some_and(|last| last.index >= regression.lost_index.0) {
+            regression.repaired = true;
+            tracing::info!(member = %regression.member, "follower's log is repaired");
+        }
+    }
+
+    fn regress(&mut self, member: MemberId, lost_index: LogIndex) {
+        if self.acknowledged.take().is_some() {
+            tracing::error!(
+                %member, %lost_index,
+                "follower lost acknowledged entries: it was started from an old copy of its data, or its disk ignores \
+                 fsync; replicating them again"
+            );
+            self.regression =
+                Some((LogRegression { member, lost_index, repaired: false }, Instant::now() + REPORT_FOR));
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Checks a queen for another cluster's data before it is added.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use crate::core::BoxFuture;
+use crate::transport::hello::{self, HandshakeError, Refusal};
+use crate::transport::peers::Context;
+
+/// Covers connecting and the handshake. A queen that is slower is checked when replication reaches it.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The queen at an address belongs to another cluster.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the queen at {address} belongs to another cluster ({cause}); check the address, or start that queen with an empty \
+     data directory, this cluster's `cluster_id`, and `join` in place of `initial_members`"
+)]
+pub struct ForeignQueen {
+    address: String,
+    cause: String,
+}
+
+pub(crate) fn check_not_foreign<'a>(context: &'a Context, address: &'a str) -> BoxFuture<'a, Result<(), ForeignQueen>> {
+    Box::pin(async move {
+        let cause = match timeout(TIMEOUT, hello::inspect(context, address)).await {
+            Ok(Err(HandshakeError::RefusedByPeer(Refusal::OtherCluster { ours, .. }))) => format!("it is named {ours}"),
+            Ok(Err(HandshakeError::Refused(Refusal::ForeignLog))) => {
+                "it has the same name but a foreign log".to_owned()
+            }
+            Ok(_) | Err(_) => return Ok(()),
+        };
+        Err(ForeignQueen { address: address.to_owned(), cause })
+    })
+}

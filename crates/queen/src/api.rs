@@ -34,6 +34,7 @@ mod server;
 mod submit;
 mod tools;
 mod upgrade;
+mod upload;
 
 use std::sync::Arc;
 
@@ -65,6 +66,7 @@ struct Api {
     bodies: Arc<Semaphore>,
     large_graphs: Arc<Semaphore>,
     uploads: Arc<Semaphore>,
+    upload_locks: Arc<upload::UploadLocks>,
     event_streams: Arc<Semaphore>,
     digest: Arc<digest::Digest>,
 }
@@ -76,6 +78,7 @@ impl Api {
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
+            upload_locks: Arc::default(),
             event_streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
             digest: Arc::default(),
         }

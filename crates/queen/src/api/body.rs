@@ -7,13 +7,16 @@ use axum::http::{HeaderMap, header};
 use bytes::{Bytes, BytesMut};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::Api;
 use super::problem::{Kind, Problem};
 
-/// How long a body may take to arrive.
+/// How long a body may pause.
 const BODY_WITHIN: Duration = Duration::from_mins(1);
+
+/// Each byte that arrives extends the deadline by this much, so a body must keep up about 60 KB/s.
+const TIME_PER_BYTE: Duration = Duration::from_micros(16);
 
 const KIB: usize = 1 << 10;
 
@@ -30,10 +33,7 @@ impl Api {
         if stated.is_some_and(|stated| stated > limit) {
             return Err(too_large(limit));
         }
-        let collected = timeout(BODY_WITHIN, self.collect(body, limit)).await;
-        collected.unwrap_or_else(|_| {
-            Err(Problem::bad_request(format!("the body did not arrive within {} s", BODY_WITHIN.as_secs())))
-        })
+        self.collect(body, limit).await
     }
 
     /// A body takes its share as it arrives: one that is announced and never comes takes none.
@@ -41,12 +41,17 @@ impl Api {
         let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
         let mut share = self.share(1)?;
         let mut bytes = BytesMut::new();
-        while let Some(frame) = body.frame().await {
+        let mut deadline = Instant::now() + BODY_WITHIN;
+        let too_slow =
+            |_| Problem::bad_request(format!("the body stalled or arrived too slowly for {} s", BODY_WITHIN.as_secs()));
+        while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(too_slow)? {
             let frame = frame.map_err(|error| match error.downcast_ref::<LengthLimitError>() {
                 Some(_) => too_large(limit),
                 None => Problem::bad_request(format!("the body broke off: {error}")),
             })?;
             let Ok(part) = frame.into_data() else { continue }; // trailers say nothing here
+            deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
+            deadline = deadline.min(Instant::now() + BODY_WITHIN);
             bytes.extend_from_slice(&part);
             let missing = bytes.len().div_ceil(KIB).saturating_sub(share.num_permits());
             share.merge(self.share(missing)?);

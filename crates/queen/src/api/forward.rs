@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
 use axum::response::Response;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::Api;
 use super::problem::NOT_LEADING;
@@ -21,13 +21,13 @@ pub(super) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwar
 /// On answers that came from the leader through another queen: where it can be asked directly.
 const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER);
 
-/// How long a connection to another queen may take.
+/// How long a connection to another queen may take on a fast network.
 const CONNECT_WITHIN: Duration = Duration::from_millis(300);
 
 /// How often a leader that has not answered yet is asked whether it is alive.
 const PROBE_EVERY: Duration = Duration::from_millis(300);
 
-/// How long it may take to say so.
+/// How long it may take to reply on a fast network.
 const PROBE_WITHIN: Duration = Duration::from_millis(250);
 
 /// Headers that belong to one connection.
@@ -49,7 +49,12 @@ impl Api {
         let address = self.http_address(leader).ok_or(NOT_SENT)?;
         let own = HeaderValue::from(self.shared.config.id.0);
         request.headers_mut().insert(FORWARDED, own);
-        let mut sender = self.reach(&address).await.ok_or(NOT_SENT)?;
+        let mut sender = tokio::select! {
+            biased;
+            sender = self.reach(&address) => sender.ok_or(NOT_SENT)?,
+            () = self.deposed(leader) => return Err(NOT_SENT),
+            () = self.shared.replica.peer_timeout(leader, CONNECT_WITHIN) => return Err(NOT_SENT),
+        };
         let request = readdressed(request, &address).ok_or(NOT_SENT)?;
         let response = tokio::select! {
             response = sender.send_request(request) => response.map_err(|_| SENT)?,
@@ -67,7 +72,7 @@ impl Api {
         Ok(Response::from_parts(parts, Body::new(body)))
     }
 
-    /// Asks another queen one thing.
+    /// Sends a GET request to another member. `within` is the timeout on a fast network.
     pub(super) async fn ask(
         &self,
         address: &str,
@@ -79,11 +84,17 @@ impl Api {
             let request = Request::get(path).body(Body::empty()).ok()?;
             sender.send_request(readdressed(request, address)?).await.ok()
         };
-        timeout(within, asked).await.ok().flatten()
+        let replica = &self.shared.replica;
+        let member = *replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
+        tokio::select! {
+            biased;
+            response = asked => response,
+            () = replica.peer_timeout(member, within) => None,
+        }
     }
 
     async fn reach(&self, address: &str) -> Option<SendRequest<Body>> {
-        let stream = timeout(CONNECT_WITHIN, self.shared.net.connect(address)).await.ok()?.ok()?;
+        let stream = self.shared.net.connect(address).await.ok()?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
         self.shared.env.spawn(async move {
             let _ = connection.await; // whoever waits for an answer learns of the failure there

@@ -1,5 +1,6 @@
 //! Who answers: this queen if it leads, else the leader, wherever the request came in.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use antfarm_model::MemberId;
@@ -12,14 +13,14 @@ use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use super::Api;
 use super::forward::{FORWARDED, Lost};
 use super::problem::{Kind, NOT_LEADING, Problem};
 
 /// How long a leader is looked for: many elections long, and short enough that a client that then tries the others for
-/// 2 s more has its answer within 4 s.
+/// 2 s more has its answer within 4 s. The time of a failover at the measured latency is added.
 const FIND_WITHIN: Duration = Duration::from_millis(1_200);
 
 /// How long to wait before looking again, unless something changes earlier: a quarter of the time for which a leader has been
@@ -67,14 +68,13 @@ impl Api {
         let is_forwarded = parts.headers.contains_key(FORWARDED);
         let mut leadership = self.shared.replica.leadership();
         let began = Instant::now();
-        let deadline = began + FIND_WITHIN;
         let mut was_sent = false;
         let mut was_silent = None;
         loop {
             let now = *leadership.borrow_and_update();
             match now {
                 Leadership::Leading { .. } => {
-                    if self.is_certain(certainty, deadline).await {
+                    if self.is_certain(certainty).await {
                         let response = next.clone().run(rebuilt(parts, body)).await;
                         if is_forwarded || !response.headers().contains_key(NOT_LEADING) {
                             return response;
@@ -96,24 +96,37 @@ impl Api {
             if is_forwarded {
                 return Problem::no_leader().into_response();
             }
-            if Instant::now() >= deadline {
-                return no_quorum(was_sent && parts.method != Method::GET).into_response();
+            let within = self.find_within();
+            if began.elapsed() >= within {
+                return no_quorum(within, was_sent && parts.method != Method::GET).into_response();
             }
             let pause = (began.elapsed() / 4).clamp(LOOK_AGAIN, LOOK_AGAIN_MOST);
             let _ = timeout(pause, leadership.changed()).await; // either way, look again
         }
     }
 
-    async fn is_certain(&self, certainty: Certainty, deadline: Instant) -> bool {
+    fn find_within(&self) -> Duration {
+        FIND_WITHIN + self.shared.replica.latency().failover()
+    }
+
+    async fn is_certain(&self, certainty: Certainty) -> bool {
         if planted(Bug::LocalReads) {
             return true;
         }
         let acked = self.shared.replica.quorum_acked();
-        let fresh = self.shared.config.raft.election_timeout_max.to_std();
+        let fresh =
+            self.shared.config.raft.election_timeout_max.to_std() + 2 * self.shared.replica.latency().round_trip;
         if certainty == Certainty::Quorum && acked.is_some_and(|ago| ago < fresh) {
             return true;
         }
-        matches!(timeout_at(deadline, self.shared.replica.read_index()).await, Ok(Ok(_)))
+        let mut read = pin!(self.shared.replica.read_index());
+        loop {
+            match timeout(self.find_within(), &mut read).await {
+                Ok(read) => return read.is_ok(),
+                Err(_) if self.may_commit() => {}
+                Err(_) => return false,
+            }
+        }
     }
 
     /// Where a member takes requests.
@@ -127,13 +140,13 @@ fn rebuilt(parts: &Parts, body: &Bytes) -> Request {
     Request::from_parts(parts.clone(), Body::from(body.clone()))
 }
 
-fn no_quorum(was_sent: bool) -> Problem {
+fn no_quorum(within: Duration, was_sent: bool) -> Problem {
     let meaning = if was_sent {
         "it was sent to a leader that did not answer, so it may or may not take effect"
     } else {
         "nothing has happened"
     };
-    let within = FIND_WITHIN.as_millis();
+    let within = within.as_millis();
     Problem::new(
         Kind::NoQuorum,
         format!(

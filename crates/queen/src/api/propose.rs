@@ -9,7 +9,6 @@ use tokio::time::{Instant, timeout};
 
 use super::Api;
 use super::problem::Problem;
-use crate::shared::QUORUM_SILENT;
 
 /// A queen that heard nothing of the others for so long may miss what happens: longer than any election in health.
 const OUT_OF_TOUCH: Duration = Duration::from_secs(2);
@@ -17,15 +16,22 @@ const OUT_OF_TOUCH: Duration = Duration::from_secs(2);
 /// How often the quorum is looked at while a proposal is under way.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// The longest wait for a proposal while the quorum answers.
+/// The longest wait for a proposal while the quorum responds but no entry is applied.
 const PROPOSE_WITHIN: Duration = Duration::from_secs(30);
 
 impl Api {
     /// Proposes one command, and tells what came of it.
     pub(super) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
         let mut asked = pin!(self.shared.proposal_queue.propose(vec![command]));
-        let deadline = Instant::now() + PROPOSE_WITHIN;
+        let mut deadline = Instant::now() + PROPOSE_WITHIN;
+        let applied = self.shared.replica.applied();
+        let mut last_applied = *applied.borrow();
         let mut answers = loop {
+            // The queue is bounded and in order, so each applied entry brings this proposal closer.
+            let now_applied = *applied.borrow();
+            if std::mem::replace(&mut last_applied, now_applied) != now_applied {
+                deadline = Instant::now() + PROPOSE_WITHIN;
+            }
             match timeout(LOOK_EVERY, &mut asked).await {
                 Ok(answers) => break answers?,
                 Err(_) if Instant::now() < deadline && self.may_commit() => {}
@@ -40,15 +46,17 @@ impl Api {
     pub(super) fn may_commit(&self) -> bool {
         let replica = &self.shared.replica;
         let leads = matches!(*replica.leadership().borrow(), Leadership::Leading { .. });
-        leads && replica.quorum_acked().is_none_or(|ago| ago < QUORUM_SILENT)
+        leads && !replica.has_lost_quorum()
     }
 
     /// Whether what is committed reaches this queen: it leads a quorum, or heard from a leader not long ago.
     pub(super) fn is_in_touch(&self) -> bool {
         let replica = &self.shared.replica;
-        match *replica.leadership().borrow() {
-            Leadership::Leading { .. } => replica.quorum_acked().is_none_or(|ago| ago < OUT_OF_TOUCH),
-            Leadership::Following { .. } => replica.leader_heard().is_some_and(|ago| ago < OUT_OF_TOUCH),
+        let is_recent = |ago| ago < OUT_OF_TOUCH + replica.latency().failover();
+        let leadership = *replica.leadership().borrow();
+        match leadership {
+            Leadership::Leading { .. } => replica.quorum_acked().is_none_or(is_recent) || !replica.has_lost_quorum(),
+            Leadership::Following { .. } => replica.leader_heard().is_some_and(is_recent),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What becomes of submitted graphs.
 
 use antfarm_client::ClientError;
+use antfarm_storage::LogEngine;
 
 use crate::cluster::{Cluster, refused};
 
@@ -55,6 +56,48 @@ async fn a_graph_larger_than_an_entry_appears_whole() {
     assert!(submitted.new);
     assert_eq!(submitted.graph.nodes.total, 5_000);
     assert!(!cluster.client().submit(document, "application/json").await.expect("it is the same").new);
+}
+
+const SMALL_ENTRIES: [(&str, &str); 2] = [("limits.entry_bytes", "64KiB"), ("limits.result_bytes", "1KiB")];
+
+/// A graph of 1 KB for each node.
+fn padded(nodes: u64, padding: &str) -> String {
+    let node = |n| format!(r#""n{n}": {{"tool": "echo", "args": "{n}{}"}}"#, padding.repeat(1_000));
+    format!(r#"{{"id": "padded", "nodes": {{{}}}}}"#, (0..nodes).map(node).collect::<Vec<_>>().join(","))
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_and_repeated_submissions_enter_the_log_once() {
+    for nodes in [25, 200] {
+        let cluster = Cluster::of(3, &SMALL_ENTRIES).await;
+        let submit =
+            async |id, padding| cluster.client_of(&[id]).submit(padded(nodes, padding), "application/json").await;
+        let (first, second) = tokio::join!(submit(1, "x"), submit(2, "x"));
+        let new = [first, second, submit(3, "x").await].map(|result| result.expect("it is valid").new);
+        assert_eq!(new.iter().filter(|new| **new).count(), 1);
+        let logged = cluster.engine(cluster.leader().await).log_bytes();
+        assert!((nodes * 1_000..nodes * 1_300).contains(&logged), "{logged} bytes for {nodes} nodes");
+        assert_eq!(refused(submit(1, "y").await).expect_err("it is another graph").status, 409);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_resumes_under_the_next_leader() {
+    let cluster = Cluster::of(3, &SMALL_ENTRIES).await;
+    let (client, next) = (cluster.client(), cluster.followers().await[0]);
+    let logged = || cluster.engine(next).log_bytes();
+    let interrupt = async {
+        // A sleep would end only after the whole upload, when all tasks are idle.
+        let began = tokio::time::Instant::now();
+        while logged() < 300_000 {
+            assert!(began.elapsed() < crate::cluster::PATIENCE, "the upload does not start");
+            tokio::time::advance(std::time::Duration::from_micros(100)).await;
+        }
+        client.transfer(Some(next as u64)).await.expect("the follower takes over");
+    };
+    let (submitted, ()) = tokio::join!(client.submit(padded(1_000, "x"), "application/json"), interrupt);
+    assert_eq!(submitted.expect("the retry succeeds").graph.nodes.total, 1_000);
+    assert!(logged() < 1_200_000, "{} bytes were logged", logged());
 }
 
 #[tokio::test(start_paused = true)]

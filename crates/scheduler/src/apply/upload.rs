@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::Span;
+use antfarm_model::{FeatureLevel, Span};
 
 use super::Answer;
 use super::step::Step;
+use crate::command::GraphSource;
 use crate::index::Timer;
 use crate::outcome::{Refusal, Reply};
-use crate::state::Upload;
+use crate::state::{State, Upload};
 
 /// Uploads that may be unfinished at the same time.
 const MAX_UPLOADS: usize = 16;
 
-/// How long an upload may take.
+/// An upload is dropped this long after its latest part. At feature level 1 the time counts from its first part.
 const UPLOAD_TIME: Span = Span::from_secs(60);
 
 impl Step<'_> {
@@ -27,10 +28,29 @@ impl Step<'_> {
             self.state.core.uploads.insert(upload, Upload { parts: BTreeMap::new(), dropped_at });
             self.state.index.timers.at_elapsed(dropped_at, Timer::Upload(upload));
         }
-        let kept = self.state.core.uploads.entry(upload);
-        kept.and_modify(|kept| {
+        let extends = self.state.feature_level() >= FeatureLevel::V2;
+        if let Some(kept) = self.state.core.uploads.get_mut(&upload) {
             kept.parts.insert(part, Arc::clone(bytes));
-        });
+            if extends {
+                let timers = &mut self.state.index.timers;
+                timers.forget_elapsed(std::mem::replace(&mut kept.dropped_at, dropped_at), Timer::Upload(upload));
+                timers.at_elapsed(dropped_at, Timer::Upload(upload));
+            }
+        }
         Ok(Reply::Done)
+    }
+}
+
+impl GraphSource {
+    /// The digest of the graph that `parts` encode, if they encode one.
+    pub fn digest(parts: &[Arc<[u8]>]) -> Option<[u8; 32]> {
+        Self::decode(&parts.concat()).ok().map(|graph| graph.digest())
+    }
+}
+
+impl State {
+    /// A part of an unfinished upload.
+    pub fn uploaded_part(&self, upload: u64, part: u32) -> Option<Arc<[u8]>> {
+        self.core.uploads.get(&upload)?.parts.get(&part).cloned()
     }
 }

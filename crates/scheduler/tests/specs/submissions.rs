@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, EffectClass, GraphNo, Limits, Span, document};
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo, Limits, Span, document};
 use antfarm_scheduler::{Command, GraphSource, LoadError, Refusal, Reply, State};
 
 use crate::farm::{Farm, name};
@@ -81,6 +81,21 @@ fn an_upload_appears_whole_or_not_at_all() {
     farm.apply(vec![part(0, first)]);
     farm.pass(Span::from_secs(60));
     assert_eq!(farm.one(submit()), Err(Refusal::UploadIncomplete));
+}
+
+#[test]
+fn from_level_2_each_part_extends_an_upload() {
+    for (level, is_kept) in [(FeatureLevel::V1, false), (FeatureLevel::V2, true)] {
+        let mut farm = farm();
+        farm.apply(vec![Command::RaiseFeatureLevel { level }]);
+        for part in 0..2 {
+            farm.one(Command::Upload { upload: 7, part, bytes: Arc::from([1]), parts: 3 }).expect("there is room");
+            farm.pass(Span::from_secs(40));
+        }
+        assert_eq!(farm.state.uploaded_part(7, 0).is_some(), is_kept, "level {level}");
+        farm.pass(Span::from_secs(20));
+        assert!(!farm.state.is_uploading(7));
+    }
 }
 
 #[test]

@@ -1,0 +1,126 @@
+//! Proposes a graph, whole or in parts, so that a large one enters the log once however often it is submitted.
+//!
+//! An upload's id is a hash of its bytes. Equal submissions take turns; each skips what the state already holds, be it the
+//! whole graph or the parts that an earlier leader committed.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hasher};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use antfarm_scheduler::{Command, GraphSource, Reply};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::timeout;
+
+use super::Api;
+use super::problem::{Kind, Problem};
+
+/// A duplicate of a smaller graph is left to `apply`.
+const DEDUPLICATE_BYTES: usize = 16 << 10;
+
+/// How long a large graph may wait for its turn to be read, and again to be sent.
+const TURN_WITHIN: Duration = Duration::from_secs(10);
+
+/// How long a submission waits until the queens have read the parts; then it is proposed all the same, and holds up what is
+/// behind it.
+const DRAFTED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Parts that are proposed at the same time. Other writes queue behind them, a second for each at 5 Mbit/s.
+const PARTS_AT_ONCE: usize = 2;
+
+/// One lock for each upload id that a request is using.
+#[derive(Default)]
+pub(super) struct UploadLocks(Mutex<BTreeMap<u64, Weak<Semaphore>>>);
+
+impl UploadLocks {
+    fn of(&self, upload: u64) -> Arc<Semaphore> {
+        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        locks.retain(|_, lock| lock.strong_count() > 0);
+        let lock = locks.get(&upload).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
+        locks.insert(upload, Arc::downgrade(&lock));
+        lock
+    }
+}
+
+impl Api {
+    /// Commits the encoded graph `id` in parts of at most `part_bytes`, and returns whether it is new.
+    pub(super) async fn commit_graph(&self, id: &str, bytes: Vec<u8>, part_bytes: usize) -> Result<bool, Problem> {
+        if bytes.len() <= DEDUPLICATE_BYTES.min(part_bytes) {
+            return self.propose_graph(GraphSource::Inline(bytes.into())).await;
+        }
+        let (upload, parts) = self.shared.env.blocking(move || split(&bytes, part_bytes)).await;
+        // The holder's proposals have timeouts, which bound this wait.
+        let lock = self.upload_locks.of(upload).acquire_owned().await.map_err(|_| Problem::outcome_unknown())?;
+        if self.is_submitted(id, &parts).await? {
+            return Ok(false);
+        }
+        let turn = if parts.len() > 1 { Some(turn(&self.uploads).await?) } else { None };
+        // The task outlives a client that disconnects, so its retry does not propose what is still in flight.
+        let (api, (sender, outcome)) = (self.clone(), oneshot::channel());
+        self.shared.env.spawn(async move {
+            let _ = sender.send(api.propose_parts(upload, parts).await);
+            drop((turn, lock));
+        });
+        outcome.await.unwrap_or_else(|_| Err(Problem::outcome_unknown()))
+    }
+
+    /// Whether a linearizable read finds this very graph.
+    async fn is_submitted(&self, id: &str, parts: &[Arc<[u8]>]) -> Result<bool, Problem> {
+        let replica = &self.shared.replica;
+        let stored = || replica.read(|state| state.graph_named(id).map(|graph| graph.digest));
+        if stored().is_none() {
+            return Ok(false);
+        }
+        let parts = parts.to_vec();
+        let digest = self.read_large(move || GraphSource::digest(&parts)).await?;
+        replica.read_index().await.map_err(|_| Problem::no_leader())?;
+        Ok(digest.is_some() && digest == stored())
+    }
+
+    async fn propose_parts(&self, upload: u64, parts: Vec<Arc<[u8]>>) -> Result<bool, Problem> {
+        if let [whole] = parts.as_slice() {
+            return self.propose_graph(GraphSource::Inline(whole.clone())).await;
+        }
+        let count = u32::try_from(parts.len())
+            .map_err(|_| Problem::new(Kind::TooLarge, "the graph has more parts than can be counted: divide it"))?;
+        let missing: Vec<Command> = (0..)
+            .zip(parts)
+            .filter(|(part, bytes)| {
+                self.shared.replica.read(|state| state.uploaded_part(upload, *part)).as_ref() != Some(bytes)
+            })
+            .map(|(part, bytes)| Command::Upload { upload, part, bytes, parts: count })
+            .collect();
+        stream::iter(missing)
+            .map(|part| self.propose(part))
+            .buffer_unordered(PARTS_AT_ONCE)
+            .try_for_each(async |_| Ok(()))
+            .await?;
+        // The submission is right in any case; who has not read the graph by then holds up its own entries until it has.
+        let _ = timeout(DRAFTED_WITHIN, self.shared.replica.drafted(upload)).await;
+        self.propose_graph(GraphSource::Uploaded { upload, parts: count }).await
+    }
+
+    async fn propose_graph(&self, source: GraphSource) -> Result<bool, Problem> {
+        let Reply::Submitted { new, .. } = self.propose(Command::Submit(source)).await? else {
+            return Err(Problem::outcome_unknown());
+        };
+        Ok(new)
+    }
+}
+
+/// The upload's id and parts. Builds that hash differently only lose the ability to resume each other's uploads.
+fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
+    let mut hasher = DefaultHasher::new();
+    hasher.write_usize(part_bytes);
+    hasher.write(bytes);
+    (hasher.finish(), bytes.chunks(part_bytes).map(Arc::from).collect())
+}
+
+/// Waits for one of few turns.
+pub(super) async fn turn(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
+    match timeout(TURN_WITHIN, turns.clone().acquire_owned()).await {
+        Ok(Ok(turn)) => Ok(turn),
+        Ok(Err(_)) | Err(_) => Err(Problem::overloaded("too many large graphs wait to be read: try again in a moment")),
+    }
+}

@@ -8,6 +8,7 @@
 
 mod disks;
 mod facts;
+mod l10_slow;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -86,7 +87,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 39] = [
+const CHECKERS: [Checker; 40] = [
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -130,6 +131,7 @@ const CHECKERS: [Checker; 39] = [
     l7_no_false_loss::check,
     l8_bounds::check,
     l9_terms::check,
+    l10_slow::check,
 ];
 
 /// By what the ledger shows, and by what was seen inside of foragers.

@@ -62,6 +62,8 @@ enum Tier {
     },
     /// The shipped binary as real processes, under work and faults.
     Real(real::RealArguments),
+    /// Measures elections, failover and throughput of real processes on slow links and disks.
+    Latency(real::LatencyArguments),
     /// Makes mistakes on purpose, one after the other, in a build for that: each must be found.
     Score(score::ScoreArguments),
     /// One of them, or none, in one layer; what `score` runs.
@@ -83,6 +85,7 @@ fn main() -> anyhow::Result<()> {
         Tier::RecoverLog => crash_states::answer_questions(),
         Tier::Model { deep } => model::model(deep),
         Tier::Real(arguments) => real::real(&arguments),
+        Tier::Latency(arguments) => real::latency(&arguments),
         Tier::Score(arguments) => score::score(&arguments),
         Tier::Trial(arguments) => score::trial(&arguments),
         Tier::Sim(arguments) => sim::sim(&arguments),

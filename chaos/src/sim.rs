@@ -31,6 +31,7 @@ mod report;
 mod run;
 mod seeds;
 mod sink;
+mod slow;
 #[cfg(test)]
 mod tests;
 mod upgrade;
@@ -71,6 +72,9 @@ pub(crate) struct SimArguments {
     /// Of the faults of the first seed only these happen, and no other seed is run.
     #[arg(long, value_name = "NUMBER,…", value_delimiter = ',')]
     only: Option<Vec<u64>>,
+    /// Run every seed on slow links and disks, not only every twentieth.
+    #[arg(long)]
+    slow: bool,
     /// Where the trace of the first seed is written.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
@@ -85,19 +89,25 @@ pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
         return look_at(arguments);
     }
     let threads = arguments.threads.or_else(|| std::thread::available_parallelism().ok().map(usize::from)).unwrap_or(1);
-    many(&Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds)), threads)
+    many(&Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds), arguments.slow), threads)
 }
 
 /// Runs the seeds of the quick tier.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    many(&Seeds::new(0..QUICK_SEEDS), threads)
+    many(&Seeds::new(0..QUICK_SEEDS, false), threads)
 }
 
 /// Runs a seed, and says what is violated.
 pub(crate) fn check(seed: u64) -> anyhow::Result<Vec<Violation>> {
     panics::listen(seed);
     Ok(check_evidence(&run::run(&Plan::of(seed))?.evidence))
+}
+
+/// Like [`check`], on slow links and disks.
+pub(crate) fn check_slow(seed: u64) -> anyhow::Result<Vec<Violation>> {
+    panics::listen(seed);
+    Ok(check_evidence(&run::run(&Plan::slow(seed))?.evidence))
 }
 
 /// What a seed leaves.
@@ -116,13 +126,13 @@ fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     }
     println!("{report}; {:.0} times real time", report.ratio(took));
     let missing = report.missing(nemesis::KINDS);
-    ensure!(missing.is_empty(), "coverage missing: these faults never took effect: {missing:?}");
+    ensure!(seeds.all_slow || missing.is_empty(), "coverage missing: these faults never took effect: {missing:?}");
     Ok(())
 }
 
 /// Runs one seed, perhaps without some of its faults, and keeps its trace.
 fn look_at(arguments: &SimArguments) -> anyhow::Result<()> {
-    let plan = Plan::of(arguments.from);
+    let plan = Plan::in_series(arguments.from, arguments.slow);
     let plan = match &arguments.only {
         Some(numbers) => plan.only(numbers),
         None => plan,
@@ -145,7 +155,7 @@ fn say(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
     let faults: Vec<String> = plan.faults.iter().map(|fault| format!("  {fault}")).collect();
     let numbers: Vec<String> = plan.faults.iter().map(|fault| fault.number.to_string()).collect();
     Ok(anyhow::anyhow!(
-        "seed {}: {}\nwith these faults, {} queens, and a minority that is {:?}:\n{}\ntrace: {}\nreplay: cargo run --release -p chaos -- sim --from {} --only {}",
+        "seed {}: {}\nwith these faults, {} queens, and a minority that is {:?}:\n{}\ntrace: {}\nreplay: cargo run --release -p chaos -- sim --from {} {}",
         plan.seed,
         what.join("\n  "),
         plan.queens,
@@ -153,6 +163,6 @@ fn say(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
         faults.join("\n"),
         path.display(),
         plan.seed,
-        numbers.join(","),
+        if plan.slow.is_some() { "--seeds 1 --slow".to_owned() } else { format!("--only {}", numbers.join(",")) },
     ))
 }

@@ -325,4 +325,10 @@ pub(crate) enum Goal {
     Resumed,
     /// A submission is acknowledged after a leader's disk failed or stalled, counted from then, with a healthy majority.
     ServesAgain,
+    /// On slow links and disks, the leader stays, every request succeeds, and a large graph is replicated once.
+    SlowStable,
+    /// On slow links and disks, a submission is acknowledged, counted from the leader's failure.
+    SlowFailover,
+    /// On slow links and disks, a queen has caught up, counted from its return.
+    SlowCatchUp,
 }

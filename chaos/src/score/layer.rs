@@ -14,6 +14,8 @@ pub(super) enum Layer {
     Core,
     /// The whole cluster in one process.
     Sim,
+    /// The same on slow links and disks.
+    SlowSim,
     /// Every interleaving within the bounds of the model, whatever the seed.
     Model,
     /// What a crash may leave of a store.
@@ -27,6 +29,7 @@ impl Layer {
         match self {
             Self::Core => "core",
             Self::Sim => "sim",
+            Self::SlowSim => "sim-slow",
             Self::Model => "model",
             Self::Crash(Examined::Snapshots) => "crash-snapshots",
             Self::Crash(Examined::Journal) => "crash-journal",
@@ -37,7 +40,10 @@ impl Layer {
     /// The layer with that name.
     pub(super) fn named(name: &str) -> Result<Self, String> {
         let crash = [Examined::Snapshots, Examined::Journal].map(Self::Crash);
-        let all = [Self::Core, Self::Sim, Self::Model].into_iter().chain(crash).chain(Scene::ALL.map(Self::Scene));
+        let all = [Self::Core, Self::Sim, Self::SlowSim, Self::Model]
+            .into_iter()
+            .chain(crash)
+            .chain(Scene::ALL.map(Self::Scene));
         all.into_iter().find(|layer| layer.name() == name).ok_or_else(|| format!("there is no layer {name}"))
     }
 
@@ -47,6 +53,7 @@ impl Layer {
         match self {
             Self::Core => first(core::run(seed).map(|_| ())),
             Self::Sim => sim::check(seed),
+            Self::SlowSim => sim::check_slow(seed),
             Self::Model => Ok(model::violations()),
             Self::Crash(store) => crash_states::violations(store, seed),
             Self::Scene(scene) => first(scene.play(seed)),

@@ -34,6 +34,8 @@ struct State {
     illness: AtomicU8,
     /// Nothing is synced.
     stalled: Mutex<u32>,
+    /// Added to every sync of the log.
+    sync_delay_ms: AtomicU64,
     /// Operations that failed.
     failed: AtomicU64,
     /// Snapshots that were put in place.
@@ -56,6 +58,14 @@ impl Health {
     pub(super) fn stall(&self, stalled: bool) {
         let mut stalls = self.0.stalled.lock().unwrap_or_else(PoisonError::into_inner);
         *stalls = if stalled { *stalls + 1 } else { stalls.saturating_sub(1) };
+    }
+
+    pub(super) fn set_sync_delay_ms(&self, delay_ms: u64) {
+        self.0.sync_delay_ms.store(delay_ms, Ordering::Relaxed);
+    }
+
+    pub(super) fn sync_delay_ms(&self) -> u64 {
+        self.0.sync_delay_ms.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_stalled(&self) -> bool {

@@ -135,7 +135,7 @@ impl SimulatedEngine {
 
     fn length(&self) -> Duration {
         let more = self.0.random.lock().unwrap_or_else(PoisonError::into_inner).below(self.0.pace.slow_ms + 1);
-        Duration::from_millis(SYNC_MS + more)
+        Duration::from_millis(SYNC_MS + more + self.0.health.sync_delay_ms())
     }
 }
 

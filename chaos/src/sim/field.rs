@@ -199,10 +199,21 @@ impl Field {
 
     /// Asks a queen for something, and writes down that it was asked and what came of it.
     pub(super) async fn ask(&self, pen: &mut Pen, queen: u16, call: &Call) -> Came {
+        self.record(pen, queen, call, self.client(&[queen], PATIENCE).ask(&ask_for(call))).await
+    }
+
+    /// Runs `request`, which makes `call` at `queen` first, and records the call and its outcome.
+    pub(super) async fn record(
+        &self,
+        pen: &mut Pen,
+        queen: u16,
+        call: &Call,
+        request: impl Future<Output = Result<Answer, ClientError>>,
+    ) -> Came {
         let op = self.ops.fetch_add(1, Ordering::Relaxed);
         let life = self.life_of(queen);
         pen.write(What::Invoke { op, queen, call: call.clone() });
-        let answer = self.client(&[queen], PATIENCE).ask(&ask_for(call)).await;
+        let answer = request.await;
         let life = Some(life).filter(|life| *life == self.life_of(queen));
         match answer {
             Ok(answer) => self.answered(pen, op, life, &answer, call),
@@ -230,7 +241,7 @@ impl Field {
     }
 }
 
-fn ask_for(call: &Call) -> Ask {
+pub(super) fn ask_for(call: &Call) -> Ask {
     match request(call, LEDGER) {
         (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
         (path, None) => Ask::read(path),

@@ -16,7 +16,7 @@ use antfarm_env::{Listener, Net, Network, Stream};
 use tokio::sync::mpsc;
 
 pub(super) use fabric::{Counts, Fabric};
-pub(super) use link::Weather;
+pub(super) use link::{Shape, Weather};
 
 /// A machine on the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::slow::Conditions;
 use crate::history::FaultKind;
 use crate::random::Random;
 
@@ -15,6 +16,9 @@ const LONG_STALL: Duration = Duration::from_secs(6);
 
 /// In so many of a hundred runs the disk of a leader hangs while all else is well.
 const HANG_PERCENT: u64 = 25;
+
+/// In a series, one of this many seeds runs on slow links and disks.
+const SLOW_EVERY: u64 = 20;
 
 /// A run of a seed.
 #[derive(Debug, Clone)]
@@ -37,6 +41,8 @@ pub(super) struct Plan {
     pub(super) snapshot_floor: u64,
     pub(super) entries_kept: u64,
     pub(super) faults: Vec<Fault>,
+    /// Sustained slow links and disks, which take the place of the faults.
+    pub(super) slow: Option<Conditions>,
     /// What becomes of the other queens when a majority must go on without faults.
     pub(super) minority: Minority,
     /// Whether the disk of the leader hangs afterwards, while all else is well.
@@ -214,10 +220,22 @@ impl Plan {
             snapshot_floor: 1 << (10 + random.below(7)),
             entries_kept: 16 + random.below(180),
             faults,
+            slow: None,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
             hangs: random.percent(HANG_PERCENT),
             old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
         }
+    }
+
+    /// The seed's cluster on slow links and disks. It keeps few entries, so that a follower soon needs a snapshot.
+    pub(super) fn slow(seed: u64) -> Self {
+        let slow = Some(Conditions::draw(&mut Random::new(seed ^ 0x5eed_510e)));
+        Self { slow, faults: Vec::new(), hangs: false, entries_kept: 16, ..Self::of(seed) }
+    }
+
+    /// The plan that `chaos sim` runs for a seed.
+    pub(super) fn in_series(seed: u64, all_slow: bool) -> Self {
+        if all_slow || seed % SLOW_EVERY == SLOW_EVERY - 1 { Self::slow(seed) } else { Self::of(seed) }
     }
 
     /// The same with no other faults than these.

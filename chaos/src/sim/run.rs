@@ -88,6 +88,9 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     let warden = tokio::spawn(keep_up(field.clone(), exited));
     let looker = tokio::spawn(inside::look(field.clone()));
     upgrade::install_old_builds(field, plan);
+    if let Some(slow) = plan.slow.filter(|slow| slow.from_start) {
+        slow.begin(field, &mut pen);
+    }
     for machine in &field.machines {
         machine.start();
     }
@@ -97,6 +100,9 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     populate(field, plan, &mut random);
     sleep(CALM).await;
     field.enter(Phase::Faults, &mut pen);
+    if let Some(slow) = plan.slow {
+        slow.exercise(field, &mut pen).await;
+    }
     nemesis::torment(field, &plan.faults).await;
     if field.newcomers().iter().any(|newcomer| newcomer.lives() > 0) {
         for queen in field.queens() {
@@ -252,7 +258,10 @@ async fn come_up(field: &Field) -> anyhow::Result<()> {
     let until = Instant::now() + UP_WITHIN;
     let client = field.client(&field.queen_ids(), UP_WITHIN);
     loop {
-        let page: Value = client.ask(&antfarm_client::Ask::read("/v1/foragers")).await?.json()?;
+        let page: Value = match client.ask(&antfarm_client::Ask::read("/v1/foragers")).await {
+            Ok(answer) => answer.json()?,
+            Err(error) => error.to_string().into(),
+        };
         let foragers = page["foragers"].as_array().cloned().unwrap_or_default();
         if foragers.iter().filter(|one| one["state"] == "ready").count() == field.foragers().len() {
             break;

@@ -16,6 +16,7 @@ const SAY_EVERY: Duration = Duration::from_secs(15);
 pub(super) struct Seeds {
     next: AtomicU64,
     end: u64,
+    pub(super) all_slow: bool,
     began: Instant,
     done: Mutex<Done>,
 }
@@ -27,11 +28,11 @@ struct Done {
 }
 
 impl Seeds {
-    pub(super) fn new(seeds: Range<u64>) -> Self {
+    pub(super) fn new(seeds: Range<u64>, all_slow: bool) -> Self {
         let began = Instant::now();
         let done = Done { report: Report::default(), violated: None, said: began };
         let (end, next) = (seeds.end, AtomicU64::new(seeds.start));
-        Self { next, end, began, done: Mutex::new(done) }
+        Self { next, end, all_slow, began, done: Mutex::new(done) }
     }
 
     /// Runs one seed after the other, until there is none left or something is violated.
@@ -41,7 +42,7 @@ impl Seeds {
             if seed >= self.end {
                 return;
             }
-            let verdict = judge(&Plan::of(seed));
+            let verdict = judge(&Plan::in_series(seed, self.all_slow));
             let mut done = self.done.lock().unwrap_or_else(PoisonError::into_inner);
             match verdict {
                 Verdict::Sound(report) => done.report.add(&report),

@@ -50,6 +50,11 @@ fn a_seed_gives_the_same_bytes_twice() {
 }
 
 #[test]
+fn a_cluster_works_on_slow_links_and_disks() {
+    assert_sound(&Plan::slow(0), "the conditions are within the supported limits");
+}
+
+#[test]
 fn another_seed_gives_other_bytes() {
     let mut plan = short(1);
     plan.faults.truncate(1);

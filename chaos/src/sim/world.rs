@@ -37,7 +37,7 @@ const NEWCOMERS: u16 = 3;
 const FORAGER_HOSTS: u16 = 10;
 
 /// Where clients are.
-const CLIENTS_HOST: Host = Host(200);
+pub(super) const CLIENTS_HOST: Host = Host(200);
 
 /// Builds the world of a plan. Nothing runs yet; ends that nobody brought about come out at the receiver.
 pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mpsc::UnboundedReceiver<Exit>) {

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Host;
-use super::link::{Link, Weather};
+use super::link::{Link, Shape, Weather};
 use super::pipe::{Next, Pipe};
 use super::stream::End;
 use crate::random::Random;
@@ -97,6 +97,15 @@ impl Fabric {
         self.state().link(from, to).weather = weather;
     }
 
+    pub(in crate::sim) fn set_shape(&self, from: Host, to: Host, shape: Shape) {
+        self.state().link(from, to).shape = shape;
+    }
+
+    /// The bytes sent in a direction while it was not cut.
+    pub(in crate::sim) fn sent(&self, from: Host, to: Host) -> u64 {
+        self.state().link(from, to).sent_bytes
+    }
+
     /// How many chunks came late in a direction so far, or at their second try.
     pub(in crate::sim) fn disturbed(&self, from: Host, to: Host) -> u64 {
         self.state().link(from, to).disturbed
@@ -157,7 +166,7 @@ impl Fabric {
 
     pub(super) fn round_trip(&self, from: Host, to: Host) -> Duration {
         let mut state = self.state();
-        state.transit(from, to) + state.transit(to, from)
+        state.transit(from, to, 0) + state.transit(to, from, 0)
     }
 
     pub(super) fn listen(&self, address: &str, sender: mpsc::Sender<(Stream, String)>) {
@@ -225,6 +234,7 @@ impl Fabric {
             pipe.wait_for_room(waker);
             return Poll::Pending;
         }
+        let room = room.min(state.link(from, to).max_chunk_bytes());
         state.send(id, Bytes::copy_from_slice(&bytes[..room]));
         Poll::Ready(Ok(room))
     }
@@ -260,9 +270,9 @@ impl State {
         self.links.entry((from, to)).or_default()
     }
 
-    fn transit(&mut self, from: Host, to: Host) -> Duration {
+    fn transit(&mut self, from: Host, to: Host, bytes: usize) -> Duration {
         let Self { links, random, .. } = self;
-        links.entry((from, to)).or_default().transit(random)
+        links.entry((from, to)).or_default().transit(bytes as u64, random)
     }
 
     fn send(&mut self, id: u64, bytes: Bytes) {
@@ -274,7 +284,7 @@ impl State {
             link.held += 1;
             None
         } else {
-            Some((Instant::now() + self.transit(from, to)).max(last_at.unwrap_or_else(Instant::now)))
+            Some((Instant::now() + self.transit(from, to, bytes.len())).max(last_at.unwrap_or_else(Instant::now)))
         };
         if let Some((.., said)) = self.remembered.iter_mut().find(|(pipe, ..)| *pipe == id)
             && said.len() < REMEMBERED_BYTES
@@ -313,7 +323,7 @@ impl State {
                 self.reset(id);
                 continue;
             }
-            let mut at = Instant::now() + self.transit(from, to);
+            let mut at = Instant::now() + self.transit(from, to, 0);
             let Some(pipe) = self.pipes.get_mut(&id) else { continue };
             at = at.max(pipe.last_at.unwrap_or(at));
             pipe.last_at = Some(at);

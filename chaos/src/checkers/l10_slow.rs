@@ -1,0 +1,40 @@
+//! L10: on slow links and disks within the supported limits, the leader stays, requests succeed, and failover works.
+
+use super::Violation;
+use super::l1_leader::reached;
+use crate::history::{Evidence, Goal};
+
+/// For all steps of `sim/slow.rs` together.
+const STEPS_WITHIN_MS: u64 = 180_000;
+
+/// From the failure to an acknowledged write. It allows for two split votes.
+const FAILOVER_WITHIN_MS: u64 = 15_000;
+
+/// For a restart and up to two snapshots of about 1.3 MB.
+const CATCH_UP_WITHIN_MS: u64 = 30_000;
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    reached(evidence, Goal::SlowFailover, FAILOVER_WITHIN_MS, "L10 failover on slow links and disks")?;
+    reached(evidence, Goal::SlowCatchUp, CATCH_UP_WITHIN_MS, "L10 catch-up on slow links and disks")?;
+    reached(evidence, Goal::SlowStable, STEPS_WITHIN_MS, "L10 stability on slow links and disks")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checkers::sample::{finds, with};
+    use crate::history::{Goal, What};
+
+    #[test]
+    fn a_missed_or_late_goal_is_found() {
+        for (goal, after_ms) in
+            [(Goal::SlowStable, None), (Goal::SlowFailover, Some(15_001)), (Goal::SlowCatchUp, None)]
+        {
+            finds(
+                "L10",
+                &with(|sample| {
+                    sample.add("nemesis", What::Reached { goal, after_ms, last_look: String::new() });
+                }),
+            );
+        }
+    }
+}

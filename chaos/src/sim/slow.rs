@@ -1,0 +1,226 @@
+//! Sustained slow links and disks, under which a cluster must stay stable, commit, catch up and fail over.
+
+use std::time::Duration;
+
+use antfarm_client::{Ask, Client};
+use antfarm_replication::ReplicaStatus;
+use anyhow::{Context, ensure};
+use tokio::time::{Instant, sleep};
+
+use super::chronicle::Pen;
+use super::clock::millis;
+use super::closing::{fresh_graph, goal};
+use super::field::{Field, ask_for};
+use super::machine::Machine;
+use super::network::{Fabric, Host, Shape};
+use super::world::CLIENTS_HOST;
+use crate::history::{Call, FaultKind, Goal, GraphSpec, NodeSpec, Tool, What};
+use crate::random::Random;
+use crate::work::Came;
+
+/// The number of the conditions as a fault. Planned faults have lower numbers.
+const FAULT: u64 = 2_000_000;
+
+/// The default of `antfarm --timeout`.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long the cluster runs undisturbed at first.
+const STEADY: Duration = Duration::from_secs(6);
+
+/// The large graph needs three log entries.
+const LARGE_NODES: usize = 24;
+const LARGE_NODE_BYTES: usize = 50_000;
+
+/// The conditions of a run.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Conditions {
+    link: Shape,
+    sync_ms: u64,
+    /// Whether the cluster bootstraps under them. Otherwise they begin suddenly.
+    pub(super) from_start: bool,
+    failure: Failure,
+}
+
+/// What ends a leadership.
+#[derive(Debug, Clone, Copy)]
+enum Failure {
+    Kill,
+    Pause,
+    Isolate,
+}
+
+impl Conditions {
+    /// Each condition is at its supported limit in two of three runs, and otherwise absent or in between.
+    pub(super) fn draw(random: &mut Random) -> Self {
+        let mut up_to = |limit: u64| match random.below(6) {
+            0 => 0,
+            1 => random.below(limit),
+            _ => limit,
+        };
+        Self {
+            link: Shape { delay_ms: up_to(75), nanos_per_byte: up_to(1_600), lost_per_mille: up_to(10) },
+            sync_ms: up_to(250),
+            from_start: random.percent(33),
+            failure: [Failure::Kill, Failure::Pause, Failure::Isolate][random.pick(3).unwrap_or(0)],
+        }
+    }
+
+    /// Slows down every link and every queen's log.
+    pub(super) fn begin(self, field: &Field, pen: &mut Pen) {
+        let names: Vec<&str> = field.machines.iter().map(|machine| machine.name.as_str()).collect();
+        let on = format!("{self:?} {}", names.join(" "));
+        pen.write(What::FaultOn { fault: FAULT, kind: FaultKind::Delay, on, confirmed_by: None });
+        set(field, self.link, self.sync_ms);
+    }
+
+    /// Records the goals that `checkers/l10_slow.rs` judges, then ends the conditions.
+    pub(super) async fn exercise(self, field: &Field, pen: &mut Pen) {
+        if !self.from_start {
+            self.begin(field, pen);
+        }
+        let began = Instant::now();
+        let outcome = self.steps(field, pen).await;
+        let after_ms = outcome.is_ok().then(|| millis(began.elapsed()));
+        let last_look = outcome.err().map(|error| format!("{error:#}, under {self:?}")).unwrap_or_default();
+        pen.write(What::Reached { goal: Goal::SlowStable, after_ms, last_look });
+        set(field, Shape::default(), 0);
+        let confirmed_by = Some(format!("{} bytes crossed one link", field.fabric.sent(Host(1), Host(2))));
+        pen.write(What::FaultOff { fault: FAULT, confirmed_by });
+    }
+
+    async fn steps(self, field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
+        let first = leader(field)?;
+        let term = status(first)?.term;
+        let is_stable = |during: &str| {
+            ensure!(first.leads() && status(first)?.term == term, "{} lost leadership during {during}", first.name);
+            Ok(())
+        };
+        sleep(STEADY).await;
+        is_stable("steady work")?;
+        let others: Vec<u16> = field.queens_from(first.host.0).skip(1).collect();
+        submit(field, pen, &others[..1], "slow-forwarded").await?;
+
+        let absent = &field.queens()[usize::from(others[1]) - 1];
+        absent.kill();
+        submit_large(field, pen, first.host, Host(others[0])).await?;
+        is_stable("a large submission")?;
+        // Once the leader has purged the entries, the absent follower needs a snapshot with the large graph.
+        let submitted = status(first)?.applied_index;
+        let until = Instant::now() + 2 * STEADY;
+        while status(first)?.purged_index < submitted && Instant::now() < until {
+            sleep(Duration::from_millis(100)).await;
+        }
+        absent.start();
+        catch_up(field, pen).await?;
+        is_stable("a follower's catch-up")?;
+
+        let to = client(field, &field.queen_ids()).transfer(Some(others[0].into())).await.context("transfer failed")?;
+        submit(field, pen, &field.queen_ids(), "slow-transferred").await?;
+        let second = leader(field)?;
+        ensure!(u64::from(second.host.0) == to, "leadership went to {}, not to queen-{to}", second.name);
+        self.fail_over(field, pen, second).await;
+        catch_up(field, pen).await
+    }
+
+    async fn fail_over(self, field: &Field, pen: &mut Pen, leader: &Machine) {
+        let each_link = |act: fn(&Fabric, Host, Host)| {
+            for other in field.machines.iter().filter(|other| other.host != leader.host) {
+                act(&field.fabric, leader.host, other.host);
+                act(&field.fabric, other.host, leader.host);
+            }
+        };
+        let kind = match self.failure {
+            Failure::Kill => {
+                leader.kill();
+                FaultKind::Kill
+            }
+            Failure::Pause => {
+                leader.hold();
+                FaultKind::Stop
+            }
+            Failure::Isolate => {
+                each_link(Fabric::cut);
+                FaultKind::Partition
+            }
+        };
+        pen.write(What::FaultOn { fault: FAULT + 1, kind, on: leader.name.clone(), confirmed_by: None });
+        let others: Vec<u16> = field.queens_from(leader.host.0).skip(1).collect();
+        let mut asker = field.chronicle.pen("asker-slow");
+        let replaced =
+            goal(pen, Goal::SlowFailover, async || submit(field, &mut asker, &others, "slow-failover").await).await;
+        match self.failure {
+            Failure::Kill => drop(leader.start()),
+            Failure::Pause => leader.resume(),
+            Failure::Isolate => each_link(Fabric::heal),
+        }
+        pen.write(What::FaultOff {
+            fault: FAULT + 1,
+            confirmed_by: replaced.then(|| "another queen leads".to_owned()),
+        });
+    }
+}
+
+fn set(field: &Field, link: Shape, sync_ms: u64) {
+    let hosts = || field.machines.iter().map(|machine| machine.host).chain([CLIENTS_HOST]);
+    for (from, to) in hosts().flat_map(|from| hosts().map(move |to| (from, to))) {
+        field.fabric.set_shape(from, to, link);
+    }
+    for queen in field.queens() {
+        queen.health.set_sync_delay_ms(sync_ms);
+    }
+}
+
+/// One call of a client with default settings must succeed.
+async fn submit(field: &Field, pen: &mut Pen, queens: &[u16], id: &str) -> anyhow::Result<()> {
+    let call = Call::Submit { graph: fresh_graph(id) };
+    let came = field.record(pen, queens[0], &call, client(field, queens).ask(&ask_for(&call))).await;
+    ensure!(came == Came::Done, "graph {id} was not acknowledged");
+    Ok(())
+}
+
+/// Submits one large graph through the leader and a follower at once, then repeats it. It must be replicated once.
+async fn submit_large(field: &Field, pen: &mut Pen, leader: Host, follower: Host) -> anyhow::Result<()> {
+    let nodes = (0..LARGE_NODES).map(|number| NodeSpec::new(&format!("n{number}"), Tool::Work, &[]));
+    let graph = GraphSpec::new("slow-large".to_owned(), nodes.collect());
+    let mut document = graph.document("");
+    for node in &graph.nodes {
+        document["nodes"][&node.id]["args"]["padding"] = format!("{}{}", node.id, "x".repeat(LARGE_NODE_BYTES)).into();
+    }
+    let (ask, call) = (Ask::post("/v1/graphs", document.to_string(), "application/json"), Call::Submit { graph });
+    let send = async |pen: &mut Pen, first: Host| {
+        let queens: Vec<u16> = field.queens_from(first.0).collect();
+        field.record(pen, first.0, &call, client(field, &queens).ask(&ask)).await
+    };
+    let before = field.fabric.sent(leader, follower);
+    let mut second_pen = field.chronicle.pen("asker-large");
+    let (direct, forwarded) = tokio::join!(send(pen, leader), send(&mut second_pen, follower));
+    let came = [direct, forwarded, send(pen, leader).await];
+    ensure!(came.iter().all(|came| *came == Came::Done), "a large submission was not acknowledged");
+    let (sent, size) = (field.fabric.sent(leader, follower) - before, (LARGE_NODES * LARGE_NODE_BYTES) as u64);
+    ensure!((size..size * 4 / 3).contains(&sent), "a follower was sent {sent} bytes for a graph of {size}");
+    Ok(())
+}
+
+/// Waits until every queen has applied what any has now.
+async fn catch_up(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
+    let applied = || field.queens().iter().map(|queen| status(queen).ok().map(|status| status.applied_index));
+    let wanted = applied().max();
+    let caught_up = goal(pen, Goal::SlowCatchUp, async || {
+        ensure!(applied().min() >= wanted, "the queens have applied {:?}", applied().collect::<Vec<_>>());
+        Ok(())
+    });
+    ensure!(caught_up.await, "a queen did not catch up");
+    Ok(())
+}
+
+fn client(field: &Field, queens: &[u16]) -> Client {
+    field.client(queens, CLIENT_TIMEOUT)
+}
+
+fn leader(field: &Field) -> anyhow::Result<&Machine> {
+    field.queens().iter().map(AsRef::as_ref).find(|queen: &&Machine| queen.leads()).context("no queen leads")
+}
+
+fn status(queen: &Machine) -> anyhow::Result<ReplicaStatus> {
+    queen.look(|handle, _| handle.status()).with_context(|| format!("{} is down", queen.name))
+}

@@ -134,6 +134,10 @@ impl Timing {
         self.update(member, |peer, now| peer.followed_at = Some(now));
     }
 
+    pub(crate) fn seen_at(&self, member: MemberId) -> Option<Duration> {
+        self.measured().peers.get(&member)?.seen_at
+    }
+
     /// Zero if unknown.
     pub(crate) fn round_trip(&self, member: MemberId) -> Duration {
         self.measured().peers.get(&member).and_then(|peer| peer.round_trip(self.env.monotonic())).unwrap_or_default()
@@ -160,6 +164,12 @@ impl Timing {
         let mut silences: Vec<Duration> = measured.voters.iter().map(silence).collect();
         silences.sort_unstable();
         silences.get(silences.len() / 2).copied().unwrap_or_default()
+    }
+
+    /// Whether a peer responded to replication within the [contact timeout](Self::contact_timeout).
+    pub(crate) fn is_following(&self, member: MemberId) -> bool {
+        let followed_at = self.measured().peers.get(&member).and_then(|peer| peer.followed_at);
+        followed_at.is_some_and(|at| self.env.monotonic() < at + self.contact_timeout())
     }
 
     /// Whether this member is the only voter.

@@ -75,7 +75,7 @@ impl Appender {
         sleep(interval).await;
         loop {
             let next = sleep(interval);
-            if !self.gate.is_shut() {
+            if !self.gate.is_shut(self.target) {
                 let _ = timeout(interval, self.call_once(request)).await; // the awaited response comes first
             }
             next.await;

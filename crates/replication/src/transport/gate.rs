@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use tokio::sync::watch;
 
@@ -41,18 +42,20 @@ impl Gate {
         Self::new(self.context.clone(), self.still.clone())
     }
 
-    /// Whether the leader should be silent. Responses to requests that are still in flight open the gate again.
-    pub(super) fn is_shut(&self) -> bool {
+    /// Whether the leader should be silent towards `target`. Responses to requests in flight open the gate again.
+    pub(super) fn is_shut(&self, target: MemberId) -> bool {
         let timing = &self.context.timing;
         if timing.is_alone() || planted(Bug::NeverSilent) {
             return false;
         }
         let age = self.context.env.monotonic().saturating_sub(self.opened_at);
-        *self.still.borrow() || is_quiet(timing.quorum_silence().min(age), timing.contact_timeout())
+        // While one follower waits for a retransmission, the rest of its quorum must stay in contact.
+        let is_needed = || timing.is_following(target) && timing.has_quorum();
+        *self.still.borrow() || (is_quiet(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
     }
 
-    pub(super) async fn wait_until_open(&self) {
-        while self.is_shut() {
+    pub(super) async fn wait_until_open(&self, target: MemberId) {
+        while self.is_shut(target) {
             tokio::time::sleep(self.context.timing.heartbeat).await;
         }
     }

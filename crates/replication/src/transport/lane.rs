@@ -61,7 +61,7 @@ impl Lane {
         let (calls, queue) = mpsc::channel(QUEUED);
         let address: Arc<str> = address.into();
         let tasks = context.tasks.clone();
-        let wait = Backoff { until: None, failures: 0 };
+        let wait = Backoff::default();
         tasks.spawn(
             LaneTask { context, member, address: address.clone(), purpose, queue, wait, has_warned: false }.run(),
         );
@@ -121,9 +121,12 @@ impl From<io::Error> for Closed {
 }
 
 /// When the next attempt to connect may be made.
+#[derive(Default)]
 struct Backoff {
     until: Option<(Instant, String)>,
     failures: u32,
+    /// When the peer had last been seen at the time of the failure. Anything newer ends the wait, since a vote may be urgent.
+    seen_at: Option<Duration>,
 }
 
 impl LaneTask {
@@ -146,6 +149,7 @@ impl LaneTask {
     async fn connect(&mut self) -> Result<Connection, String> {
         if let Some((until, reason)) = &self.wait.until
             && Instant::now() < *until
+            && self.context.timing.seen_at(self.member) == self.wait.seen_at
         {
             return Err(reason.clone());
         }
@@ -157,7 +161,7 @@ impl LaneTask {
                 if self.wait.failures > 0 {
                     tracing::info!(member = %self.member, address = %self.address, "connected to a peer again");
                 }
-                self.wait = Backoff { until: None, failures: 0 };
+                self.wait = Backoff::default();
                 return Ok(connection);
             }
             Ok(Err(error)) => error,
@@ -165,6 +169,7 @@ impl LaneTask {
         };
         let reason = error.to_string();
         let wait = self.after(error);
+        self.wait.seen_at = self.context.timing.seen_at(self.member);
         self.wait.until = Some((Instant::now() + wait + self.context.env.jitter(wait), reason.clone()));
         Err(reason)
     }

@@ -119,7 +119,7 @@ impl Network {
 
     async fn snapshot_step(&self, request: Request) -> Result<Response, StreamingError<Types>> {
         // Arriving chunks put off the follower's election as heartbeats do.
-        self.gate.wait_until_open().await;
+        self.gate.wait_until_open(self.target).await;
         let answer = self.call(Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
         answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, TRANSFER_TIMEOUT).into())
     }
@@ -133,7 +133,7 @@ impl RaftNetworkV2<Types> for Network {
         rpc: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        if self.gate.is_shut() {
+        if self.gate.is_shut(self.target) {
             let silent =
                 Unreachable::from_string("the quorum is lost, or the disk stands still: this leader is silent");
             return Err(RPCError::Unreachable(silent));

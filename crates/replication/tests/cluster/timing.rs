@@ -43,3 +43,19 @@ async fn recent_contact_confirms_no_read_and_renews_no_acknowledgement() {
     assert!(replica.quorum_acked() >= Some(cut_at.elapsed()));
     cluster.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn failed_pings_to_a_restarted_member_do_not_delay_a_failover_after_a_crash() {
+    let mut cluster = Cluster::running(3).await;
+    for _ in 0..5 {
+        cluster.agree(cluster.commit().await).await;
+        let (former, _) = cluster.leader().await;
+        let crashed_at = Instant::now();
+        cluster.crash(former).await;
+        cluster.leader().await;
+        assert!(crashed_at.elapsed() <= Duration::from_millis(15), "it took {:?}", crashed_at.elapsed());
+        sleep(Duration::from_secs(2)).await;
+        cluster.start(former).await.expect("it restarts");
+    }
+    cluster.shutdown().await;
+}

@@ -28,7 +28,7 @@ const LARGE_BODY_BYTES: usize = 64 << 10;
 const TIME_PER_BYTE: Duration = Duration::from_micros(24);
 
 /// How often a queen that works on a large request is probed, and how long it has to reply.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One request on its way to some answer.
@@ -245,10 +245,10 @@ mod tests {
     async fn a_large_body_goes_to_the_next_queen_only_when_the_first_stops_responding() {
         let ok = || Line::answer(200, "", "");
         let script = Script::default().say("a:1", Line::silence()).say("b:1", ok().then_silence());
-        let script = (0..15).fold(script, |script, _| script.say("a:1", ok()));
+        let script = (0..30).fold(script, |script, _| script.say("a:1", ok()));
         let answer = script.client().ask(&Ask::post("/", vec![0; 1 << 20], "text/plain")).await;
         assert_eq!(answer.expect("the client outlasts its timeout of 10 s").server, "b:1");
-        assert_eq!(script.asked(), [vec!["a:1 POST /"], vec!["a:1 GET /healthz"; 15], vec!["b:1 POST /"]].concat());
+        assert_eq!(script.asked(), [vec!["a:1 POST /"], vec!["a:1 GET /healthz"; 30], vec!["b:1 POST /"]].concat());
     }
 
     #[tokio::test(start_paused = true)]

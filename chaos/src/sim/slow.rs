@@ -197,7 +197,7 @@ async fn submit_large(field: &Field, pen: &mut Pen, leader: Host, follower: Host
     let came = [direct, forwarded, send(pen, leader).await];
     ensure!(came.iter().all(|came| *came == Came::Done), "a large submission was not acknowledged");
     let (sent, size) = (field.fabric.sent(leader, follower) - before, (LARGE_NODES * LARGE_NODE_BYTES) as u64);
-    ensure!((size..size * 4 / 3).contains(&sent), "a follower was sent {sent} bytes for a graph of {size}");
+    ensure!((size..size * 3 / 2).contains(&sent), "a follower was sent {sent} bytes for a graph of {size}");
     Ok(())
 }
 

@@ -30,6 +30,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Pause before a failure, so that the last one has no effect on it.
 const SETTLE: Duration = Duration::from_secs(2);
 
+/// Pause after a failure, so that the returning queen takes no CPU from another cluster's trial.
+const RECOVERY: Duration = Duration::from_millis(200);
+
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Failure {
     Kill,
@@ -102,6 +105,7 @@ impl Cell {
             Failure::Kill => self.start_queen(process)?,
             Failure::Pause => process.resume(),
         }
+        sleep(RECOVERY);
         Ok(took.context("no write after the failure")?.as_millis().try_into()?)
     }
 

@@ -20,6 +20,7 @@ use crate::command::Command;
 use crate::forager::{Forager, ForagerState};
 use crate::in_flight::InFlight;
 use crate::index::{Head, Lane, Wanted};
+use crate::instance::{ClosedAttempt, Ending};
 use crate::instances::{InstanceId, Instances};
 use crate::state::State;
 use crate::turns::Turns;
@@ -277,10 +278,11 @@ impl<'a> Placement<'a> {
 
     fn place_in_registry_order(&mut self, class: CostClass, tool: ToolNo, id: InstanceId) -> Place {
         let first = self.first(class, Some(tool)).max(self.first(class, None));
+        let story = self.state.instance(id).map(|(_, instance)| instance);
         let mut full_before = true;
         let mut all_back_off = true;
         let mut first_with_some = None;
-        let found = self.candidates(self.wanted, class, Some(tool), first).find(|no| {
+        let eligible = self.candidates(self.wanted, class, Some(tool), first).filter(|no| {
             if !self.has(self.wanted, class, *no) {
                 return false;
             }
@@ -290,8 +292,9 @@ impl<'a> Placement<'a> {
                 return false;
             }
             all_back_off = false;
-            !self.holds(*no, id)
+            !story.is_some_and(|story| story.open.iter().any(|open| open.forager == *no))
         });
+        let found = with_fewest_failures(eligible, story.map_or(&[], |story| &story.closed));
         if let Some(no) = first_with_some
             && no > first
         {
@@ -357,6 +360,21 @@ impl<'a> Placement<'a> {
         self.more.entry(no).or_insert_with(|| more_than_open(in_flight, freed, no))[class.index()] += 1;
         Place::At(no)
     }
+}
+
+/// The first of the foragers on which the instance has failed least often, so that one broken host does not use up its
+/// retries. Looks at no more than one forager beyond those in `closed`.
+fn with_fewest_failures(foragers: impl Iterator<Item = ForagerNo>, closed: &[ClosedAttempt]) -> Option<ForagerNo> {
+    let mut best = None;
+    for no in foragers {
+        let there = closed.iter().filter(|attempt| attempt.forager == no);
+        let failures = there.filter(|attempt| matches!(attempt.ending, Ending::Failed(_) | Ending::TimedOut)).count();
+        if failures == 0 {
+            return Some(no);
+        }
+        best = best.into_iter().chain([(failures, no)]).min();
+    }
+    best.map(|(_, no)| no)
 }
 
 /// How many more attempts a forager will have when everything on its way has been applied, or fewer.

@@ -242,3 +242,18 @@ fn nothing_is_tried_again_before_the_end_of_a_cancelled_run_is_known() {
     farm.hear_all();
     assert_eq!(farm.work(), ["g/a to f"]);
 }
+
+#[test]
+fn a_retry_goes_to_the_forager_where_the_instance_failed_least() {
+    let mut farm = farm();
+    farm.forager("second", 1, &["work"]);
+    farm.forager("third", 1, &["work"]);
+    farm.submit("{id: g, nodes: {a: {tool: work, retries: 9}}}").expect("accepted");
+    for name in ["f", "second", "third", "f", "second"] {
+        assert_eq!(farm.work(), [format!("g/a to {name}")]);
+        let forager = farm.state.forager_named(name).expect("registered").no;
+        farm.fail(forager, farm.open(forager)[0]).expect("open");
+        farm.pass(Span::from_secs(60));
+        farm.hear_all();
+    }
+}

@@ -28,7 +28,7 @@ const fn sim(bug: Bug, seeds: u64) -> Case {
 }
 
 /// All mistakes.
-pub(super) const CASES: [Case; 32] = [
+pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::AckBeforeSync, 100),
     sim(Bug::VoteBeforeSync, 100),
     sim(Bug::SentBeforeCommit, 100),
@@ -61,6 +61,7 @@ pub(super) const CASES: [Case; 32] = [
     sim(Bug::NeverSilent, 100),
     core(Bug::CancelNotChecked, 500),
     scene(Bug::LengthBelieved, Scene::AnnouncedLength, 2),
+    sim(Bug::OldLeaseIgnored, 100),
 ];
 
 /// Some of them have to be found by another layer, too.
@@ -94,6 +95,6 @@ mod tests {
     #[test]
     fn every_mistake_has_one_who_finds_it() {
         assert_eq!(CASES.map(|case| case.bug), Bug::ALL);
-        assert!((1..=32).all(|number| Bug::of_number(number).is_some()));
+        assert!((1..).take(CASES.len()).all(|number| Bug::of_number(number).is_some()));
     }
 }

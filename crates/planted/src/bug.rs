@@ -98,6 +98,8 @@ bugs! {
         "S13: cancel wins once acknowledged";
     32 LengthBelieved: "The length that a frame announces is allocated, whatever it is.",
         "S20, L8: bounded before allocation";
+    33 OldLeaseIgnored: "After `lease.ttl` is lowered, a leader waits only for the new length.",
+        "S22: lease order, across a change of settings";
 }
 
 impl Bug {

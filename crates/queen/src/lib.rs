@@ -11,6 +11,8 @@ mod metrics;
 mod proposal_queue;
 mod queen;
 mod sessions;
+#[expect(dead_code, reason = "the health monitor does not compare settings yet")]
+mod settings;
 mod shared;
 
 pub use config::{

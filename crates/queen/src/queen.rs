@@ -18,6 +18,7 @@ use crate::leader;
 use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
+use crate::settings::ClusterSettings;
 use crate::shared::{Parts, Shared};
 
 /// How long a stopping queen tries to hand leadership over.
@@ -117,6 +118,7 @@ fn start_services(
         let events = Events::start(&env, &replica, metrics.clone());
         let liveness = RwLock::new(None);
         let shared = Shared::new(Parts {
+            settings: ClusterSettings::new(&config),
             config,
             env: env.clone(),
             net,

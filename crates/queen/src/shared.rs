@@ -13,6 +13,7 @@ use crate::events::Events;
 use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
+use crate::settings::ClusterSettings;
 
 /// A leader that was not acknowledged for so long has lost its quorum, for clients and for itself.
 pub(crate) const QUORUM_SILENT: Duration = Duration::from_secs(1);
@@ -23,6 +24,8 @@ pub(crate) struct Shared(Arc<Parts>);
 
 pub(crate) struct Parts {
     pub(crate) config: QueenConfig,
+    /// Takes precedence over `config` for the values that are replicated.
+    pub(crate) settings: ClusterSettings,
     pub(crate) env: Env,
     pub(crate) net: Net,
     /// Only looked at here; it is written to by the replica.

@@ -2,6 +2,7 @@
 
 mod assign;
 mod cancel_graph;
+mod configure;
 mod decide;
 mod delete_tool;
 mod drain;
@@ -127,6 +128,7 @@ impl Step<'_> {
             Command::Return { forager, attempts } => self.hand_back(*forager, attempts, Ending::Returned),
             Command::End { forager, attempts, outcome } => self.end(*forager, attempts, outcome),
             Command::RaiseFeatureLevel { level } => Ok(self.raise_feature_level(*level)),
+            Command::Configure(settings) => Ok(self.configure(settings)),
             Command::RemoveForager { forager } => self.remove_forager(*forager),
         }
     }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, CodecError};
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
+use crate::settings::Settings;
 
 /// One change of the state. Names have become numbers before; where a name is not known yet, it stands itself.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -140,6 +141,9 @@ pub enum Command {
         /// The forager.
         forager: ForagerNo,
     },
+    /// Replaces the replicated settings. Needs feature level 2. If the lease terms change, the proposer must grant no
+    /// lease under the old terms afterwards.
+    Configure(Box<Settings>),
 }
 
 impl Command {

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use antfarm_model::{Elapsed, ForagerNo, Incarnation, Span, WallTime};
 use antfarm_planted::{Bug, planted};
+use serde::{Deserialize, Serialize};
 
 pub use foresee::{Foreseen, foresee};
 pub use recall::recalls;
@@ -68,7 +69,7 @@ impl Liveness {
 }
 
 /// The settings that decisions depend on; what of them apply needs travels in the commands.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// How often a forager is heard when all is well.
     pub heartbeat: Span,

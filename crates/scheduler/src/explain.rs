@@ -147,7 +147,8 @@ impl View<'_> {
 
     /// For how long a forager that is not heard may still hold a lease, as far as this leader knows.
     fn lease_left(&self, forager: &Forager) -> Span {
-        let over_at = self.liveness.heard_at(forager).plus(self.policy.lease().patience());
+        let over_at =
+            self.liveness.heard_at(forager).plus(self.policy.lease().patience()).max(self.state.lease_horizon());
         over_at.since(self.now.elapsed)
     }
 

@@ -87,6 +87,7 @@ impl InFlight {
                 | Command::Undrain { .. }
                 | Command::RaiseFeatureLevel { .. }
                 | Command::RemoveForager { .. }
+                | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }
                 | Command::Return { .. } => {}

@@ -30,7 +30,7 @@ impl LeaseTerms {
     /// For how long a leader waits before it takes a lease for over: the whole of it, by the fastest clock that it may have
     /// itself while the forager has the slowest. Rounded up.
     pub fn patience(self) -> Span {
-        Span(self.ttl.0 + (self.ttl.0 * u64::from(self.drift_percent)).div_ceil(100))
+        Span(self.ttl.0.saturating_add(self.ttl.0.saturating_mul(self.drift_percent.into()).div_ceil(100)))
     }
 
     /// Whether no lease can hold any more at `now` that answers what was heard at `heard_at` or before. Both are whole

@@ -27,6 +27,7 @@ mod memory;
 mod outcome;
 mod render;
 mod rows;
+mod settings;
 mod shape;
 mod shared_map;
 mod snapshot;
@@ -53,6 +54,7 @@ pub use instance::{
 pub use instances::{AttemptId, Attempts, InstanceId, Instances};
 pub use lease::{LeaseTerms, stall};
 pub use outcome::{Outcome, Refusal, Reply};
+pub use settings::Settings;
 pub use shape::{GraphSpec, NodeSpec, Shape};
 pub use snapshot::{LoadError, Snapshot};
 pub use standing::{Standing, ToolStanding};

@@ -19,6 +19,7 @@ use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
 use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
 use crate::memory;
+use crate::settings::Settings;
 use crate::shape::{Shape, ToolUse};
 use crate::state::{Core, State, Tombstone, ToolRecord, Upload};
 use crate::turns::Turns;
@@ -88,6 +89,10 @@ pub(crate) enum Record {
     RemovedMembers(BTreeSet<MemberId>),
     /// Follows the header from level 2 on.
     FeatureLevel(FeatureLevel),
+    Settings {
+        settings: Settings,
+        lease_horizon: Elapsed,
+    },
 }
 
 #[derive(Debug)]
@@ -163,7 +168,15 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .map(|(name, kept)| Record::Tombstone { name: name.clone(), until: kept.until });
     let removed = (!core.removed_members.is_empty()).then(|| Record::RemovedMembers(core.removed_members.clone()));
     let level = (core.feature_level > FeatureLevel::V1).then_some(Record::FeatureLevel(core.feature_level));
-    std::iter::once(header).chain(level).chain(tools).chain(foragers).chain(uploads).chain(tombstones).chain(removed)
+    let settings = core.settings.map(|settings| Record::Settings { settings, lease_horizon: core.lease_horizon });
+    std::iter::once(header)
+        .chain(level)
+        .chain(settings)
+        .chain(tools)
+        .chain(foragers)
+        .chain(uploads)
+        .chain(tombstones)
+        .chain(removed)
 }
 
 fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
@@ -284,6 +297,9 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             core.tombstones.insert(name, Tombstone { until });
         }
         Record::RemovedMembers(removed) => core.removed_members = removed,
+        Record::Settings { settings, lease_horizon } => {
+            (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);
+        }
         Record::FeatureLevel(level) => core.feature_level = core.feature_level.max(level),
         Record::Graph(head) => {
             let begun =

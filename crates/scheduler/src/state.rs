@@ -14,6 +14,7 @@ use crate::graph_record::GraphRecord;
 use crate::index::Index;
 use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
+use crate::settings::Settings;
 use crate::shared_map::SharedMap;
 use crate::snapshot::Snapshot;
 use crate::turns::Turns;
@@ -55,6 +56,8 @@ pub(crate) struct Tombstone {
 pub(crate) struct Core {
     pub(crate) generation: u16,
     pub(crate) feature_level: FeatureLevel,
+    pub(crate) settings: Option<Settings>,
+    pub(crate) lease_horizon: Elapsed,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -78,6 +81,8 @@ impl Core {
         Self {
             generation,
             feature_level: FeatureLevel::V1,
+            settings: None,
+            lease_horizon: Elapsed::default(),
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use super::Api;
 use super::ask::{Asked, json};
 use super::problem::Problem;
+use crate::config::Size;
 
 /// Texts that are kept with a decision, in bytes.
 const MAX_TEXT_BYTES: usize = 1_024;
@@ -34,7 +35,7 @@ pub(super) async fn post(
         (Requested::Fail, None) => Verdict::Fail,
         (Requested::Succeed, result) => {
             let result = result.as_ref().map_or("null", JsonText::as_str);
-            let limit = api.shared.config.limits.result_bytes;
+            let limit = Size(api.shared.settings.current().limits.result_bytes.into());
             if result.len() as u64 > limit.0 {
                 return Err(Problem::bad_request(format!(
                     "result has {} bytes; at most {limit} are accepted",

@@ -28,7 +28,7 @@ pub(super) async fn show(
     });
     let instance = InstanceId { graph, node: place.node, index };
     let (liveness, now) = api.hearing().ok_or_else(Problem::no_leader)?;
-    let policy = api.shared.config.policy();
+    let policy = api.shared.settings.current().policy;
     let found = api.shared.replica.read(|state| {
         let explained = explain(state, &liveness, &policy, now, instance)?;
         let (graph, one) = state.instance(instance)?;

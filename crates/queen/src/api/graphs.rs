@@ -98,7 +98,7 @@ pub(super) async fn delete(
     _: Asked<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     let graph = api.graph_number(&id)?;
-    let dedupe_window = api.shared.config.retention.dedupe_window;
+    let dedupe_window = api.shared.settings.current().policy.dedupe_window;
     api.propose(Command::RemoveGraph { graph, dedupe_window }).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use antfarm_model::Epoch;
 use antfarm_replication::ProposeError;
-use antfarm_scheduler::{Command, Entry, State};
+use antfarm_scheduler::{Command, Entry, Settings, State};
 
 use super::clock::{Clock, quorum_time};
+use crate::settings::{differences, values};
 use crate::shared::Shared;
 
 /// Timeout for the barrier entry of a second leadership in the same epoch.
@@ -18,6 +19,7 @@ pub(super) struct Context {
     pub(super) shared: Shared,
     pub(super) epoch: Epoch,
     pub(super) clock: Clock,
+    pub(super) settings: Settings,
 }
 
 /// Why a queen that a quorum confirmed cannot start leading.
@@ -36,22 +38,35 @@ impl Context {
     ///
     /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then waits for an empty
     /// barrier entry, which is applied after all of them. The first leader of a new cluster uses such an entry to set
-    /// the feature level.
+    /// the feature level. Changed settings are stored this way too, while no lease can be granted.
     pub(super) async fn establish(shared: &Shared, epoch: Epoch, led_before: bool) -> Result<Self, EstablishError> {
         let replica = &shared.replica;
         let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };
         check_replica()?;
-        let raise = replica.pending_initial_level().map(|level| Command::RaiseFeatureLevel { level });
-        if led_before || raise.is_some() {
+        let (level, before) = replica.read(|state| (state.feature_level(), shared.settings.refresh(state)));
+        let initial_level = replica.pending_initial_level();
+        let raise = initial_level.map(|level| Command::RaiseFeatureLevel { level });
+        let configure = shared.settings.pending(initial_level.unwrap_or(level)).map(Box::new).map(Command::Configure);
+        let commands: Vec<Command> = raise.into_iter().chain(configure).collect();
+        if led_before || !commands.is_empty() {
             let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
-            let entry = Entry { epoch, wall, elapsed, commands: Vec::from_iter(raise) };
+            let entry = Entry { epoch, wall, elapsed, commands };
             let barrier = async { replica.propose(&entry).await?.await };
             tokio::time::timeout(BARRIER_TIMEOUT, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
         }
         let time = quorum_time(|timeout| replica.wall_clocks(timeout)).await.ok_or(EstablishError::NoQuorumTime)?;
         check_replica()?;
         let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
-        Ok(Self { shared: shared.clone(), epoch, clock: Clock::new(shared.env.clone(), wall.max(time), elapsed) })
+        let settings = replica.read(|state| shared.settings.refresh(state));
+        if settings != before {
+            tracing::info!("settings changed: {}", differences(&values(&settings), &values(&before)).join(", "));
+        }
+        Ok(Self {
+            shared: shared.clone(),
+            epoch,
+            settings,
+            clock: Clock::new(shared.env.clone(), wall.max(time), elapsed),
+        })
     }
 
     /// Reads the applied state. No entry is applied while `f` runs.

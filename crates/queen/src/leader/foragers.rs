@@ -21,6 +21,7 @@ use super::registration::{Admission, Registrations, admit};
 use super::results::{Confirm, ResultTracker, enforce_size_limit};
 use super::sessions::{ActiveSessions, Session};
 use super::{convert, lease, welcome};
+use crate::config::Size;
 use crate::sessions::SessionId;
 
 /// What a leader knows about its foragers beyond the replicated state.
@@ -184,7 +185,7 @@ impl Foragers {
             }
             ForagerMessage::Result(TaskResult { attempt, outcome }) => {
                 let attempts = convert::attempt_id(attempt).into();
-                let limit = self.context.shared.config.limits.result_bytes;
+                let limit = Size(self.context.settings.limits.result_bytes.into());
                 let outcome = enforce_size_limit(convert::outcome(outcome), limit);
                 self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
             }

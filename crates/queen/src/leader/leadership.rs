@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
 use antfarm_protocol::{ForagerMessage, Heartbeat, Hello, Refused};
 use antfarm_replication::{NotLeading, ProposeError};
-use antfarm_scheduler::{Entry, Outcome, Refusal};
+use antfarm_scheduler::{Command, Entry, Outcome, Refusal, Settings};
 
 use super::connections::{Connection, Connections};
 use super::context::Context;
@@ -161,6 +161,17 @@ impl Leadership {
         Ok(())
     }
 
+    /// Stores `settings` if this leadership already uses them, as it does when the feature level has just been raised.
+    /// Returns false if they need a new leadership.
+    pub(super) fn try_store(&mut self, settings: Settings) -> bool {
+        let is_in_use = settings == self.context.settings;
+        if is_in_use {
+            self.proposals
+                .queue(Item { commands: vec![Command::Configure(Box::new(settings))], origin: Origin::Internal });
+        }
+        is_in_use
+    }
+
     /// Runs the checks that depend only on time.
     pub(super) fn tick(&mut self) {
         self.planner.request_sweep();
@@ -235,7 +246,7 @@ impl Leadership {
         }
         while self.proposals.has_room() {
             let number = self.proposals.next_number();
-            let mut items = self.proposals.take(self.context.shared.config.limits.limits().entry_bytes as usize / 2);
+            let mut items = self.proposals.take(self.context.settings.limits.entry_bytes as usize / 2);
             self.planner.plan(&self.context, self.foragers.liveness(), number, &mut items);
             if items.is_empty() && !self.needs_clock_entry() {
                 break;
@@ -254,7 +265,7 @@ impl Leadership {
     }
 
     async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), Loss> {
-        let Context { shared, epoch, clock } = &self.context;
+        let Context { shared, epoch, clock, .. } = &self.context;
         let now = clock.now();
         let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).collect();
         let entry = Entry { epoch: *epoch, wall: now.wall, elapsed: now.elapsed, commands };

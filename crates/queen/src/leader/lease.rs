@@ -19,7 +19,7 @@ pub(super) fn grant(context: &Context, in_flight: &InFlight, session: Session) -
     let now = context.clock.boot_time();
     let age = context.shared.replica.quorum_acked()?;
     let quorum_asked_at = now.checked_sub(age + context.clock.suspended())?;
-    let length = context.shared.config.policy().lease().grant(now, quorum_asked_at)?;
+    let length = context.settings.policy.lease().grant(now, quorum_asked_at)?;
     let (epoch, forager, incarnation, lease_ms) = (context.epoch.0, forager.0, incarnation.0, length.0);
     tracing::debug!(epoch, forager, incarnation, lease_ms, "lease granted");
     Some(length)

@@ -60,7 +60,7 @@ impl Planner {
             return None;
         }
         let budget = Budget { sweep: std::mem::take(&mut self.sweep), ..Budget::default() };
-        let (now, policy) = (context.clock.now(), context.shared.config.policy());
+        let (now, policy) = (context.clock.now(), context.settings.policy);
         decision(context.read(|state| decide(state, &self.in_flight, now, liveness, &policy, budget)))
     }
 

@@ -182,6 +182,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::Undrain { .. }
         | Command::RaiseFeatureLevel { .. }
         | Command::RemoveForager { .. }
+        | Command::Configure(_)
         | Command::Suspect { .. }
         | Command::Trust { .. }
         | Command::Lose { .. }

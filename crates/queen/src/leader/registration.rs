@@ -103,7 +103,7 @@ fn command(context: &Context, hello: &Hello) -> Command {
         class_slots: hello.class_slots.0,
         prefetch: hello.prefetch,
         tools: hello.tools.clone(),
-        poison_limit: context.shared.config.scheduler.poison_limit,
+        poison_limit: context.settings.poison_limit,
     })
 }
 

@@ -107,7 +107,7 @@ struct Task {
     shared: Shared,
     connections: Connections,
     leadership: Option<Leadership>,
-    /// The last epoch in which this queen was leader.
+    /// The last epoch in which this queen may have proposed entries.
     last_epoch: Option<Epoch>,
     /// The replica's latest hint about the leader. It triggers quorum reads and never grants authority.
     hint: Hint,
@@ -169,10 +169,10 @@ impl Task {
     }
 
     async fn become_leader(&mut self, Confirmation { epoch, cause, .. }: Confirmation) {
-        match Context::establish(&self.shared, epoch, self.last_epoch == Some(epoch)).await {
+        let led_before = self.last_epoch.replace(epoch) == Some(epoch);
+        match Context::establish(&self.shared, epoch, led_before).await {
             Ok(context) => {
                 tracing::info!(epoch = epoch.0, %cause, "became leader");
-                self.last_epoch = Some(epoch);
                 self.shared.metrics.leader_changed();
                 self.shared.metrics.elected(cause);
                 self.shared.metrics.set_leader_epoch(Some(epoch));
@@ -212,6 +212,21 @@ impl Task {
         }
         if let Some(leadership) = &mut self.leadership {
             leadership.tick();
+        }
+        self.follow_settings();
+    }
+
+    /// The settings are fixed for one leadership. To change them, the leader starts another one in the same epoch.
+    fn follow_settings(&mut self) {
+        let settings = &self.shared.settings;
+        let pending = self.shared.replica.read(|state| {
+            settings.refresh(state);
+            settings.pending(state.feature_level())
+        });
+        if let (Some(pending), Some(leadership)) = (pending, &mut self.leadership)
+            && !leadership.try_store(pending)
+        {
+            self.step_down();
         }
     }
 

@@ -34,6 +34,6 @@ fn base(shared: &Shared) -> Welcome {
         members: members.collect(),
         incarnation: None,
         lease_ms: None,
-        heartbeat_ms: shared.config.lease.heartbeat.0,
+        heartbeat_ms: shared.settings.current().policy.heartbeat.0,
     }
 }

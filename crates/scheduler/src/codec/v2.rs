@@ -1,21 +1,31 @@
 //! Format version 2: the commands and snapshot records that feature level 2 adds. New variants go at the end.
 
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, Limits};
 use serde::{Deserialize, Serialize};
 
 use super::frozen::{Frozen, frozen};
 use super::v1::entry::CommandV1;
 use crate::command::Command;
+use crate::decide::Policy;
 use crate::entry::Entry;
+use crate::settings::Settings;
 use crate::snapshot::Record;
 
 frozen! { struct EntryV2 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV2> } }
+frozen! { struct SettingsV2 for Settings { policy: PolicyV2, limits: LimitsV2, poison_limit: u32 } }
+frozen! {
+    struct PolicyV2 for Policy { heartbeat: u64, lease_ttl: u64, drift_percent: u32, retention: u64, dedupe_window: u64 }
+}
+frozen! {
+    struct LimitsV2 for Limits { graph_bytes: u64, nodes: u32, entry_bytes: u32, result_bytes: u32, frame_bytes: u32 }
+}
 
 #[derive(Serialize, Deserialize)]
 enum CommandV2 {
     V1(CommandV1),
     RaiseFeatureLevel { level: u16 },
     RemoveForager { forager: u32 },
+    Configure(Box<SettingsV2>),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -24,6 +34,7 @@ impl Frozen<Command> for CommandV2 {
         match command {
             Command::RaiseFeatureLevel { level } => Self::RaiseFeatureLevel { level: level.0 },
             Command::RemoveForager { forager } => Self::RemoveForager { forager: forager.0 },
+            Command::Configure(settings) => Self::Configure(Frozen::freeze(settings)),
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -33,6 +44,7 @@ impl Frozen<Command> for CommandV2 {
             Self::V1(older) => older.thaw(),
             Self::RaiseFeatureLevel { level } => Command::RaiseFeatureLevel { level: FeatureLevel(level) },
             Self::RemoveForager { forager } => Command::RemoveForager { forager: forager.thaw() },
+            Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
         }
     }
 }
@@ -40,17 +52,28 @@ impl Frozen<Command> for CommandV2 {
 #[derive(Serialize, Deserialize)]
 pub(super) enum RecordV2 {
     FeatureLevel(u16),
+    Settings { settings: SettingsV2, lease_horizon: u64 },
 }
 
 impl RecordV2 {
     /// Returns `None` for a record that version 1 can express.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the conversion to version 1 lists every record")]
     pub(super) fn freeze(record: &Record) -> Option<Self> {
-        if let Record::FeatureLevel(level) = record { Some(Self::FeatureLevel(level.0)) } else { None }
+        Some(match record {
+            Record::FeatureLevel(level) => Self::FeatureLevel(level.0),
+            Record::Settings { settings, lease_horizon } => {
+                Self::Settings { settings: Frozen::freeze(settings), lease_horizon: lease_horizon.0 }
+            }
+            _ => return None,
+        })
     }
 
     pub(super) fn thaw(self) -> Record {
         match self {
             Self::FeatureLevel(level) => Record::FeatureLevel(FeatureLevel(level)),
+            Self::Settings { settings, lease_horizon } => {
+                Record::Settings { settings: settings.thaw(), lease_horizon: lease_horizon.thaw() }
+            }
         }
     }
 }

@@ -21,14 +21,14 @@ pub(super) fn judge(
     state
         .foragers()
         .filter(|forager| !forager.lost && !in_flight.touches_forager(forager.no))
-        .filter_map(|forager| verdict(forager, now.elapsed, liveness, policy))
+        .filter_map(|forager| verdict(state, forager, now.elapsed, liveness, policy))
         .collect()
 }
 
-fn verdict(forager: &Forager, now: Elapsed, liveness: &Liveness, policy: &Policy) -> Option<Command> {
+fn verdict(state: &State, forager: &Forager, now: Elapsed, liveness: &Liveness, policy: &Policy) -> Option<Command> {
     let Forager { no, incarnation, .. } = *forager;
     let (contact, heard_at) = (liveness.contact(forager), liveness.heard_at(forager));
-    if policy.lease().is_over(heard_at, now) {
+    if policy.lease().is_over(heard_at, now) && now > state.lease_horizon() {
         return Some(Command::Lose { forager: no, incarnation });
     }
     let silence = now.since(heard_at);

@@ -31,4 +31,5 @@ mod registration;
 mod released_histories;
 mod retries;
 mod round_robin;
+mod settings;
 mod submissions;

@@ -35,7 +35,7 @@ frozen! {
         Return { forager: u32, attempts: AttemptsV1 },
         End { forager: u32, attempts: AttemptsV1, outcome: AttemptOutcomeV1 },
     }
-    except Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. }
+    except Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }

@@ -45,7 +45,7 @@ frozen! {
         End,
         RemovedMembers(members: Vec<u64>),
     }
-    except Record::FeatureLevel(_)
+    except Record::FeatureLevel(_) | Record::Settings { .. }
 }
 
 frozen! { struct PositionV1 for Position { index: u64, term: u64 } }

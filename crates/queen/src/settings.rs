@@ -1,0 +1,102 @@
+//! Compares this queen's configuration file with the replicated settings.
+//!
+//! The settings change when the leader's file differs from them and a majority of the voters has the same values. One
+//! stale file therefore changes nothing, even on the leader.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use antfarm_model::{FeatureLevel, Limits};
+use antfarm_scheduler::{Policy, Settings, State};
+
+use crate::config::{QueenConfig, Size};
+
+/// Values as written in a configuration file, by key.
+pub(crate) type Values = BTreeMap<String, String>;
+
+/// This queen's view of the settings. Reading it does not wait for `apply`.
+pub(crate) struct ClusterSettings {
+    configured: Settings,
+    observed: Mutex<Observed>,
+}
+
+#[derive(Default)]
+struct Observed {
+    stored: Option<Settings>,
+    /// A majority of the voters is configured like this queen.
+    has_majority: bool,
+}
+
+impl ClusterSettings {
+    pub(crate) fn new(config: &QueenConfig) -> Self {
+        let (policy, limits) = (config.policy(), config.limits.limits());
+        let configured = Settings { policy, limits, poison_limit: config.scheduler.poison_limit };
+        Self { configured, observed: Mutex::default() }
+    }
+
+    /// The settings in force: the replicated ones, or this queen's own while there are none.
+    pub(crate) fn current(&self) -> Settings {
+        self.observed().stored.unwrap_or(self.configured)
+    }
+
+    /// The values in this queen's file.
+    pub(crate) fn configured(&self) -> Values {
+        values(&self.configured)
+    }
+
+    /// Copies the replicated settings, and returns the ones in force.
+    pub(crate) fn refresh(&self, state: &State) -> Settings {
+        self.observed().stored = state.settings();
+        self.current()
+    }
+
+    /// Records what each voter has in its file; `None` for a voter that did not respond.
+    pub(crate) fn observe_voters<'a>(&self, voters: impl Iterator<Item = Option<&'a Values>>) {
+        let own = self.configured();
+        let margin: i32 = voters.map(|theirs| if theirs == Some(&own) { 1 } else { -1 }).sum();
+        self.observed().has_majority = margin > 0;
+    }
+
+    /// The settings that this queen should store if it is the leader of a cluster at `level`.
+    pub(crate) fn pending(&self, level: FeatureLevel) -> Option<Settings> {
+        let Observed { stored, has_majority } = *self.observed();
+        let is_due = stored.is_none_or(|stored| stored != self.configured && has_majority);
+        (level >= FeatureLevel::V2 && is_due).then_some(self.configured)
+    }
+
+    /// One phrase for each value in this queen's file that is not in force.
+    pub(crate) fn differences(&self) -> Vec<String> {
+        differences(&self.configured(), &values(&self.current()))
+    }
+
+    fn observed(&self) -> MutexGuard<'_, Observed> {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// One phrase for each key that has two different values.
+pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
+    let phrase = |(key, value)| {
+        expected.get(key).filter(|other| *other != value).map(|other| format!("{key} is {value} instead of {other}"))
+    };
+    actual.iter().filter_map(phrase).collect()
+}
+
+pub(crate) fn values(Settings { policy, limits, poison_limit }: &Settings) -> Values {
+    let Policy { heartbeat, lease_ttl, drift_percent, retention, dedupe_window } = *policy;
+    let Limits { graph_bytes, nodes, entry_bytes, result_bytes, frame_bytes } = *limits;
+    let all = [
+        ("lease.ttl", lease_ttl.to_string()),
+        ("lease.heartbeat", heartbeat.to_string()),
+        ("lease.drift_percent", drift_percent.to_string()),
+        ("limits.graph_bytes", Size(graph_bytes).to_string()),
+        ("limits.nodes", nodes.to_string()),
+        ("limits.entry_bytes", Size(entry_bytes.into()).to_string()),
+        ("limits.result_bytes", Size(result_bytes.into()).to_string()),
+        ("limits.frame_bytes", Size(frame_bytes.into()).to_string()),
+        ("retention.finished", retention.to_string()),
+        ("retention.dedupe_window", dedupe_window.to_string()),
+        ("scheduler.poison_limit", poison_limit.to_string()),
+    ];
+    all.map(|(key, value)| (key.to_owned(), value)).into()
+}

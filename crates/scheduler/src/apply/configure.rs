@@ -1,0 +1,24 @@
+//! `Configure`: replaces the replicated settings, and records how long leases under the old ones may last.
+
+use antfarm_planted::{Bug, planted};
+
+use super::step::Step;
+use crate::lease::LeaseTerms;
+use crate::outcome::Reply;
+use crate::settings::Settings;
+
+impl Step<'_> {
+    pub(super) fn configure(&mut self, settings: &Settings) -> Reply {
+        let core = &mut self.state.core;
+        let new = settings.policy.lease();
+        if let Some(old) = core.settings.replace(*settings).map(|old| old.policy.lease())
+            && old != new
+            && !planted(Bug::OldLeaseIgnored)
+        {
+            // A higher drift allowance corrects an assumption about the clocks, so it applies to old leases too.
+            let longest = LeaseTerms { ttl: old.ttl, drift_percent: old.drift_percent.max(new.drift_percent) };
+            core.lease_horizon = core.lease_horizon.max(core.elapsed.plus(longest.patience()));
+        }
+        Reply::Done
+    }
+}

@@ -1,0 +1,58 @@
+//! Replicated settings survive snapshots, and a shorter lease never cuts short one that was already granted.
+
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, Limits, Span, WallTime};
+use antfarm_scheduler::{Command, Entry, LoadError, Policy, Refusal, Settings, State};
+
+use crate::farm::Farm;
+
+fn configure(ttl_secs: u64) -> Command {
+    let policy = Policy { lease_ttl: Span::from_secs(ttl_secs), ..Policy::default() };
+    Command::Configure(Box::new(Settings { policy, limits: Limits::default(), poison_limit: 3 }))
+}
+
+fn farm(ttls: &[u64]) -> Farm {
+    let mut farm = Farm::new();
+    farm.one(Command::RaiseFeatureLevel { level: FeatureLevel::V2 }).expect("accepted");
+    for &ttl in ttls {
+        farm.one(configure(ttl)).expect("accepted");
+    }
+    farm
+}
+
+#[test]
+fn a_forager_is_lost_only_after_the_longest_lease_that_may_have_been_granted() {
+    for (ttls, wait_ms) in [(&[10][..], 10_100), (&[3, 10], 10_100), (&[30, 10], 30_300), (&[30, 20, 10], 30_300)] {
+        let mut farm = farm(ttls);
+        let forager = farm.forager("f", 1, &[]);
+        let is_lost = |farm: &Farm| farm.state.forager(forager).expect("registered").lost;
+        farm.elect();
+        farm.pass_and_work(Span(wait_ms));
+        assert!(!is_lost(&farm), "{ttls:?}");
+        farm.pass_and_work(Span(1));
+        assert!(is_lost(&farm), "{ttls:?}");
+    }
+}
+
+#[test]
+fn a_snapshot_keeps_the_settings_and_the_horizon() {
+    let farm = farm(&[30, 10]);
+    let loaded = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
+    assert_eq!(loaded.settings().map(|settings| settings.policy), Some(Policy::default()));
+    assert_eq!(loaded.lease_horizon(), farm.state.elapsed().plus(Span(30_300)));
+}
+
+#[test]
+fn settings_need_level_2() {
+    assert!(matches!(Farm::new().one(configure(10)), Err(Refusal::UpgradeRequired { .. })));
+}
+
+#[test]
+fn the_command_keeps_its_bytes() {
+    let policy =
+        Policy { heartbeat: Span(4), lease_ttl: Span(5), drift_percent: 6, retention: Span(7), dedupe_window: Span(8) };
+    let limits = Limits { graph_bytes: 9, nodes: 10, entry_bytes: 11, result_bytes: 12, frame_bytes: 13 };
+    let commands = vec![Command::Configure(Box::new(Settings { policy, limits, poison_limit: 14 }))];
+    let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
+    assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
+    assert_eq!(Entry::decode(&entry.encode()), Ok(entry));
+}

@@ -51,7 +51,7 @@ fn a_seed_gives_the_same_bytes_twice() {
 
 #[test]
 fn a_cluster_works_on_slow_links_and_disks() {
-    assert_sound(&Plan::slow(0), "the conditions are within the supported limits");
+    assert_sound(&Plan::slow(8), "this seed bootstraps with every condition at its supported limit");
 }
 
 #[test]

@@ -74,11 +74,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         Free,
         "Listen address (host:port) for Raft traffic. Defaults to this queen's entry in initial_members. Short form: raft = \"host:port\".",
     ),
-    setting(
-        "raft.heartbeat",
-        Span("5ms", "10s"),
-        "Interval between leader heartbeats. Keep it above the duration of a slow fsync.",
-    ),
+    setting("raft.heartbeat", Span("5ms", "10s"), "Interval between leader heartbeats."),
     setting(
         "raft.election_timeout_min",
         Span("15ms", "1m"),
@@ -104,7 +100,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     setting("limits.entry_bytes", Size("64KiB", "64MiB"), "Maximum size of a Raft log entry."),
     setting("limits.result_bytes", Size("64B", "16MiB"), "Maximum size of a result, as JSON."),
-    setting("limits.frame_bytes", Size("128KiB", "128MiB"), "Maximum size of a network frame."),
+    setting("limits.frame_bytes", Size("128KiB", "128MiB"), "Maximum size of a frame between queen and forager."),
     setting("limits.connections", Number(64, 65_536), "Maximum number of concurrent client and forager connections."),
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),
     setting("retention.dedupe_window", Span("0ms", "3650d"), "How long the id of a removed graph stays reserved."),

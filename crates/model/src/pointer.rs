@@ -1,10 +1,14 @@
 //! JSON pointers (RFC 6901) into JSON text, without a tree of values.
 
+mod index;
+
 use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
+
+pub use index::PointerIndex;
 
 /// Steps that a pointer may have.
 pub const MAX_STEPS: usize = 64;

@@ -1,5 +1,6 @@
 //! Arguments with results in the places of their references.
 
+use crate::pointer::PointerIndex;
 use crate::{Args, NodeNo, Reference, pointer};
 
 /// Where results come from.
@@ -9,6 +10,20 @@ pub trait Results {
 
     /// The result of an instance, as JSON text, if it has one. The index of a plain node is 0.
     fn result(&self, node: NodeNo, index: u32) -> Option<&str>;
+
+    /// An index of that result. Without one, following a pointer scans the whole result.
+    fn pointer_index(&self, _node: NodeNo, _index: u32) -> Option<&PointerIndex> {
+        None
+    }
+}
+
+/// The value that replaces a reference.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Referent<'a> {
+    /// A result or a part of one, as JSON text.
+    Text(&'a str),
+    /// The list of all results of an array node with this many instances. They have not been looked up.
+    List(u32),
 }
 
 /// Why arguments could not be rendered.
@@ -55,7 +70,10 @@ pub fn render(
     for (number, reference) in references.into_iter().enumerate() {
         let at = reference.at as usize;
         text.push(&json[done..at])?;
-        reference.render(number, results, &mut text)?;
+        match reference.resolve(number, results)? {
+            Referent::Text(value) => text.push(value)?,
+            Referent::List(count) => text.push_list(count, |index| reference.result(number, results, index))?,
+        }
         done = at + Reference::PLACEHOLDER.len();
     }
     text.push(&json[done..])?;
@@ -73,27 +91,34 @@ impl Reference {
     /// What stands in [`Args::json`] in the place of a reference.
     pub const PLACEHOLDER: &str = "null";
 
-    fn render(&self, number: usize, results: &impl Results, text: &mut Bounded) -> Result<(), RenderError> {
+    /// Looks up the value without copying it. `number` is the reference's position, which errors report.
+    pub fn resolve<'a>(&self, number: usize, results: &'a impl Results) -> Result<Referent<'a>, RenderError> {
         let node = self.of.node;
         let pointer = self.pointer.as_deref().unwrap_or_default();
         let missing = || RenderError::MissingPointer { reference: number, node, pointer: pointer.to_owned() };
-        let result = |index| {
-            let result = results.result(node, index);
-            result.ok_or(RenderError::MissingResult { reference: number, node, index })
+        let part = |index, pointer: &str| {
+            let json = self.result(number, results, index)?;
+            let indexed = if pointer.is_empty() { None } else { results.pointer_index(node, index) };
+            let found = indexed.map_or_else(|| pointer::find(json, pointer), |indexed| indexed.find(json, pointer));
+            found.map(Referent::Text).ok_or_else(missing)
         };
-        let part = |index, pointer| pointer::find(result(index)?, pointer).ok_or_else(missing);
         match (self.of.index, results.array(node)) {
-            (Some(index), _) => text.push(part(index, pointer)?),
-            (None, None) => text.push(part(0, pointer)?),
+            (Some(index), _) => part(index, pointer),
+            (None, None) => part(0, pointer),
             (None, Some(count)) => match pointer::split_first(pointer) {
-                None => text.push_list(count, result),
+                None => Ok(Referent::List(count)),
                 Some((step, rest)) => {
                     let index = pointer::index(&step).and_then(|index| u32::try_from(index).ok());
                     let index = index.filter(|index| *index < count).ok_or_else(missing)?;
-                    text.push(part(index, rest)?)
+                    part(index, rest)
                 }
             },
         }
+    }
+
+    fn result<'a>(&self, number: usize, results: &'a impl Results, index: u32) -> Result<&'a str, RenderError> {
+        let node = self.of.node;
+        results.result(node, index).ok_or(RenderError::MissingResult { reference: number, node, index })
     }
 }
 

@@ -18,14 +18,19 @@ mod raise_feature_level;
 mod register;
 mod remove_forager;
 mod remove_graph;
+mod resolve;
+mod schedule;
 mod standing;
 mod started;
 mod step;
 mod submit;
+mod successors;
 mod suspect;
+mod sweep;
 mod timers;
 mod tools;
 mod upload;
+mod work;
 
 use antfarm_model::{Elapsed, MemberId};
 
@@ -45,7 +50,8 @@ impl State {
     /// Applies the entry at `position`: total, deterministic, and the only thing that changes the state.
     ///
     /// An entry that was decided in another epoch than that of its term is refused as a whole. Otherwise the clocks
-    /// move first, then what has become due happens, then the commands in their order.
+    /// move first, then what has become due happens, then the commands in their order. From feature level 2 on,
+    /// consequences that exceed the work budget continue in later entries: see [`State::is_due`].
     ///
     /// A replica must call [`Entry::check_supported`] first.
     ///
@@ -62,7 +68,8 @@ impl State {
     /// As [`State::apply`].
     pub fn apply_drafted(&mut self, position: Position, entry: &Entry, drafts: &mut Drafts) -> Outcome {
         self.skip(position);
-        self.removed.clear();
+        drop(self.take_garbage());
+        self.last_work = 0;
         let written = self.epoch(position.term);
         if entry.epoch != written {
             let refusal = Refusal::StaleEpoch { decided: entry.epoch, written };
@@ -72,8 +79,12 @@ impl State {
         self.core.wall = self.core.wall.max(entry.wall);
         self.core.elapsed = self.core.elapsed.max(entry.elapsed.min(Elapsed::LAST));
         let mut step = Step::new(self, drafts);
+        step.begin_phase();
         step.fire_timers();
+        step.begin_phase();
         let answers = entry.commands.iter().map(|command| step.apply(command)).collect();
+        step.begin_phase();
+        step.run_backlog();
         let events = step.finish();
         #[cfg(checked_state)]
         self.check_after_apply();
@@ -129,6 +140,7 @@ impl Step<'_> {
             Command::End { forager, attempts, outcome } => self.end(*forager, attempts, outcome),
             Command::RaiseFeatureLevel { level } => Ok(self.raise_feature_level(*level)),
             Command::Configure(settings) => Ok(self.configure(settings)),
+            Command::SetWorkBudget { units } => Ok(self.set_work_budget(*units)),
             Command::RemoveForager { forager } => self.remove_forager(*forager),
         }
     }

@@ -7,7 +7,7 @@ use crate::memo::Memo;
 use crate::memory::{COUNTERS, allocated};
 
 /// Elements in a chunk.
-const CHUNK: usize = 256;
+pub(crate) const CHUNK: usize = 256;
 
 /// A vector whose copies share what neither of them changed since. Neighbours that are equal share a chunk as well, so
 /// that a million elements with which nothing has happened take as much as 256 of them, and their pointers.
@@ -103,6 +103,20 @@ impl<T: Clone + PartialEq> Chunked<T> {
             && before == last
         {
             *last = Arc::clone(before);
+        }
+    }
+
+    /// Appends `count` copies of an element. O(chunks).
+    pub(crate) fn push_copies(&mut self, element: &T, count: usize) {
+        let (start, end) = (self.len, self.len + count);
+        while self.len < end {
+            // Once a whole chunk holds only copies, the following ones share it.
+            if self.len.is_multiple_of(CHUNK) && self.len >= start + CHUNK && self.len + CHUNK <= end {
+                self.chunks.extend(self.chunks.last().cloned());
+                self.len += CHUNK;
+            } else {
+                self.push(element.clone());
+            }
         }
     }
 
@@ -204,6 +218,15 @@ mod tests {
         assert_eq!((copy.get(700), copy.len()), (Some(&700), 1_000));
         assert_eq!((numbers.get(700), numbers.len()), (Some(&0), 1_001));
         assert!(copy.iter().copied().eq(0..1_000));
+    }
+
+    #[test]
+    fn copies_are_appended_across_chunk_boundaries() {
+        for (before, count) in [(0, 0), (0, 1_024), (1, 1_023), (255, 900), (256, 257)] {
+            let mut numbers: Chunked<usize> = (0..before).collect();
+            numbers.push_copies(&7, count);
+            assert_eq!(numbers, (0..before).chain(std::iter::repeat_n(7, count)).collect());
+        }
     }
 
     #[test]

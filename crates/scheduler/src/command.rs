@@ -144,6 +144,11 @@ pub enum Command {
     /// Replaces the replicated settings. Needs feature level 2. If the lease terms change, the proposer must grant no
     /// lease under the old terms afterwards.
     Configure(Box<Settings>),
+    /// Lowers the work budget, so that simulations reach the backlog with small graphs. Needs feature level 2.
+    SetWorkBudget {
+        /// Clamped to between 1 and [`State::DEFAULT_WORK_BUDGET`](crate::State::DEFAULT_WORK_BUDGET).
+        units: u32,
+    },
 }
 
 impl Command {

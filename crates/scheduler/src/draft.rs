@@ -3,12 +3,14 @@
 //! What a draft holds follows from the bytes of the graph alone. So it makes no difference to what comes of a submission
 //! who has read the graph, and when: with a draft of the same bytes, apply only links what is ready.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use antfarm_model::{Graph, NodeNo};
 
 use crate::chunked::Chunked;
 use crate::command::GraphSource;
+use crate::garbage::Garbage;
 use crate::graph_record::{Counts, NodeProgress};
 use crate::index::Roots;
 use crate::instance::{Instance, InstanceState};
@@ -104,10 +106,20 @@ impl Content {
             }
             counts.add(state, unsettled);
             progress.push(NodeProgress { unresolved, unsettled, skipped: false });
-            (0..unsettled).for_each(|_| instances.push(Instance::new(state)));
+            instances.push_copies(&Instance::new(state), unsettled as usize);
         }
         let roots = Roots::of(&outline, &ready);
         Self { digest, outline, counts, progress, instances, ready, roots, later }
+    }
+
+    /// Makes all instances waiting, for a graph whose roots are too many for one entry. O(chunks).
+    pub(crate) fn withhold_roots(&mut self, garbage: &mut Garbage) {
+        let total = self.counts.total();
+        let prepared = (take(&mut self.instances), take(&mut self.ready), take(&mut self.roots), take(&mut self.later));
+        garbage.discard(self.shape().node_count(), prepared);
+        self.instances.push_copies(&Instance::new(InstanceState::Waiting), total as usize);
+        self.counts = Counts::default();
+        self.counts.add(InstanceState::Waiting, total);
     }
 
     /// What the graph says by itself.

@@ -35,7 +35,21 @@ pub struct Explanation {
 /// a bound.
 pub fn explain(state: &State, liveness: &Liveness, policy: &Policy, now: Now, id: InstanceId) -> Option<Explanation> {
     let (graph, instance) = state.instance(id)?;
-    let view = View { state, liveness, policy, now, graph, instance, id };
+    explanation(&View { state, liveness, policy, now, graph, instance, id })
+}
+
+/// Like [`explain`] for an instance that is waiting or skipped, and `None` for any other. Those two walk the dependencies,
+/// which can take long, so this works on a copy of the graph and needs no lock on the state.
+pub fn explain_dependencies(graph: &GraphRecord, now: Now, id: InstanceId) -> Option<Explanation> {
+    let applies = |one: &&Instance| matches!(graph.state_of(one), InstanceState::Waiting | InstanceState::Skipped);
+    let instance = graph.instance(id.node, id.index).filter(applies)?;
+    // Neither reason involves foragers or queues.
+    let (state, liveness, policy) = (&State::new(0), &Liveness::default(), &Policy::default());
+    explanation(&View { state, liveness, policy, now, graph, instance, id })
+}
+
+fn explanation(view: &View<'_>) -> Option<Explanation> {
+    let View { graph, instance, id, now, .. } = *view;
     let shown = graph.state_of(instance);
     let may_expire = !shown.is_final() && shown != InstanceState::NeedsDecision;
     let deadline = graph.shape().node(id.node)?.deadline.filter(|_| may_expire);

@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use antfarm_model::pointer::PointerIndex;
 use antfarm_model::{Elapsed, GraphNo, NodeNo, RenderError, Results, WallTime, render};
 use serde::{Deserialize, Serialize};
 
+use crate::backlog::Checkpoint;
 use crate::chunked::Chunked;
 use crate::instance::{Instance, InstanceState};
 use crate::instances::{InstanceId, Instances};
+use crate::result_index::ResultIndex;
 use crate::shape::Shape;
 
 /// The state of a graph, as people see it.
@@ -118,6 +121,8 @@ pub struct GraphRecord {
     pub(crate) counts: Counts,
     pub(crate) progress: Chunked<NodeProgress>,
     pub(crate) instances: Chunked<Instance>,
+    pub(crate) checkpoint: Checkpoint,
+    pub(crate) results: ResultIndex,
 }
 
 impl Results for GraphRecord {
@@ -127,6 +132,10 @@ impl Results for GraphRecord {
 
     fn result(&self, node: NodeNo, index: u32) -> Option<&str> {
         self.instance(node, index)?.result().map(AsRef::as_ref)
+    }
+
+    fn pointer_index(&self, node: NodeNo, index: u32) -> Option<&PointerIndex> {
+        self.results.pointers(node, index)
     }
 }
 

@@ -86,6 +86,7 @@ impl InFlight {
                 | Command::Drain { .. }
                 | Command::Undrain { .. }
                 | Command::RaiseFeatureLevel { .. }
+                | Command::SetWorkBudget { .. }
                 | Command::RemoveForager { .. }
                 | Command::Configure(_)
                 | Command::Started { .. }

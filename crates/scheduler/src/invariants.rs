@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use antfarm_model::{EffectClass, ForagerNo, ToolNo};
 
+use crate::garbage::Garbage;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord};
 use crate::index::{Index, Timers};
 use crate::instance::{Instance, InstanceState};
 use crate::instances::AttemptId;
+use crate::result_index::ResultIndex;
 use crate::state::{Core, State};
 
 /// States with fewer instances and attempts are checked in full after every apply.
@@ -31,11 +33,13 @@ impl State {
             open_attempts_have_open_states(graph);
             only_some_effects_overlap(graph);
             progress_is_true(graph);
+            results_are_indexed(graph);
             finished_graphs_are_finished(graph);
         }
         attempts_are_known_on_both_sides(core);
         foragers_keep_their_slots(core);
         tool_users_are_counted(core);
+        only_active_graphs_have_tasks(core);
         self.tools_are_known_for_a_reason();
         self.indexes_are_derived();
     }
@@ -65,9 +69,12 @@ impl State {
         assert_eq!(*graphs, derived.graphs, "the index of graphs is derived");
         assert_eq!(*holding, derived.holding, "who holds attempts of which graph is derived");
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");
-        assert_eq!(*ready, derived.ready, "the ready queues are derived");
+        let mut ready = ready.clone();
+        ready.advance(usize::MAX, &mut Garbage::default());
+        ready.settle();
+        assert_eq!(ready, derived.ready, "the ready queues are derived");
         assert_eq!(*free, derived.free, "the index of free slots is derived");
-        assert!(timers.covers(&derived.timers, self.core.wall, self.core.elapsed), "every timer that is needed is set");
+        assert!(timers.covers(&derived.timers, self.core.elapsed), "every timer that is needed is set");
         let of_foragers = |timers: &Timers| timers.of_foragers(self.core.elapsed).cloned().collect::<Vec<_>>();
         assert_eq!(of_foragers(timers), of_foragers(&derived.timers), "foragers have no timer that is not needed");
     }
@@ -161,4 +168,15 @@ fn tool_users_are_counted(core: &Core) {
         *users.get_mut(&tool.tool).expect("a tool that is used is known") += 1;
     }
     assert!(core.tools.values().map(|tool| tool.users).eq(users.into_values()), "the users of every tool are counted");
+}
+
+fn results_are_indexed(graph: &GraphRecord) {
+    assert!(graph.results == ResultIndex::of(&graph.shape, &graph.instances), "graph {}: result index", graph.no);
+}
+
+fn only_active_graphs_have_tasks(core: &Core) {
+    for (no, tasks) in &core.backlog.tasks {
+        let active = core.graphs.get(no).is_some_and(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
+        assert!(active && !tasks.is_empty(), "graph {no}: in the backlog with nothing to do");
+    }
 }

@@ -5,6 +5,7 @@
 //! What a forager should run follows from the state ([`State::forager`]); nothing is sent from here.
 
 mod apply;
+mod backlog;
 mod chunked;
 mod codec;
 mod command;
@@ -15,6 +16,7 @@ mod event;
 mod explain;
 mod feature_level;
 mod forager;
+mod garbage;
 mod graph_record;
 mod in_flight;
 mod index;
@@ -26,6 +28,7 @@ mod memo;
 mod memory;
 mod outcome;
 mod render;
+mod result_index;
 mod rows;
 mod settings;
 mod shape;
@@ -44,8 +47,9 @@ pub use decide::{Budget, Contact, Foreseen, Liveness, Now, Policy, decide, fores
 pub use draft::{Draft, Drafts};
 pub use entry::{Entry, Position};
 pub use event::Event;
-pub use explain::{Cause, Explanation, Obstacle, Reason, explain};
+pub use explain::{Cause, Explanation, Obstacle, Reason, explain, explain_dependencies};
 pub use forager::{Attempt, CancelReason, Forager, ForagerState};
+pub use garbage::Garbage;
 pub use graph_record::{Counts, GraphPhase, GraphRecord, GraphState};
 pub use in_flight::InFlight;
 pub use instance::{

@@ -55,7 +55,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let uploads: usize = parts.map(|part| allocated(COUNTERS + part.len())).sum();
     let names: usize = core.tombstones.iter().map(|(name, _)| of_text(name.as_str())).sum();
     let maps = core.tombstones.bytes() + of_map(&core.graphs) + of_map(&core.foragers) + of_map(&core.tools);
-    graphs + foragers + uploads + names + maps
+    graphs + foragers + uploads + names + maps + core.backlog.bytes()
 }
 
 fn of_forager(forager: &Forager) -> usize {
@@ -69,7 +69,7 @@ fn of_forager(forager: &Forager) -> usize {
 impl GraphRecord {
     /// The bytes that it takes. O(chunks) and what has changed since it was asked last.
     fn bytes(&self) -> usize {
-        let instances = self.instances.bytes(Instance::stories_bytes);
+        let instances = self.instances.bytes(Instance::stories_bytes) + self.results.bytes();
         of_shared::<Self>() + of_shared::<Shape>() + self.shape.bytes() + self.progress.bytes(|_| 0) + instances
     }
 }

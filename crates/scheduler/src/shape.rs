@@ -2,6 +2,7 @@
 
 mod builder;
 mod kind;
+mod lookups;
 mod outline;
 mod packed;
 mod spec;
@@ -14,7 +15,9 @@ use antfarm_model::{
 };
 use serde::{Deserialize, Serialize};
 
+pub(crate) use lookups::Scheduled;
 pub(crate) use outline::{Outline, QueueKey};
+pub(crate) use packed::Successor;
 pub use spec::NodeSpec;
 
 use crate::instances::Instances;
@@ -22,7 +25,8 @@ use crate::memo::Memo;
 use crate::memory::of_text;
 use crate::rows::{Rows, Texts};
 use kind::Kind;
-use packed::{PackedDependency, PackedReference, Successor, Which};
+use lookups::Lookups;
+use packed::{PackedDependency, PackedReference, Which};
 
 /// A tool as a graph uses it: later changes of the manifest do not touch the graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +89,7 @@ pub struct Shape {
     successors: Rows<Successor>,
     dependencies: Vec<u32>,
     by_name: Vec<NodeNo>,
+    lookups: Lookups,
     digest: Memo<[u8; 32]>,
 }
 
@@ -152,11 +157,6 @@ impl Shape {
     /// The nodes of a kind that has a deadline.
     pub(crate) fn with_deadline(&self, kind: u32) -> &[NodeNo] {
         self.with_deadline.get(kind as usize)
-    }
-
-    /// Whether a node is pinned to that forager. O(kinds of nodes).
-    pub(crate) fn pins(&self, forager: &Name) -> bool {
-        self.kinds.iter().any(|kind| kind.pin.as_ref() == Some(forager))
     }
 
     /// Every tool of the graph, once.
@@ -251,6 +251,7 @@ impl Shape {
             + self.names.bytes()
             + self.args.bytes()
             + lists
+            + self.lookups.bytes()
             + pointers
             + columns * size_of::<u32>()
             + self.kinds.capacity() * size_of::<Kind>()

@@ -11,6 +11,7 @@ use antfarm_model::{
 };
 use antfarm_planted::{Bug, planted};
 
+use crate::backlog::{BacklogRecord, Checkpoint};
 use crate::chunked::Chunked;
 use crate::codec::{self, CodecError};
 use crate::entry::Position;
@@ -19,6 +20,7 @@ use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
 use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
 use crate::memory;
+use crate::result_index::ResultIndex;
 use crate::settings::Settings;
 use crate::shape::{Shape, ToolUse};
 use crate::state::{Core, State, Tombstone, ToolRecord, Upload};
@@ -93,6 +95,7 @@ pub(crate) enum Record {
         settings: Settings,
         lease_horizon: Elapsed,
     },
+    Backlog(BacklogRecord),
 }
 
 #[derive(Debug)]
@@ -140,7 +143,7 @@ impl Snapshot {
 
 fn records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
     let graphs = core.graphs.values().flat_map(|graph| graph_records(graph));
-    records_before_graphs(core).chain(graphs).chain(std::iter::once(Record::End))
+    records_before_graphs(core).chain(graphs).chain(BacklogRecord::all(core).map(Record::Backlog)).chain([Record::End])
 }
 
 fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
@@ -328,6 +331,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             let graph = complete_graph(core, partial.take()?)?;
             core.graphs.insert(graph.no, Arc::new(graph));
         }
+        Record::Backlog(record) => record.load(core)?,
         Record::End => {}
     }
     Some(())
@@ -354,6 +358,8 @@ fn complete_graph(core: &Core, partial: Partial) -> Option<GraphRecord> {
         digest: head.digest,
         phase: head.phase,
         stopped_by: head.stopped_by,
+        checkpoint: Checkpoint::default(),
+        results: ResultIndex::of(&shape, &instances),
         shape: Arc::new(shape),
         counts: head.counts,
         progress,

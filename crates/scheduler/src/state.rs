@@ -8,8 +8,10 @@ use antfarm_model::{
     WallTime,
 };
 
+use crate::backlog::Backlog;
 use crate::entry::Position;
 use crate::forager::Forager;
+use crate::garbage::Garbage;
 use crate::graph_record::GraphRecord;
 use crate::index::Index;
 use crate::instance::Instance;
@@ -69,6 +71,7 @@ pub(crate) struct Core {
     pub(crate) tools: BTreeMap<ToolNo, ToolRecord>,
     pub(crate) foragers: BTreeMap<ForagerNo, Arc<Forager>>,
     pub(crate) graphs: BTreeMap<GraphNo, Arc<GraphRecord>>,
+    pub(crate) backlog: Backlog,
     pub(crate) uploads: BTreeMap<u64, Upload>,
     pub(crate) tombstones: SharedMap<Name, Tombstone>,
     /// Members that were removed. An id is never used again.
@@ -93,6 +96,7 @@ impl Core {
             tools: BTreeMap::new(),
             foragers: BTreeMap::new(),
             graphs: BTreeMap::new(),
+            backlog: Backlog::default(),
             uploads: BTreeMap::new(),
             tombstones: SharedMap::default(),
             removed_members: BTreeSet::new(),
@@ -107,6 +111,8 @@ pub struct State {
     pub(crate) index: Index,
     /// Graphs that the last entry removed: no part of the state any more.
     pub(crate) removed: Vec<Arc<GraphRecord>>,
+    pub(crate) garbage: Garbage,
+    pub(crate) last_work: u64,
 }
 
 impl State {
@@ -125,7 +131,7 @@ impl State {
 
     pub(crate) fn from_core(core: Core) -> Self {
         let index = Index::rebuild(&core);
-        Self { core, index, removed: Vec::new() }
+        Self { core, index, removed: Vec::new(), garbage: Garbage::default(), last_work: 0 }
     }
 
     /// The bytes of memory that the indexes take, which are not part of a snapshot. O(graphs).
@@ -193,9 +199,9 @@ impl State {
         self.core.elapsed
     }
 
-    /// Whether something is due by these clocks, so that an entry should be proposed even without commands.
+    /// Whether a timer is due by these clocks or work is left over, so that an entry is needed even without commands.
     pub fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
-        self.index.timers.is_due(wall, elapsed)
+        self.index.timers.is_due(wall, elapsed) || self.has_backlog() || self.index.ready.is_moving()
     }
 
     /// The graph with that number.

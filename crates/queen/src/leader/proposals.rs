@@ -181,6 +181,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::Drain { .. }
         | Command::Undrain { .. }
         | Command::RaiseFeatureLevel { .. }
+        | Command::SetWorkBudget { .. }
         | Command::RemoveForager { .. }
         | Command::Configure(_)
         | Command::Suspect { .. }

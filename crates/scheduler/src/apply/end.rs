@@ -23,13 +23,18 @@ impl Step<'_> {
         let irrevocable = shape.is_irrevocable(attempts.instances.node);
         let succeeded = matches!(outcome, AttemptOutcome::Succeeded { .. });
         let is_awaited_singly = shape.has_successors_of_one(attempts.instances.node);
+        let deadline = shape.pin_and_deadline(attempts.instances.node).1;
+        let overdue = self.is_budgeted() && deadline.is_some_and(|deadline| deadline <= self.wall());
         let mut any = false;
         let mut left = *attempts;
         while left.instances.len > 0 {
             // A success is the same for all that are alike, unless it decides what waits for one of them, which may decide
             // about the next; any other end is judged one by one.
-            let alike = if succeeded && !is_awaited_singly { self.alike(&left, forager) } else { 1 };
+            let alike = if succeeded && !is_awaited_singly && !overdue { self.alike(&left, forager) } else { 1 };
             let run = Attempts { instances: left.instances.take_first(alike), ..left };
+            if overdue && self.state.holder(&run.first()) == Some(forager) {
+                self.expire(&run.instances); // a late result must not overtake an expiry that waits for budget
+            }
             any |= self.end_alike(run, forager, outcome, irrevocable)
                 || ((irrevocable || planted(Bug::LateResultTaken)) && self.take_late(run.first(), forager, outcome));
         }

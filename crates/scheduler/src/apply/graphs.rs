@@ -3,6 +3,7 @@
 use antfarm_model::GraphNo;
 
 use super::step::Step;
+use super::work::cost;
 use crate::event::Event;
 use crate::forager::CancelReason;
 use crate::graph_record::{GraphPhase, GraphState};
@@ -19,9 +20,10 @@ impl Step<'_> {
         }
         record.phase = GraphPhase::Stopped(fate);
         record.stopped_by = by;
-        self.state.index.ready.remove(graph);
+        self.drop_pending_work(graph);
         let open: Vec<_> = self.state.open_attempts(graph).map(|(id, forager)| (*id, forager)).collect();
         for (id, forager) in open {
+            self.charge(cost::TRANSITION);
             self.cancel_attempt(id, forager, CancelReason::GraphStopped);
             let irrevocable = self.shape(graph).is_some_and(|shape| shape.is_irrevocable(id.instance.node));
             let running = self.instance(id.instance).is_some_and(|instance| !instance.state.is_final());
@@ -31,6 +33,14 @@ impl Step<'_> {
         }
         self.tell(Event::Graph { graph, state: fate, finished: false });
         self.finish_graph(graph);
+    }
+
+    fn drop_pending_work(&mut self, graph: GraphNo) {
+        self.state.index.ready.remove(graph);
+        self.state.index.timers.forget_schedule(&self.state.core.graphs[&graph]);
+        if let Some(tasks) = self.state.core.backlog.tasks.remove(&graph) {
+            self.state.garbage.discard(tasks.len(), tasks);
+        }
     }
 
     /// Notes the end of a graph when nothing more happens to any of its instances.
@@ -50,7 +60,7 @@ impl Step<'_> {
         let Some(record) = self.graph_mut(graph) else { return };
         record.phase = GraphPhase::Stopped(fate);
         record.finished_at = Some((wall, elapsed));
-        self.state.index.ready.remove(graph);
+        self.drop_pending_work(graph);
         self.state.index.finished.insert((elapsed, graph));
         self.tell(Event::Graph { graph, state: fate, finished: true });
     }

@@ -1,13 +1,31 @@
 //! `RaiseFeatureLevel`: enables the formats and rules of a newer level from this command on.
 
+use std::sync::Arc;
+
 use antfarm_model::FeatureLevel;
 
 use super::step::Step;
+use crate::backlog::Checkpoint;
 use crate::outcome::Reply;
 
 impl Step<'_> {
     pub(super) fn raise_feature_level(&mut self, level: FeatureLevel) -> Reply {
+        let was_budgeted = self.is_budgeted();
         self.state.core.feature_level = self.state.core.feature_level.max(level);
+        if self.is_budgeted() && !was_budgeted {
+            self.reset_checkpoints();
+            self.begin_phase();
+        }
         Reply::Done
+    }
+
+    /// Level 1 does not store checkpoints, so a replica that loaded a snapshot has other ones.
+    fn reset_checkpoints(&mut self) {
+        let timers = &mut self.state.index.timers;
+        for graph in self.state.core.graphs.values_mut().filter(|graph| graph.checkpoint != Checkpoint::default()) {
+            timers.forget_schedule(graph);
+            Arc::make_mut(graph).checkpoint = Checkpoint::default();
+            timers.set_schedule(graph);
+        }
     }
 }

@@ -23,9 +23,6 @@ impl Step<'_> {
             }
             self.drop_tool_without_reason(tool.tool);
         }
-        for (kind, deadline) in record.shape().deadlines() {
-            self.state.index.timers.forget_wall(deadline, Timer::Deadline(graph, kind));
-        }
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
         self.state.index.graphs.remove(&id);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, Incarnation, WallTime};
 use antfarm_planted::{Bug, noise, planted};
 
+use super::work::{Work, cost};
 use crate::draft::Drafts;
 use crate::event::Event;
 use crate::forager::{Attempt, CancelReason, Forager};
@@ -21,6 +22,7 @@ use crate::state::State;
 pub(super) struct Step<'a> {
     pub(super) state: &'a mut State,
     pub(super) drafts: &'a mut Drafts,
+    pub(super) work: Work,
     events: Vec<Event>,
     /// Foragers whose indexes are brought up to date at the end.
     changed: BTreeSet<ForagerNo>,
@@ -28,16 +30,18 @@ pub(super) struct Step<'a> {
 
 impl<'a> Step<'a> {
     pub(super) fn new(state: &'a mut State, drafts: &'a mut Drafts) -> Self {
-        Self { state, drafts, events: Vec::new(), changed: BTreeSet::new() }
+        Self { state, drafts, work: Work::default(), events: Vec::new(), changed: BTreeSet::new() }
     }
 
     /// Brings the indexes up to date that only decisions and dispatch look at.
     pub(super) fn finish(self) -> Vec<Event> {
-        let State { core, index, .. } = self.state;
+        let State { core, index, garbage, last_work, .. } = self.state;
+        *last_work = self.work.spent;
         for forager in self.changed.iter().filter_map(|forager| core.foragers.get(forager)) {
             index.free.refresh(forager);
             index.changed.touch(forager.no, core.applied.index);
         }
+        index.ready.advance((core.backlog.budget as usize).div_ceil(cost::MOVE), garbage);
         index.ready.settle();
         self.events
     }

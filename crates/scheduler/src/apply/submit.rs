@@ -6,14 +6,16 @@ use antfarm_model::{GraphNo, Name};
 
 use super::Answer;
 use super::step::Step;
+use super::work::cost;
+use crate::backlog::{Checkpoint, Task};
 use crate::command::GraphSource;
 use crate::draft::{Content, Draft};
 use crate::event::Event;
 use crate::graph_record::{GraphPhase, GraphRecord, GraphState};
-use crate::index::Timer;
 use crate::instance::InstanceState;
 use crate::instances::Instances;
 use crate::outcome::{Refusal, Reply};
+use crate::result_index::ResultIndex;
 use crate::shape::ToolUse;
 use crate::state::State;
 
@@ -24,10 +26,20 @@ impl Step<'_> {
             GraphSource::Uploaded { upload, parts } => self.take_upload(*upload, *parts)?,
         };
         let content = self.drafts.take(&parts).unwrap_or_else(|| Draft::read(parts)).into_content()?;
+        if let Some(answer) = self.find_duplicate(&content).transpose() {
+            self.state.garbage.discard(content.shape().node_count(), content);
+            return answer;
+        }
+        let graph = self.insert_graph(content)?;
+        Ok(Reply::Submitted { graph, new: true })
+    }
+
+    /// Returns `None` if the graph's id is free.
+    fn find_duplicate(&self, content: &Content) -> Result<Option<Reply>, Refusal> {
         let id = &content.shape().graph().id;
         if let Some(existing) = self.state.graph_named(id.as_str()) {
             return if existing.digest == content.digest {
-                Ok(Reply::Submitted { graph: existing.no, new: false })
+                Ok(Some(Reply::Submitted { graph: existing.no, new: false }))
             } else {
                 Err(Refusal::GraphConflict(id.clone()))
             };
@@ -35,8 +47,7 @@ impl Step<'_> {
         if self.state.is_taken(id) {
             return Err(Refusal::IdTaken(id.clone()));
         }
-        let graph = self.insert_graph(content)?;
-        Ok(Reply::Submitted { graph, new: true })
+        Ok(None)
     }
 
     fn take_upload(&mut self, upload: u64, parts: u32) -> Result<Vec<Arc<[u8]>>, Refusal> {
@@ -44,8 +55,14 @@ impl Step<'_> {
         kept.whole(parts).ok_or(Refusal::UploadIncomplete)
     }
 
-    /// Links a graph that was read: O(tools, kinds of nodes) and, to tell of them, the nodes that are ready at once.
-    fn insert_graph(&mut self, content: Content) -> Result<GraphNo, Refusal> {
+    /// Links a graph that was read. If its roots exceed the budget, a task makes them ready.
+    fn insert_graph(&mut self, mut content: Content) -> Result<GraphNo, Refusal> {
+        let units =
+            (content.ready.len() + content.later.len()) * cost::EVENT + content.roots.bucket_count() * cost::MOVE;
+        let at_once = self.can_afford(units);
+        if !at_once {
+            content.withhold_roots(&mut self.state.garbage);
+        }
         let Content { digest, outline, counts, progress, instances, ready, roots, later } = content;
         let state = &mut *self.state;
         let shape = Arc::new(outline.using(|name| state.tool_use(name)).map_err(Refusal::UnknownTools)?);
@@ -55,9 +72,6 @@ impl Step<'_> {
             if let Some(record) = state.core.tools.get_mut(&tool.tool) {
                 record.users += 1;
             }
-        }
-        for (kind, deadline) in shape.deadlines() {
-            state.index.timers.at_wall(deadline, Timer::Deadline(no, kind));
         }
         state.index.graphs.insert(shape.graph().id.clone(), no);
         state.index.ready.add_roots(no, &shape, roots);
@@ -72,7 +86,10 @@ impl Step<'_> {
             progress,
             instances,
             shape: Arc::clone(&shape),
+            checkpoint: Checkpoint::default(),
+            results: ResultIndex::default(),
         };
+        state.index.timers.set_schedule(&record);
         state.core.graphs.insert(no, Arc::new(record));
         self.tell(Event::Graph { graph: no, state: GraphState::Running, finished: false });
         for node in ready {
@@ -80,8 +97,13 @@ impl Step<'_> {
             let (from, state) = (InstanceState::Waiting, InstanceState::Ready);
             self.tell(Event::Instances { instances, from, state, attempt: None });
         }
+        if at_once {
+            self.charge(units);
+        } else {
+            self.spawn(no, [Some(Task::Roots { next: 0 })]);
+        }
         for node in later {
-            self.resolve_node(no, node);
+            self.resolve_node(no, &shape, node);
         }
         Ok(no)
     }

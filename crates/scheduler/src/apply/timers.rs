@@ -1,30 +1,33 @@
 //! What happens by itself when its time has come.
 
-use antfarm_model::{GraphNo, NodeNo};
+use antfarm_model::GraphNo;
 
 use super::step::Step;
+use super::work::cost;
 use crate::forager::CancelReason;
 use crate::graph_record::GraphPhase;
 use crate::index::Timer;
 use crate::instance::InstanceState;
-use crate::instances::{InstanceId, Instances};
+use crate::instances::InstanceId;
 
 impl Step<'_> {
-    /// Fires everything that is due. All of it: a replica that was loaded from a snapshot may hold timers that others
-    /// have fired before, and a bound would then part them.
+    /// Fires what is due. Schedules and backoffs, whose number grows with the graphs, wait once the budget is spent.
+    ///
+    /// Replicas can hold different stale timers, so only a timer that has an effect may be charged.
     pub(super) fn fire_timers(&mut self) {
         let (wall, elapsed) = (self.wall(), self.elapsed());
-        while let Some(timer) = self.state.index.timers.take_due(wall, elapsed) {
+        loop {
+            let within_budget = self.can_afford(1);
+            let Some(timer) = self.state.index.timers.take_due(wall, elapsed, within_budget) else { return };
             self.fire(timer);
         }
     }
 
     fn fire(&mut self, timer: Timer) {
         match timer {
-            Timer::Deadline(graph, kind) => self.fire_deadline(graph, kind),
-            Timer::NotBefore(graph, node) if self.is_active(graph) => self.resolve_node(graph, node),
+            Timer::Deadline(graph) | Timer::NotBefore(graph) => self.fire_schedule(graph),
             Timer::Hold(id) if self.is_active(id.graph) => self.fire_hold(id),
-            Timer::NotBefore(..) | Timer::Hold(_) => {}
+            Timer::Hold(_) => {}
             Timer::Timeout(id) => {
                 if let Some(forager) = self.state.holder(&id) {
                     self.cancel_attempt(id, forager, CancelReason::Timeout);
@@ -48,26 +51,13 @@ impl Step<'_> {
         }
     }
 
-    fn fire_deadline(&mut self, graph: GraphNo, kind: u32) {
-        let Some(shape) = self.shape(graph) else { return };
-        let all = |node: &NodeNo| Instances { graph, node: *node, start: 0, len: shape.instances(*node) };
-        for id in shape.with_deadline(kind).iter().flat_map(|node| all(node).iter()) {
-            if !self.is_active(graph) {
-                return;
-            }
-            // Whose fate is unknown has no deadline any more: somebody decides.
-            if self.instance(id).is_some_and(|instance| instance.state != InstanceState::NeedsDecision) {
-                self.expire(id);
-            }
-        }
-    }
-
     fn fire_hold(&mut self, id: InstanceId) {
         let now = self.elapsed();
         let due = self.instance(id).is_some_and(|held| {
             held.state == InstanceState::Waiting && held.held_until.is_some_and(|until| until <= now)
         });
         if due {
+            self.charge(cost::MOVE);
             self.set(id, InstanceState::Ready, None);
         }
     }

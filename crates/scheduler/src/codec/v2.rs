@@ -1,5 +1,7 @@
 //! Format version 2: the commands and snapshot records that feature level 2 adds. New variants go at the end.
 
+mod backlog;
+
 use antfarm_model::{FeatureLevel, Limits};
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +28,7 @@ enum CommandV2 {
     RaiseFeatureLevel { level: u16 },
     RemoveForager { forager: u32 },
     Configure(Box<SettingsV2>),
+    SetWorkBudget { units: u32 },
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -35,6 +38,7 @@ impl Frozen<Command> for CommandV2 {
             Command::RaiseFeatureLevel { level } => Self::RaiseFeatureLevel { level: level.0 },
             Command::RemoveForager { forager } => Self::RemoveForager { forager: forager.0 },
             Command::Configure(settings) => Self::Configure(Frozen::freeze(settings)),
+            Command::SetWorkBudget { units } => Self::SetWorkBudget { units: *units },
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -43,6 +47,7 @@ impl Frozen<Command> for CommandV2 {
         match self {
             Self::V1(older) => older.thaw(),
             Self::RaiseFeatureLevel { level } => Command::RaiseFeatureLevel { level: FeatureLevel(level) },
+            Self::SetWorkBudget { units } => Command::SetWorkBudget { units },
             Self::RemoveForager { forager } => Command::RemoveForager { forager: forager.thaw() },
             Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
         }
@@ -53,6 +58,7 @@ impl Frozen<Command> for CommandV2 {
 pub(super) enum RecordV2 {
     FeatureLevel(u16),
     Settings { settings: SettingsV2, lease_horizon: u64 },
+    Backlog(backlog::BacklogRecordV2),
 }
 
 impl RecordV2 {
@@ -64,12 +70,14 @@ impl RecordV2 {
             Record::Settings { settings, lease_horizon } => {
                 Self::Settings { settings: Frozen::freeze(settings), lease_horizon: lease_horizon.0 }
             }
+            Record::Backlog(record) => Self::Backlog(Frozen::freeze(record)),
             _ => return None,
         })
     }
 
     pub(super) fn thaw(self) -> Record {
         match self {
+            Self::Backlog(record) => Record::Backlog(record.thaw()),
             Self::FeatureLevel(level) => Record::FeatureLevel(FeatureLevel(level)),
             Self::Settings { settings, lease_horizon } => {
                 Record::Settings { settings: settings.thaw(), lease_horizon: lease_horizon.thaw() }

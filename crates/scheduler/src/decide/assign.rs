@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::iter::Peekable;
 
-use antfarm_model::{CostClass, ForagerNo, Incarnation, NodeNo, ToolNo};
+use antfarm_model::{CostClass, ForagerNo, GraphNo, Incarnation, NodeNo, Span, ToolNo};
 
 use super::{Liveness, Now};
 use crate::command::Command;
@@ -114,7 +114,9 @@ impl<'a> Queue<'a> {
     fn let_one_in(&mut self, placement: &Placement<'a>) {
         let lane = self.behind.next().map(|(_, lane)| lane);
         let Some(lane) = lane.filter(|lane| placement.could_place(self.class, lane)) else { return };
-        let all = self.waiting(self.state.index.ready.walk(self.class, lane));
+        // Seeks past overdue instances, which stay in the lane until their expiry is applied.
+        let in_time = self.now.wall.plus(Span(1));
+        let all = self.waiting(self.state.index.ready.walk_from(self.class, lane, in_time, GraphNo(0), NodeNo(0)));
         self.lanes.push((lane, all));
         self.enter(self.lanes.len() - 1);
     }
@@ -388,7 +390,7 @@ fn more_than_open(in_flight: &InFlight, freed: &BTreeMap<ForagerNo, [u32; CLASSE
 pub(super) struct Runs {
     instances: usize,
     /// By forager and node the run that can grow: its place in `all`.
-    open: BTreeMap<(ForagerNo, antfarm_model::GraphNo, NodeNo), usize>,
+    open: BTreeMap<(ForagerNo, GraphNo, NodeNo), usize>,
     /// The runs, with the number of their last instance.
     all: Vec<(usize, ForagerNo, Instances)>,
 }

@@ -24,6 +24,9 @@ const MAX_GRAPH_BYTES: usize = 4_096;
 /// Instances that one entry's guesses may assign.
 const MAX_INSTANCES: usize = 256;
 
+/// Edges that one entry's guesses may follow.
+const MAX_EDGES: usize = 4_096;
+
 /// Ready instances of a lane that are looked at for one that nobody has assigned yet.
 const MAX_ASSIGNED: usize = 64;
 
@@ -44,7 +47,7 @@ struct Becoming {
 }
 
 /// What can be assigned of what `commands` make ready. They are those of an entry of the number `proposal`, noted in
-/// `in_flight` already. O(bytes of small graphs + successors of what ends), with O(log n) for each.
+/// `in_flight` already. O(bytes of small graphs + ends + `MAX_EDGES`), with O(log n) for each.
 pub fn foresee(
     state: &State,
     in_flight: &InFlight,
@@ -103,13 +106,17 @@ fn released(state: &State, commands: &[&Command]) -> Vec<Becoming> {
     let mut becoming = Vec::new();
     let mut settled: BTreeMap<(GraphNo, NodeNo), u32> = BTreeMap::new();
     let mut resolved: BTreeMap<(GraphNo, NodeNo), u32> = BTreeMap::new();
+    let mut edges_left = MAX_EDGES;
     for (graph, id) in succeeded(state, commands) {
         let shape = graph.shape();
         let settled = settled.entry((id.graph, id.node)).or_default();
         *settled += 1;
         let all_are = graph.progress(id.node).is_some_and(|progress| progress.unsettled == *settled);
         let of_all = if all_are { shape.successors_of_all(id.node) } else { &[] };
-        for successor in of_all.iter().chain(shape.successors_of_one(id.node, id.index)) {
+        let of_one = shape.successors_of_one(id.node, id.index);
+        let Some(left) = edges_left.checked_sub(of_all.len() + of_one.len()) else { continue };
+        edges_left = left;
+        for successor in of_all.iter().chain(of_one) {
             let resolved = resolved.entry((id.graph, successor.node)).or_default();
             *resolved += 1;
             let progress = graph.progress(successor.node);
@@ -129,7 +136,8 @@ fn succeeded<'a>(state: &'a State, commands: &'a [&Command]) -> impl Iterator<It
         };
         let graph = state.graph(attempts.instances.graph)?;
         let matters = graph.phase == GraphPhase::Running && graph.shape().has_successors(attempts.instances.node);
-        matters.then_some((graph, *forager, attempts))
+        let is_behind = state.core.backlog.tasks.contains_key(&graph.no);
+        (matters && !is_behind).then_some((graph, *forager, attempts))
     });
     ends.flat_map(move |(graph, forager, attempts)| {
         let accepted = attempts.iter().filter(move |id| state.holder(id) == Some(forager));

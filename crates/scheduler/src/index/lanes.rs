@@ -33,7 +33,7 @@ pub(crate) struct Head {
 pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
 
 /// The lanes of a class that hold something.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Lanes {
     all: BTreeMap<Lane, Waiting>,
     /// The first instance of each lane, as of the last time that everything was brought up to date.
@@ -43,7 +43,7 @@ pub(super) struct Lanes {
 }
 
 /// What waits in a lane.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 struct Waiting {
     buckets: Buckets,
     /// Where the lane stands in the order.
@@ -94,6 +94,6 @@ impl Lanes {
 
 fn first_of(buckets: &Buckets) -> Option<Head> {
     let ((deadline, graph), bucket) = buckets.first_key_value()?;
-    let ((node, index), _) = bucket.first_key_value()?;
+    let ((node, index), _) = bucket.runs.first_key_value()?;
     Some(Head { deadline: *deadline, instance: InstanceId { graph: *graph, node: *node, index: *index } })
 }

@@ -4,6 +4,8 @@
 //! deadline of each graph, and a bucket holds runs of indices; so a graph is paused or stopped by moving few buckets,
 //! and an array of a million instances is one run.
 
+mod moves;
+
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -16,24 +18,34 @@ use crate::instance::InstanceState;
 use crate::instances::{InstanceId, Instances};
 use crate::memory::{of_map, of_set};
 use crate::shape::Shape;
+use moves::Move;
 
 const CLASSES: usize = CostClass::ALL.len();
 pub(super) const NEVER: WallTime = WallTime(u64::MAX);
 
 /// Runs of indices: `(node, start) → length`.
-pub(super) type Bucket = BTreeMap<(NodeNo, u32), u32>;
+type Runs = BTreeMap<(NodeNo, u32), u32>;
 pub(super) type BucketKey = (usize, Lane, WallTime);
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Bucket {
+    pub(super) runs: Runs,
+    /// The number of instances in all runs.
+    pub(super) size: u64,
+}
 
 /// Before all others of a graph.
 const FIRST_KEY: BucketKey = (0, Lane { tool: ToolNo(0), pin: None }, WallTime(0));
 
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ReadyQueues {
     classes: [Lanes; CLASSES],
     counts: [u64; CLASSES],
     /// Where what is ready of each graph is. One set for all of them: most graphs have one place in it, or few.
     of_graph: BTreeSet<(GraphNo, BucketKey)>,
-    paused: BTreeMap<GraphNo, BTreeMap<BucketKey, Bucket>>,
+    /// Buckets that are in no lane, for each graph that is paused or has not finished moving since.
+    parked: BTreeMap<GraphNo, BTreeMap<BucketKey, Bucket>>,
+    moves: BTreeMap<GraphNo, Move>,
 }
 
 fn key_of(shape: &Shape, node: NodeNo) -> BucketKey {
@@ -41,12 +53,16 @@ fn key_of(shape: &Shape, node: NodeNo) -> BucketKey {
     (shape.tool(node).class.index(), Lane::of(shape, node), deadline.unwrap_or(NEVER))
 }
 
-fn size(bucket: &Bucket) -> u64 {
-    bucket.values().map(|len| u64::from(*len)).sum()
+impl Bucket {
+    fn take(&mut self, instances: &Instances) -> bool {
+        let taken = take_run(&mut self.runs, instances);
+        self.size -= if taken { u64::from(instances.len) } else { 0 };
+        taken
+    }
 }
 
 impl ReadyQueues {
-    /// The number of ready instances of a class, without those of paused graphs.
+    /// The number of ready instances of a class, without those of paused graphs. It lags while buckets are moving.
     pub(crate) fn count(&self, class: CostClass) -> u64 {
         self.counts[class.index()]
     }
@@ -55,7 +71,7 @@ impl ReadyQueues {
     pub(crate) fn add(&mut self, shape: &Shape, instances: Instances) {
         let key = key_of(shape, instances.node);
         let graph = instances.graph;
-        let bucket = if let Some(buckets) = self.paused.get_mut(&graph) {
+        let bucket = if let Some(buckets) = self.parking_for(graph, &key) {
             buckets.entry(key).or_default()
         } else {
             let (class, lane, deadline) = &key;
@@ -64,61 +80,51 @@ impl ReadyQueues {
                 Entry::Occupied(bucket) => bucket.into_mut(),
                 Entry::Vacant(place) => {
                     self.of_graph.insert((graph, key));
-                    place.insert(Bucket::new())
+                    place.insert(Bucket::default())
                 }
             }
         };
-        insert_run(bucket, (instances.node, instances.start), instances.len);
+        bucket.size += u64::from(instances.len);
+        if instances.len == shape.instances(instances.node) {
+            bucket.runs.insert((instances.node, 0), instances.len); // a whole node has no runs to join
+        } else {
+            insert_run(&mut bucket.runs, (instances.node, instances.start), instances.len);
+        }
     }
 
     /// Takes out instances, if they are there: those of a stopped graph are not.
     pub(crate) fn take(&mut self, shape: &Shape, instances: &Instances) {
         let (graph, key) = (instances.graph, key_of(shape, instances.node));
-        if let Some(buckets) = self.paused.get_mut(&graph) {
+        if let Some(buckets) = self.parking_for(graph, &key) {
             let Entry::Occupied(mut bucket) = buckets.entry(key) else { return };
-            take_run(bucket.get_mut(), instances);
-            if bucket.get().is_empty() {
+            bucket.get_mut().take(instances);
+            if bucket.get().size == 0 {
                 bucket.remove();
             }
             return;
         }
         let (class, lane, deadline) = &key;
         let Entry::Occupied(mut bucket) = self.classes[*class].change(lane).entry((*deadline, graph)) else { return };
-        if take_run(bucket.get_mut(), instances) {
+        if bucket.get_mut().take(instances) {
             self.counts[*class] -= u64::from(instances.len);
         }
-        if bucket.get().is_empty() {
+        if bucket.get().size == 0 {
             bucket.remove();
             self.of_graph.remove(&(graph, key));
         }
     }
 
-    /// Sets the ready instances of a graph aside.
-    pub(crate) fn pause(&mut self, graph: GraphNo) {
-        let detached = self.detach_all(graph);
-        self.paused.insert(graph, detached);
+    /// The graph's parked buckets, if the bucket with this key is or belongs among them.
+    fn parking_for(&mut self, graph: GraphNo, key: &BucketKey) -> Option<&mut BTreeMap<BucketKey, Bucket>> {
+        self.parked.get_mut(&graph).filter(|_| !self.of_graph.contains(&(graph, key.clone())))
     }
 
-    /// Brings back what [`ReadyQueues::pause`] set aside.
-    pub(crate) fn resume(&mut self, graph: GraphNo) {
-        for (key, bucket) in self.paused.remove(&graph).unwrap_or_default() {
-            let size = size(&bucket);
-            self.attach(graph, key, bucket, size);
-        }
-    }
-
-    /// Adds a bucket with so many instances, of which there was none.
-    pub(super) fn attach(&mut self, graph: GraphNo, key: BucketKey, bucket: Bucket, size: u64) {
+    /// Adds a bucket to its lane, which must not have one with that key.
+    pub(super) fn attach(&mut self, graph: GraphNo, key: BucketKey, bucket: Bucket) {
         let (class, lane, deadline) = &key;
-        self.counts[*class] += size;
+        self.counts[*class] += bucket.size;
         self.classes[*class].change(lane).insert((*deadline, graph), bucket);
         self.of_graph.insert((graph, key));
-    }
-
-    /// Forgets the ready instances of a graph.
-    pub(crate) fn remove(&mut self, graph: GraphNo) {
-        self.paused.remove(&graph);
-        self.detach_all(graph);
     }
 
     /// Adds what is ready of a graph, when the index is made anew.
@@ -126,7 +132,7 @@ impl ReadyQueues {
         match graph.phase {
             GraphPhase::Stopped(_) => return,
             GraphPhase::Paused => {
-                self.paused.insert(graph.no, BTreeMap::new());
+                self.parked.insert(graph.no, BTreeMap::new());
             }
             GraphPhase::Running => {}
         }
@@ -166,10 +172,11 @@ impl ReadyQueues {
     ) -> impl Iterator<Item = Head> + use<'a> {
         let first = (deadline, graph);
         let buckets = self.classes[class.index()].buckets(lane);
-        buckets.into_iter().flat_map(move |buckets| buckets.range(first..)).flat_map(move |(key, bucket)| {
+        let buckets = buckets.into_iter().flat_map(move |buckets| buckets.range(first..));
+        buckets.filter(|((_, graph), _)| !self.is_hidden(*graph)).flat_map(move |(key, bucket)| {
             let (deadline, graph) = *key;
             let from = if *key == first { node } else { NodeNo(0) };
-            bucket.range((from, 0)..).flat_map(move |((node, start), len)| {
+            bucket.runs.range((from, 0)..).flat_map(move |((node, start), len)| {
                 (*start..start + len)
                     .map(move |index| Head { deadline, instance: InstanceId { graph, node: *node, index } })
             })
@@ -181,7 +188,7 @@ impl ReadyQueues {
         let (class, _, deadline) = key_of(shape, id.node);
         let head = Head { deadline, instance: id };
         let mut before = 0;
-        for (_, lane) in self.lanes(CostClass::ALL[class]) {
+        for (_, lane) in self.lanes(CostClass::ALL[class]).take_while(|(front, _)| **front < head).take(bound) {
             before +=
                 self.walk(CostClass::ALL[class], lane).take_while(|other| *other < head).take(bound - before).count();
         }
@@ -191,26 +198,14 @@ impl ReadyQueues {
     /// The bytes of the runs. O(buckets).
     pub(crate) fn bytes(&self) -> usize {
         let buckets = self.classes.iter().flat_map(Lanes::all_buckets);
-        let runs: usize = buckets.chain(self.paused.values().flat_map(BTreeMap::values)).map(of_map).sum();
+        let runs: usize =
+            buckets.chain(self.parked.values().flat_map(BTreeMap::values)).map(|bucket| of_map(&bucket.runs)).sum();
         runs + of_set(&self.of_graph)
-    }
-
-    fn detach_all(&mut self, graph: GraphNo) -> BTreeMap<BucketKey, Bucket> {
-        let mut detached = BTreeMap::new();
-        while let Some(place) = self.of_graph.range((graph, FIRST_KEY)..).next().filter(|(of, _)| *of == graph).cloned()
-        {
-            self.of_graph.remove(&place);
-            let (class, lane, deadline) = &place.1;
-            let bucket = self.classes[*class].change(lane).remove(&(*deadline, graph)).unwrap_or_default();
-            self.counts[*class] -= size(&bucket);
-            detached.insert(place.1, bucket);
-        }
-        detached
     }
 }
 
 /// Adds a run, joined to its neighbours, so that equal sets are equal buckets.
-fn insert_run(bucket: &mut Bucket, (node, start): (NodeNo, u32), len: u32) {
+fn insert_run(bucket: &mut Runs, (node, start): (NodeNo, u32), len: u32) {
     let (mut start, mut len) = (start, len);
     if let Some(after) = bucket.remove(&(node, start + len)) {
         len += after;
@@ -226,8 +221,15 @@ fn insert_run(bucket: &mut Bucket, (node, start): (NodeNo, u32), len: u32) {
 }
 
 /// Takes instances out of the run that they are part of; tells whether there is one.
-fn take_run(bucket: &mut Bucket, instances: &Instances) -> bool {
+fn take_run(bucket: &mut Runs, instances: &Instances) -> bool {
     let Range { start: from, end: to } = instances.range();
+    // Assignments usually take the first run.
+    if let Some(first) = bucket.first_entry()
+        && (*first.key(), *first.get()) == ((instances.node, from), instances.len)
+    {
+        first.remove();
+        return true;
+    }
     let before = bucket.range_mut(..=(instances.node, from)).next_back();
     let Some((&(node, start), len)) =
         before.filter(|((node, start), len)| *node == instances.node && to <= start + **len)
@@ -255,7 +257,7 @@ mod tests {
 
     #[test]
     fn a_run_is_split_and_joined_again() {
-        let mut bucket = Bucket::new();
+        let mut bucket = Runs::new();
         insert_run(&mut bucket, (NodeNo(0), 0), 10);
         assert!(take_run(&mut bucket, &run(4, 2)));
         assert!(
@@ -264,9 +266,9 @@ mod tests {
                 && !take_run(&mut bucket, &run(5, 2))
         );
         assert!(take_run(&mut bucket, &run(0, 1)));
-        assert_eq!(bucket, Bucket::from([((NodeNo(0), 1), 3), ((NodeNo(0), 6), 4)]));
+        assert_eq!(bucket, Runs::from([((NodeNo(0), 1), 3), ((NodeNo(0), 6), 4)]));
         insert_run(&mut bucket, (NodeNo(0), 4), 2);
-        assert_eq!(bucket, Bucket::from([((NodeNo(0), 1), 9)]));
+        assert_eq!(bucket, Runs::from([((NodeNo(0), 1), 9)]));
         assert!(!take_run(&mut bucket, &run(9, 2)));
         assert!(take_run(&mut bucket, &run(1, 9)) && bucket.is_empty());
     }

@@ -8,12 +8,15 @@ use super::lanes::Lane;
 use super::ready::{Bucket, NEVER, ReadyQueues};
 use crate::shape::{Outline, QueueKey, Shape};
 
-/// Nodes that are ready as soon as their graph is there, by the queue in which they wait, each with the number of their
-/// instances.
+/// Nodes that are ready as soon as their graph is there, by the queue in which they wait.
 #[derive(Debug, Default)]
-pub(crate) struct Roots(BTreeMap<QueueKey, (Bucket, u64)>);
+pub(crate) struct Roots(BTreeMap<QueueKey, Bucket>);
 
 impl Roots {
+    pub(crate) fn bucket_count(&self) -> usize {
+        self.0.len()
+    }
+
     /// All instances of these nodes, which rise. O(n log n).
     pub(crate) fn of(outline: &Outline, nodes: &[NodeNo]) -> Self {
         let mut of_kinds: BTreeMap<u32, Vec<NodeNo>> = BTreeMap::new();
@@ -26,9 +29,9 @@ impl Roots {
         }
         let bucket = |nodes: Vec<NodeNo>| {
             let run = |node| ((node, 0), outline.shape().instances(node));
-            let bucket: Bucket = nodes.into_iter().map(run).collect();
-            let size = bucket.values().map(|len| u64::from(*len)).sum();
-            (bucket, size)
+            let runs: BTreeMap<_, _> = nodes.into_iter().map(run).collect();
+            let size = runs.values().map(|len| u64::from(*len)).sum();
+            Bucket { runs, size }
         };
         Self(of_queues.into_iter().map(|(key, nodes)| (key, bucket(nodes))).collect())
     }
@@ -37,10 +40,10 @@ impl Roots {
 impl ReadyQueues {
     /// Adds what is ready at once of a graph that is new. O(log n) for each queue.
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
-        for ((tool, pin, deadline), (bucket, size)) in roots.0 {
+        for ((tool, pin, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];
             let key = (tool.class.index(), Lane { tool: tool.tool, pin }, deadline.unwrap_or(NEVER));
-            self.attach(graph, key, bucket, size);
+            self.attach(graph, key, bucket);
         }
     }
 }

@@ -1,25 +1,27 @@
 //! What only time changes: everything that becomes due on one of the two clocks.
 //!
-//! A timer may outlive its reason, or be made anew after it was fired; firing it then does nothing.
+//! Wall timers follow exactly from the state. Any other timer
+//! may outlive its reason, or be made anew after it was fired; firing it then does nothing.
 
 use std::collections::BTreeSet;
 
-use antfarm_model::{Elapsed, ForagerNo, GraphNo, Name, NodeNo, ToolNo, WallTime};
+use antfarm_model::{Elapsed, ForagerNo, GraphNo, Name, ToolNo, WallTime};
 
 use crate::forager::Forager;
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instance::InstanceState;
 use crate::instances::{AttemptId, InstanceId};
 use crate::memory::of_set;
+use crate::shape::Scheduled;
 use crate::state::Core;
 
 /// What becomes due.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// The deadline of all nodes of a kind.
-    Deadline(GraphNo, u32),
-    /// The moment before which a node must not run.
-    NotBefore(GraphNo, NodeNo),
+    /// The next item of a graph's schedule, which is a deadline.
+    Deadline(GraphNo),
+    /// The next item of a graph's schedule, which is a `not_before` time.
+    NotBefore(GraphNo),
     /// The end of a back-off.
     Hold(InstanceId),
     /// The longest run of an attempt.
@@ -40,52 +42,62 @@ pub(crate) enum Timer {
 pub(crate) struct Timers {
     wall: BTreeSet<(WallTime, Timer)>,
     elapsed: BTreeSet<(Elapsed, Timer)>,
+    /// Backoffs are kept apart, so that other timers can pass those that wait for budget.
+    holds: BTreeSet<(Elapsed, Timer)>,
 }
 
 impl Timers {
-    pub(crate) fn at_wall(&mut self, moment: WallTime, timer: Timer) {
-        self.wall.insert((moment, timer));
+    /// Sets the timer for the next item of an active graph's schedule.
+    pub(crate) fn set_schedule(&mut self, graph: &GraphRecord) {
+        self.wall.extend(next_scheduled(graph).filter(|_| !matches!(graph.phase, GraphPhase::Stopped(_))));
+    }
+
+    pub(crate) fn forget_schedule(&mut self, graph: &GraphRecord) {
+        if let Some(timer) = next_scheduled(graph) {
+            self.wall.remove(&timer);
+        }
     }
 
     pub(crate) fn at_elapsed(&mut self, moment: Elapsed, timer: Timer) {
-        self.elapsed.insert((moment, timer));
+        self.set_of(&timer).insert((moment, timer));
     }
 
-    /// Takes out a timer that is not needed any more.
-    pub(crate) fn forget_wall(&mut self, moment: WallTime, timer: Timer) {
-        self.wall.remove(&(moment, timer));
+    fn set_of(&mut self, timer: &Timer) -> &mut BTreeSet<(Elapsed, Timer)> {
+        if matches!(timer, Timer::Hold(_)) { &mut self.holds } else { &mut self.elapsed }
     }
 
     /// Takes out a timer that is not needed any more.
     pub(crate) fn forget_elapsed(&mut self, moment: Elapsed, timer: Timer) {
-        self.elapsed.remove(&(moment, timer));
+        self.set_of(&timer).remove(&(moment, timer));
     }
 
     /// The bytes that they take.
     pub(crate) fn bytes(&self) -> usize {
-        of_set(&self.wall) + of_set(&self.elapsed)
+        of_set(&self.wall) + of_set(&self.elapsed) + of_set(&self.holds)
     }
 
     /// Whether something is due.
     pub(crate) fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
         self.wall.first().is_some_and(|(moment, _)| *moment <= wall)
+            || self.holds.first().is_some_and(|(moment, _)| *moment <= elapsed)
             || self.elapsed.first().is_some_and(|(moment, _)| *moment <= elapsed)
     }
 
-    /// Takes out one timer that is due.
-    pub(crate) fn take_due(&mut self, wall: WallTime, elapsed: Elapsed) -> Option<Timer> {
-        if self.wall.first().is_some_and(|(moment, _)| *moment <= wall) {
+    /// Takes out the first timer that is due. Schedules and backoffs count only `within_budget`.
+    pub(crate) fn take_due(&mut self, wall: WallTime, elapsed: Elapsed, within_budget: bool) -> Option<Timer> {
+        if within_budget && self.wall.first().is_some_and(|(moment, _)| *moment <= wall) {
             return self.wall.pop_first().map(|(_, timer)| timer);
         }
-        if self.elapsed.first().is_some_and(|(moment, _)| *moment <= elapsed) {
-            return self.elapsed.pop_first().map(|(_, timer)| timer);
-        }
-        None
+        let is_first = |hold| within_budget && self.elapsed.first().is_none_or(|other| hold < other);
+        let timers = if self.holds.first().is_some_and(is_first) { &mut self.holds } else { &mut self.elapsed };
+        timers.first().filter(|(moment, _)| *moment <= elapsed)?;
+        timers.pop_first().map(|(_, timer)| timer)
     }
 
-    /// Whether every timer of `needed` that is not due yet is here.
-    pub(crate) fn covers(&self, needed: &Self, wall: WallTime, elapsed: Elapsed) -> bool {
-        needed.wall.iter().all(|timer| timer.0 <= wall || self.wall.contains(timer))
+    /// Whether the schedules match, and every other timer of `needed` that can still have an effect is here.
+    pub(crate) fn covers(&self, needed: &Self, elapsed: Elapsed) -> bool {
+        self.wall == needed.wall
+            && self.holds.is_superset(&needed.holds)
             && needed.elapsed.iter().all(|timer| timer.0 <= elapsed || self.elapsed.contains(timer))
     }
 
@@ -102,21 +114,10 @@ impl Timers {
         if matches!(graph.phase, GraphPhase::Stopped(_)) {
             return;
         }
-        for (kind, deadline) in graph.shape.deadlines() {
-            self.at_wall(deadline, Timer::Deadline(graph.no, kind));
-        }
-        let mut instances = graph.instances.iter();
-        for (no, node) in graph.shape.nodes() {
-            let mut unfinished = false;
-            for (index, instance) in (0..node.instances()).zip(&mut instances) {
-                unfinished |= !instance.state.is_final();
-                if let (InstanceState::Waiting, Some(until)) = (instance.state, instance.held_until) {
-                    self.at_elapsed(until, Timer::Hold(InstanceId { graph: graph.no, node: no, index }));
-                }
-            }
-            let resolved = graph.progress(no).is_some_and(|progress| progress.unresolved == 0);
-            if let (true, true, Some(moment)) = (unfinished, resolved, node.not_before) {
-                self.at_wall(moment, Timer::NotBefore(graph.no, no));
+        self.set_schedule(graph);
+        for (id, instance) in graph.each_instance() {
+            if let (InstanceState::Waiting, Some(until)) = (instance.state, instance.held_until) {
+                self.at_elapsed(until, Timer::Hold(id));
             }
         }
     }
@@ -141,4 +142,11 @@ impl Timers {
             }
         }
     }
+}
+
+fn next_scheduled(graph: &GraphRecord) -> Option<(WallTime, Timer)> {
+    Some(match *graph.shape.schedule().get(graph.checkpoint.fired as usize)? {
+        (moment, Scheduled::Deadline(_)) => (moment, Timer::Deadline(graph.no)),
+        (moment, Scheduled::NotBefore(_)) => (moment, Timer::NotBefore(graph.no)),
+    })
 }

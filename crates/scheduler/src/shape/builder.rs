@@ -5,6 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{Dependency, Name, Node, NodeNo};
 
 use super::kind::{Distinct, Kind};
+use super::lookups::Lookups;
 use super::packed::{PackedReference, Successor, Which};
 use super::spec::dependencies_of;
 use super::{GraphSpec, Shape};
@@ -41,6 +42,7 @@ impl Builder {
             successors: Rows::with_capacity(nodes),
             dependencies: Vec::with_capacity(nodes),
             by_name: Vec::new(),
+            lookups: Lookups::default(),
             digest: Memo::default(),
         };
         let (tool_names, kinds, pointers) = (Distinct::new(), Distinct::new(), Distinct::new());
@@ -89,6 +91,7 @@ impl Builder {
         by_name.sort_unstable_by_key(|no| shape.names.get(no.0 as usize));
         shape.by_name = by_name;
         shape.with_deadline = with_deadline(&shape);
+        shape.lookups = Lookups::of(&shape);
         shape.names.shrink();
         shape.args.shrink();
         shape.references.shrink();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use antfarm_model::{Args, Dependency, Name, Node, NodeNo, Reference, Span, WallTime};
 
 use super::Shape;
+use super::packed::PackedReference;
 
 /// A node as it was submitted. Cheap to make and to copy: it borrows everything from its [`Shape`].
 #[derive(Debug, Clone, Copy)]
@@ -63,12 +64,17 @@ impl<'a> NodeSpec<'a> {
 
     /// The references in the arguments, by rising position.
     pub fn references(&self) -> impl ExactSizeIterator<Item = Reference> + use<'a> {
-        let Self { shape, no, .. } = *self;
-        shape.references.get(no.0 as usize).iter().map(|packed| Reference {
-            at: packed.at,
-            of: packed.of.into(),
-            pointer: packed.pointer.index().map(|row| shape.pointers[row as usize].clone()),
-        })
+        let spec = *self;
+        self.shape.references.get(self.no.0 as usize).iter().map(move |packed| spec.unpack(packed))
+    }
+
+    pub(crate) fn reference(&self, number: usize) -> Option<Reference> {
+        self.shape.references.get(self.no.0 as usize).get(number).map(|packed| self.unpack(packed))
+    }
+
+    fn unpack(&self, packed: &PackedReference) -> Reference {
+        let pointer = packed.pointer.index().map(|row| self.shape.pointers[row as usize].clone());
+        Reference { at: packed.at, of: packed.of.into(), pointer }
     }
 
     /// Nodes that must have succeeded before and whose results are not used.

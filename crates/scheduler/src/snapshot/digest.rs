@@ -3,6 +3,7 @@
 use sha2::{Digest, Sha256};
 
 use super::{GraphHead, Record, node_records, records_before_graphs};
+use crate::backlog::BacklogRecord;
 use crate::codec;
 use crate::graph_record::GraphRecord;
 use crate::state::Core;
@@ -12,6 +13,7 @@ pub(super) fn of_core(core: &Core) -> [u8; 32] {
     let mut hash = Sha256::new();
     records_before_graphs(core).for_each(|record| add_record(&mut hash, &record));
     core.graphs.values().for_each(|graph| add_graph(&mut hash, graph));
+    BacklogRecord::all(core).for_each(|record| add_record(&mut hash, &Record::Backlog(record)));
     hash.finalize().into()
 }
 

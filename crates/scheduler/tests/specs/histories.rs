@@ -41,6 +41,8 @@ enum Happening {
     Elect,
     Restart,
     Upgrade,
+    /// Upgrades, and sets a work budget that even these graphs exceed.
+    Budget(u32),
     RemoveForager(u8),
 }
 
@@ -65,6 +67,7 @@ fn happening() -> impl Strategy<Value = Happening> {
         1 => Just(H::Elect),
         1 => Just(H::Restart),
         1 => Just(H::Upgrade),
+        1 => (1_u32..60).prop_map(H::Budget),
         1 => any::<u8>().prop_map(H::RemoveForager),
     ]
 }
@@ -187,6 +190,7 @@ impl History {
                 self.replica.skip(position);
                 self.one_by_one.skip(position);
             }
+            Happening::Budget(units) => self.lower_budget(*units),
             Happening::Restart => self.restart(),
             Happening::Upgrade => self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]),
             Happening::RemoveForager(who) => {
@@ -220,6 +224,10 @@ impl History {
         let stuck = self.farm.state.graphs_from(GraphNo(0)).find(|graph| graph.finished_at.is_none());
         assert!(stuck.is_none(), "a graph never ends:\n{}", self.farm.state.render());
         assert_eq!(self.farm.state.open_count(), 0, "an attempt never ends:\n{}", self.farm.state.render());
+    }
+
+    fn lower_budget(&mut self, units: u32) {
+        self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }, Command::SetWorkBudget { units }]);
     }
 
     fn resume_and_decide(&mut self) {
@@ -393,7 +401,7 @@ fn outcome(how: u8) -> AttemptOutcome {
 }
 
 /// How many histories: `PROPTEST_CASES`, or enough to run before every change.
-fn cases() -> u32 {
+pub(crate) fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(400)
 }
 

@@ -4,6 +4,7 @@ mod farm;
 
 mod attempts;
 mod back_off;
+mod backlog;
 mod black_holes;
 mod deadlines;
 mod decisions;

@@ -36,6 +36,7 @@ frozen! {
         End { forager: u32, attempts: AttemptsV1, outcome: AttemptOutcomeV1 },
     }
     except Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
+        | Command::SetWorkBudget { .. }
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }

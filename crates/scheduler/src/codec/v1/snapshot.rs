@@ -46,6 +46,7 @@ frozen! {
         RemovedMembers(members: Vec<u64>),
     }
     except Record::FeatureLevel(_) | Record::Settings { .. }
+        | Record::Backlog(_)
 }
 
 frozen! { struct PositionV1 for Position { index: u64, term: u64 } }

@@ -1,0 +1,127 @@
+//! Makes a node ready once its dependencies are settled, or fails it if its arguments cannot be rendered.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use antfarm_model::pointer::PointerIndex;
+use antfarm_model::{GraphNo, NodeNo, Reference, Referent, RenderError, Results};
+
+use super::step::Step;
+use super::work::cost;
+use crate::backlog::{Change, Task};
+use crate::graph_record::{GraphPhase, GraphRecord};
+use crate::shape::{NodeSpec, Shape};
+
+impl Step<'_> {
+    pub(super) fn resolve_root(&mut self, graph: GraphNo, shape: &Shape, next: u32) {
+        if (next as usize) < shape.node_count() {
+            self.run_next(Task::Roots { next: next + 1 });
+            self.resolve_node(graph, shape, NodeNo(next));
+        }
+    }
+
+    /// Does nothing while the node waits for a dependency or for `not_before`. Each of those calls this again.
+    pub(super) fn resolve_node(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
+        let active = self.state.graph(graph).filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
+        let progress = active.and_then(|graph| graph.progress(node));
+        if progress.is_none_or(|progress| progress.unresolved > 0 || progress.skipped) {
+            return;
+        }
+        let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
+        let Some(spec) = shape.node(node).filter(is_due) else { return };
+        let task = match spec.references().len() {
+            0 => Task::Sweep { node, next: 0, change: Change::Ready },
+            _ => Task::CheckArguments { node, next: 0, bytes: 0 },
+        };
+        self.spawn(graph, [Some(task)]);
+    }
+
+    /// Checks one reference. The whole task finds the same error as rendering would, but copies nothing.
+    pub(super) fn check_arguments(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, bytes: u32) {
+        let (Some(record), Some(spec)) = (self.state.graph(graph), shape.node(node)) else { return };
+        let results = Metered { record, scanned: Cell::new(0) };
+        let measured = results.measure(&spec, next as usize, bytes as usize);
+        let scanned = results.scanned.get();
+        self.charge(scanned / cost::BULK);
+        match measured {
+            Ok(Some(len)) => {
+                let bytes = bytes.saturating_add(u32::try_from(len).unwrap_or(u32::MAX));
+                self.run_next(Task::CheckArguments { node, next: next + 1, bytes });
+            }
+            Ok(None) => self.sweep(graph, shape, node, 0, Change::Ready),
+            Err(error) => self.sweep(graph, shape, node, 0, Change::Fail(describe(shape, error))),
+        }
+    }
+}
+
+/// Results that count an upper bound of the bytes that lookups scan.
+struct Metered<'a> {
+    record: &'a GraphRecord,
+    scanned: Cell<usize>,
+}
+
+impl Metered<'_> {
+    /// Returns the length of the value of reference `number`, or `None` after the last one. `bytes` is the length of the
+    /// values before it.
+    fn measure(&self, spec: &NodeSpec<'_>, number: usize, bytes: usize) -> Result<Option<usize>, RenderError> {
+        let limit = GraphRecord::MAX_ARGS_BYTES;
+        let reference = spec.reference(number);
+        let position = reference.as_ref().map_or(spec.json().len(), |reference| reference.at as usize);
+        if bytes.saturating_add(position.saturating_sub(number * Reference::PLACEHOLDER.len())) > limit {
+            return Err(RenderError::TooLarge { limit });
+        }
+        let Some(reference) = reference else { return Ok(None) };
+        self.count(reference.pointer.as_deref().map_or(0, str::len));
+        match reference.resolve(number, self)? {
+            Referent::Text(text) => Ok(Some(text.len())),
+            Referent::List(count) => match self.record.results.list_len(reference.of.node, count) {
+                Some(len) => Ok(Some(len)),
+                // A result is missing. Rendering determines which error comes first.
+                None => antfarm_model::render(spec.json(), spec.references(), self, limit).map(|_| None),
+            },
+        }
+    }
+
+    fn count(&self, bytes: usize) {
+        self.scanned.set(self.scanned.get() + bytes);
+    }
+}
+
+impl Results for Metered<'_> {
+    fn array(&self, node: NodeNo) -> Option<u32> {
+        self.record.array(node)
+    }
+
+    fn result(&self, node: NodeNo, index: u32) -> Option<&str> {
+        let result = self.record.result(node, index)?;
+        self.count(cost::BULK + result.len() - result.trim_ascii().len());
+        Some(result)
+    }
+
+    fn pointer_index(&self, node: NodeNo, index: u32) -> Option<&PointerIndex> {
+        let found = self.record.pointer_index(node, index);
+        let whole = || self.record.result(node, index).map_or(0, str::len);
+        self.count(found.map_or_else(whole, |_| PointerIndex::SCAN_BYTES));
+        found
+    }
+}
+
+/// The message is stored in the instance, so its wording is a replicated rule.
+fn describe(shape: &Shape, error: RenderError) -> Arc<str> {
+    let name = |node| shape.node(node).map_or("?", |node| node.id);
+    let why = match error {
+        RenderError::MissingPointer { node, pointer, .. } => format!(
+            "the result of {} has nothing at {pointer}, which the arguments refer to: look at that result, and mend the reference",
+            name(node)
+        ),
+        RenderError::MissingResult { node, index, .. } => {
+            format!("{}[{index}] has no result, which the arguments refer to", name(node))
+        }
+        RenderError::TooLarge { limit } => {
+            format!(
+                "with the results that they refer to, the arguments have more than {limit} bytes: refer to smaller parts of them"
+            )
+        }
+    };
+    why.into()
+}

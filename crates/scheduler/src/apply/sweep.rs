@@ -1,0 +1,88 @@
+//! The task that changes the instances of one node, a run of equal ones at a time.
+
+use antfarm_model::{GraphNo, NodeNo};
+
+use super::step::Step;
+use super::work::cost;
+use crate::backlog::{Change, Task};
+use crate::chunked::CHUNK;
+use crate::instance::{Instance, InstanceState};
+use crate::instances::Instances;
+use crate::shape::Shape;
+
+impl Step<'_> {
+    pub(super) fn sweep(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, change: Change) {
+        let count = shape.instances(node);
+        if next >= count || (change == Change::Expire && !self.is_active(graph)) {
+            return;
+        }
+        let mut rest = Instances { graph, node, start: next, len: count - next };
+        self.charge(cost::TRANSITION);
+        if next == 0 && count > 1 && !change.propagates() {
+            self.charge(count as usize / CHUNK);
+            if self.set_untouched(rest, change.target()) {
+                return;
+            }
+        }
+        let run = rest.take_first(self.run_length(&rest, &change).unwrap_or(1));
+        self.charge(run.len as usize / cost::BULK);
+        if rest.len > 0 {
+            self.run_next(Task::Sweep { node, next: rest.start, change: change.clone() });
+        }
+        if self.instance(run.first()).is_some_and(|first| change.applies_to(first)) {
+            match change {
+                Change::Ready | Change::Skip => self.set_alike(&run, change.target(), None, |_| {}),
+                Change::Fail(why) => self.fail_alike(&run, why),
+                Change::Expire => self.expire(&run),
+            }
+        }
+    }
+
+    /// How many instances can be handled together with the same effects and events as one by one.
+    fn run_length(&self, rest: &Instances, change: &Change) -> Option<u32> {
+        if rest.len == 1 {
+            return None;
+        }
+        let graph = self.state.graph(rest.graph)?;
+        let first = graph.instance(rest.node, rest.start)?;
+        if change.propagates() && change.applies_to(first) {
+            // The first instance that ends this way has all the consequences for the whole node.
+            let repeats = graph.instance(rest.node, rest.start.checked_sub(1)?)?.state == change.target();
+            if !repeats || !first.open.is_empty() || graph.shape().has_successors_of_one(rest.node) {
+                return None;
+            }
+        }
+        let batch = Instances { len: rest.len.min(self.batch_size()), ..*rest };
+        if first.state.is_final() {
+            // Comparing final instances in full would compare their results.
+            let is_final = |index: &u32| graph.instance(rest.node, *index).is_some_and(|one| one.state.is_final());
+            return batch.range().take_while(is_final).last().map(|last| last + 1 - rest.start);
+        }
+        graph.alike(&batch).next().map(|run| run.len)
+    }
+}
+
+impl Change {
+    fn target(&self) -> InstanceState {
+        match self {
+            Self::Ready => InstanceState::Ready,
+            Self::Fail(_) => InstanceState::Failed,
+            Self::Skip => InstanceState::Skipped,
+            Self::Expire => InstanceState::Expired,
+        }
+    }
+
+    /// Whether changing one instance can affect other nodes.
+    fn propagates(&self) -> bool {
+        matches!(self, Self::Fail(_) | Self::Expire)
+    }
+
+    fn applies_to(&self, instance: &Instance) -> bool {
+        match self {
+            Self::Ready | Self::Fail(_) => instance.state == InstanceState::Waiting && instance.held_until.is_none(),
+            Self::Skip => instance.state == InstanceState::Waiting,
+            // An instance that needs a decision has no deadline.
+            Self::Expire => !instance.state.is_final() && instance.state != InstanceState::NeedsDecision,
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Runs tasks within the entry's work budget, and leaves the rest in the backlog.
+//!
+//! The costs decide where an entry stops, so they are replicated rules: changing one needs a new feature level. A charge must
+//! never depend on anything that differs after a snapshot is loaded, such as shared chunks or stale timers.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use antfarm_model::{FeatureLevel, GraphNo};
+
+use super::step::Step;
+use crate::backlog::Task;
+use crate::outcome::Reply;
+use crate::shape::Shape;
+
+/// Costs in work units. Updating one dependency count costs one unit.
+pub(super) mod cost {
+    /// One iteration of a task.
+    pub(in crate::apply) const STEP: usize = 2;
+    /// Changing the state of a run of instances, with its event and queue entry.
+    pub(in crate::apply) const TRANSITION: usize = 16;
+    /// Announcing a node that was submitted as ready.
+    pub(in crate::apply) const EVENT: usize = 4;
+    /// Firing a timer, moving a bucket of the ready queues, or switching to another graph.
+    pub(in crate::apply) const MOVE: usize = 32;
+    /// Bytes of JSON scanned, or equal instances changed, per unit.
+    pub(in crate::apply) const BULK: usize = 8;
+}
+
+/// A graph gets this fraction of the budget before others have their turn.
+const SLICES: u32 = 8;
+
+/// The most edges or instances that one iteration handles.
+const MAX_BATCH: u32 = 256;
+
+#[derive(Default)]
+pub(super) struct Work {
+    pub(super) spent: u64,
+    /// The value of `spent` at which the current phase ends.
+    limit: u64,
+    /// The tasks of the graph that is being worked on.
+    tasks: VecDeque<Task>,
+    running: bool,
+}
+
+impl Step<'_> {
+    pub(super) fn set_work_budget(&mut self, units: u32) -> Reply {
+        self.state.core.backlog.budget = units.clamp(1, crate::State::DEFAULT_WORK_BUDGET);
+        Reply::Done
+    }
+
+    pub(super) fn is_budgeted(&self) -> bool {
+        self.state.feature_level() > FeatureLevel::V1
+    }
+
+    /// Starts a phase with a full budget.
+    pub(super) fn begin_phase(&mut self) {
+        self.work.limit = self.limit_after(self.state.core.backlog.budget);
+    }
+
+    fn limit_after(&self, units: u32) -> u64 {
+        if self.is_budgeted() { self.work.spent + u64::from(units) } else { u64::MAX }
+    }
+
+    pub(super) fn can_afford(&self, units: usize) -> bool {
+        self.work.spent + units as u64 <= self.work.limit
+    }
+
+    pub(super) fn charge(&mut self, units: usize) {
+        self.work.spent += units as u64;
+    }
+
+    pub(super) fn batch_size(&self) -> u32 {
+        self.state.core.backlog.budget.div_ceil(SLICES).min(MAX_BATCH)
+    }
+
+    /// Runs tasks in order, now or in later entries. If a task calls this, they run before that task continues. Otherwise
+    /// they run after the graph's backlog. Either way, the order is that of nested calls without a budget.
+    pub(super) fn spawn<const N: usize>(&mut self, graph: GraphNo, tasks: [Option<Task>; N]) {
+        let tasks = tasks.into_iter().flatten();
+        if self.work.running {
+            tasks.rev().for_each(|task| self.run_next(task));
+        } else if let Some(backlog) = self.state.core.backlog.tasks.get_mut(&graph) {
+            Arc::make_mut(backlog).extend(tasks);
+        } else {
+            self.work.tasks.extend(tasks);
+            self.run_slice(graph);
+        }
+    }
+
+    /// Puts a task before all others of the running graph. A task adds its own continuation first, then its subtasks.
+    pub(super) fn run_next(&mut self, task: Task) {
+        self.work.tasks.push_front(task);
+    }
+
+    /// Serves the graphs in the backlog round robin until the budget is spent.
+    pub(super) fn run_backlog(&mut self) {
+        while self.can_afford(1)
+            && let Some((graph, tasks)) = self.state.core.backlog.take_next()
+        {
+            self.work.tasks = tasks;
+            self.run_slice(graph);
+            self.charge(cost::MOVE);
+        }
+    }
+
+    fn run_slice(&mut self, graph: GraphNo) {
+        if self.work.tasks.is_empty() {
+            return;
+        }
+        let shape = self.shape(graph).expect("only existing graphs have tasks");
+        let limit = self.work.limit.min(self.limit_after(self.state.core.backlog.budget.div_ceil(SLICES)));
+        self.work.running = true;
+        while self.work.spent < limit
+            && let Some(task) = self.work.tasks.pop_front()
+        {
+            self.charge(cost::STEP);
+            self.run(graph, &shape, task);
+        }
+        self.work.running = false;
+        self.finish_graph(graph);
+        if !self.work.tasks.is_empty() {
+            let left = std::mem::take(&mut self.work.tasks);
+            if self.is_active(graph) {
+                self.state.core.backlog.tasks.insert(graph, Arc::new(left));
+            } else {
+                self.state.garbage.discard(left.len(), left);
+            }
+        }
+    }
+
+    /// Runs one iteration. A task whose position is out of range is complete.
+    fn run(&mut self, graph: GraphNo, shape: &Shape, task: Task) {
+        match task {
+            Task::Roots { next } => self.resolve_root(graph, shape, next),
+            Task::Schedule { next, end } => self.fire_scheduled(graph, shape, next, end),
+            Task::Deadline { kind, next } => self.expire_kind(graph, shape, kind, next),
+            Task::Settle { settled, next } => self.settle_successors(graph, shape, settled, next),
+            Task::Release { settled, next } => self.release_successor(graph, shape, settled, next),
+            Task::CheckArguments { node, next, bytes } => self.check_arguments(graph, shape, node, next, bytes),
+            Task::Sweep { node, next, change } => self.sweep(graph, shape, node, next, change),
+            Task::SkipDependents { node, index, only_results } => {
+                self.skip_dependents(graph, shape, node, index, only_results);
+            }
+            Task::Skip { node, edges, only_results, next } => {
+                self.skip_successor(graph, shape, node, edges, only_results, next);
+            }
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! Work beyond an entry's budget continues in later entries, with the same results.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use antfarm_model::{CostClass, Elapsed, Epoch, FeatureLevel, ForagerNo, GraphNo, NodeNo, Span, WallTime};
+use antfarm_scheduler::{
+    AttemptOutcome, Command, Entry, FailureKind, GraphRecord, InFlight, InstanceState, LoadError, State,
+};
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+use crate::farm::Farm;
+
+const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
+const GRAPH: GraphNo = GraphNo(1);
+const FORAGER: ForagerNo = ForagerNo(0);
+
+/// Level 2 with this budget, or level 1 without one.
+fn farm(budget: Option<u32>) -> Farm {
+    let mut farm = Farm::new();
+    farm.apply(budget.map_or_else(Vec::new, |units| vec![RAISE, Command::SetWorkBudget { units }]));
+    farm.forager("f", 100, &["noop"]);
+    farm
+}
+
+/// The time this many seconds after the start.
+fn after(seconds: u32) -> String {
+    format!("1970-01-01T00:{}:{:02}Z", (1_000 + seconds) / 60, (1_000 + seconds) % 60)
+}
+
+/// A graph with the node `a` and `count` others. `head` and `a` are further fields of the graph and of `a`.
+fn graph(head: &str, a: &str, count: u32, fields: impl Fn(u32) -> String) -> String {
+    let nodes: Vec<_> = (0..count).map(|at| format!("n{at}: {{tool: noop, {}}}", fields(at))).collect();
+    format!("{{id: g, {head} nodes: {{a: {{tool: noop, {a}}}, {}}}}}", nodes.join(", "))
+}
+
+fn record(farm: &Farm) -> &GraphRecord {
+    farm.state.graph(GRAPH).expect("it was submitted")
+}
+
+fn restart(farm: &mut Farm) {
+    let snapshot = farm.state.snapshot();
+    farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
+    assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
+}
+
+/// Applies empty entries while any are due, calling `before` ahead of each.
+fn drain(farm: &mut Farm, mut before: impl FnMut(&mut Farm)) {
+    for _ in 0..10_000 {
+        if !farm.state.is_due(farm.now.wall, farm.now.elapsed) {
+            return;
+        }
+        before(farm);
+        farm.apply(Vec::new());
+    }
+    panic!("the backlog never drains");
+}
+
+fn start(farm: &mut Farm, text: &str) {
+    farm.submit(text).expect("it is valid");
+    drain(farm, |_| {});
+    farm.work();
+}
+
+/// A farm that has begun to release 200 successors.
+fn mid_fan_out() -> Farm {
+    let mut farm = farm(Some(400));
+    start(&mut farm, &graph("", "", 200, |_| "after: [a], pin: other".into()));
+    farm.succeed(FORAGER, farm.open(FORAGER)[0], "1").expect("it is open");
+    assert!(farm.state.has_backlog());
+    farm
+}
+
+#[test]
+fn a_fan_out_continues_across_snapshots_and_elections() {
+    let mut farm = mid_fan_out();
+    drain(&mut farm, |farm| {
+        assert!(farm.state.last_work() < 600);
+        restart(farm);
+        farm.elect();
+    });
+    assert_eq!(farm.state.ready_count(record(&farm).shape().tool(NodeNo(0)).class), 200);
+}
+
+#[test]
+fn a_cancellation_ends_a_fan_out_at_once() {
+    let mut farm = mid_fan_out();
+    farm.one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    assert_eq!(record(&farm).counts().of(InstanceState::Cancelled), 200);
+    assert!(!farm.state.has_backlog());
+    farm.one(Command::RemoveGraph { graph: GRAPH, dedupe_window: Span(1) }).expect("it has finished");
+}
+
+#[test]
+fn a_later_backlog_finishes_before_an_earlier_larger_one() {
+    let mut farm = mid_fan_out();
+    farm.submit(&graph("", "", 10, |_| "after: [a]".into()).replace("id: g", "id: small")).expect("it is valid");
+    farm.work();
+    farm.succeed(FORAGER, farm.open(FORAGER)[0], "1").expect("it is open");
+    farm.apply(Vec::new());
+    assert_eq!(farm.instance(farm.id("small", "n9")).state, InstanceState::Ready);
+    assert!(farm.state.has_backlog());
+}
+
+#[test]
+fn a_late_result_does_not_overtake_a_pending_expiry() {
+    let mut farm = farm(Some(40));
+    start(&mut farm, &graph("on_deadline: continue,", "", 20, |_| format!("deadline: {}", after(1))));
+    farm.pass(Span::from_secs(1));
+    let last = farm.open(FORAGER)[20];
+    assert_eq!(farm.instance(last.instance).state, InstanceState::Assigned);
+    farm.succeed(FORAGER, last, "1").expect("it is open");
+    assert_eq!(farm.instance(last.instance).state, InstanceState::Expired);
+}
+
+#[test]
+fn nothing_is_assigned_while_the_queues_of_a_paused_or_cancelled_graph_move() {
+    let mut farm = farm(Some(128));
+    let ready = |farm: &Farm| CostClass::ALL.map(|class| farm.state.ready_count(class)).iter().sum::<u64>();
+    farm.submit(&graph("", "", 29, |at| format!("deadline: {}", after(at + 1)))).expect("it is valid");
+    for stop in [Command::PauseGraph { graph: GRAPH }, Command::CancelGraph { graph: GRAPH }] {
+        farm.one(Command::ResumeGraph { graph: GRAPH }).expect("it is active");
+        drain(&mut farm, |_| {});
+        assert_eq!(ready(&farm), 30);
+        farm.one(stop).expect("it runs");
+        assert_eq!(ready(&farm), 26, "one entry moves four buckets");
+        drain(&mut farm, |farm| assert_eq!(farm.decisions(&InFlight::default()), []));
+        assert_eq!(ready(&farm), 0);
+    }
+}
+
+#[test]
+fn replicas_agree_after_an_upgrade_whatever_they_had_fired_before() {
+    let digest = |restarts| {
+        let mut farm = farm(None);
+        start(&mut farm, &graph("on_deadline: continue,", "", 9, |at| format!("deadline: {}", after(at + 1))));
+        farm.pass(Span::from_secs(5));
+        if restarts {
+            restart(&mut farm);
+        }
+        farm.apply(vec![RAISE, Command::SetWorkBudget { units: 1 }]);
+        farm.pass(Span::from_secs(5));
+        farm.state.snapshot().digest()
+    };
+    assert_eq!(digest(true), digest(false));
+}
+
+#[test]
+fn the_size_check_agrees_with_rendering_to_the_byte() {
+    let mut farm = farm(Some(100));
+    let args = |pad| format!("args: [{{$ref: a}}, {{$ref: 'a#/1/0'}}, '{}']", "x".repeat(pad as usize));
+    start(&mut farm, &graph("on_failure: continue,", "array: {count: 2}", 2, args));
+    let filler = format!("\"{}\"", "x".repeat(GraphRecord::MAX_ARGS_BYTES - r#"[["",[1]],1,""]"#.len()));
+    farm.succeed(FORAGER, farm.open(FORAGER)[1], " [1] ").expect("it is open");
+    farm.succeed(FORAGER, farm.open(FORAGER)[0], &filler).expect("it is open");
+    drain(&mut farm, |_| {});
+    assert_eq!(record(&farm).arguments(NodeNo(1)).map(|text| text.len()), Ok(GraphRecord::MAX_ARGS_BYTES));
+    let states = ["n0", "n1"].map(|node| farm.instance(farm.id("g", node)).state);
+    assert_eq!(states, [InstanceState::Ready, InstanceState::Failed]);
+}
+
+#[test]
+fn the_budget_keeps_its_bytes() {
+    let commands = vec![Command::SetWorkBudget { units: 9 }];
+    let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
+    assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 1, 4, 9]);
+    let records: Vec<_> = farm(Some(9)).state.snapshot().records().collect();
+    assert_eq!(records[records.len() - 2], [2, 2, 0, 2, 0, 9, 0]);
+}
+
+/// A node's array size, its time limit, and its edges, each a source and a way to depend on it.
+type RandomNode = (u32, u32, Vec<(u32, usize)>);
+
+fn random_graph(nodes: &[RandomNode], continues: bool) -> String {
+    let head =
+        format!("on_failure: continue, on_deadline: {},", if continues { "continue" } else { "skip_successors" });
+    graph(&head, "", u32::try_from(nodes.len()).expect("there are few"), |at| {
+        let (count, time, edges) = &nodes[at as usize];
+        let (mut order, mut args) = (BTreeSet::new(), String::new());
+        for (from, how) in edges.iter().filter(|_| at > 0) {
+            let target = format!("'n{}{}'", from % at, ["", "[0]", "", "[0]#/x", "#/0/y"][*how]);
+            if *how < 2 {
+                order.insert(target + ",");
+            } else {
+                write!(args, "{{$ref: {target}}},").expect("a String takes all");
+            }
+        }
+        let time = match time {
+            1..=3 => format!("deadline: {}", after(*time)),
+            4..=5 => format!("not_before: {}", after(time - 3)),
+            _ => String::new(),
+        };
+        format!(
+            "retries: {}, array: {{count: {count}}}, after: [{}], args: [{args}], {time}",
+            at % 2,
+            String::from_iter(order)
+        )
+    })
+}
+
+/// Runs a graph in rounds, and returns the state after each. `failures` has a bit for each position in a batch of results.
+fn rounds(budget: Option<u32>, text: &str, failures: u64) -> Vec<String> {
+    let mut farm = farm(budget);
+    farm.submit(text).expect("it is valid");
+    let restart_sometimes = |farm: &mut Farm| {
+        if budget.is_some() && farm.state.applied().index.0.is_multiple_of(7) {
+            restart(farm);
+        }
+    };
+    drain(&mut farm, restart_sometimes);
+    let round = |_| {
+        farm.hear_all();
+        farm.work();
+        let ends = farm.open(FORAGER).into_iter().zip(0..).map(|(attempt, at)| {
+            let outcome = match failures >> at & 1 {
+                0 => AttemptOutcome::Succeeded { result: format!("{{\"x\":{at:200}}}").into() },
+                _ => AttemptOutcome::Failed { kind: FailureKind::Exit, message: "no".into() },
+            };
+            Command::End { forager: FORAGER, attempts: attempt.into(), outcome }
+        });
+        farm.apply(ends.collect());
+        drain(&mut farm, restart_sometimes);
+        farm.pass(Span::from_secs(1));
+        drain(&mut farm, restart_sometimes);
+        farm.state.render().lines().skip(1).collect()
+    };
+    (0..5).map(round).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: crate::histories::cases() / 4, ..ProptestConfig::default() })]
+
+    #[test]
+    fn every_budget_reaches_the_same_states_as_none(
+        nodes in vec((1..5_u32, 0..10_u32, vec((0..100_u32, 0..5_usize), 0..3)), 1..10),
+        continues: bool,
+        bits: (u64, u64),
+        budget in 1..100_u32,
+    ) {
+        let (text, failures) = (random_graph(&nodes, continues), bits.0 & bits.1);
+        prop_assert_eq!(rounds(Some(budget), &text, failures), rounds(None, &text, failures), "{}", text);
+    }
+}

@@ -6,6 +6,7 @@
 //!                  └── one module for each measurement; times are taken here, from outside, on CLOCK_MONOTONIC
 //! ```
 
+mod apply;
 mod backlog;
 mod core;
 mod cpu;
@@ -30,6 +31,7 @@ use antfarm_cli_support::exit::Exit;
 use clap::{Args, Subcommand};
 
 use self::core::Core;
+use apply::Apply;
 use failover::Failover;
 use idle::Idle;
 use latency::Latency;
@@ -46,6 +48,7 @@ pub struct Bench {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    Apply(Apply),
     Core(Core),
     Failover(Failover),
     Idle(Idle),
@@ -59,6 +62,7 @@ impl Bench {
     #[inline(never)]
     pub fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         match &self.command {
+            Command::Apply(apply) => apply.run(console),
             Command::Core(core) => core.run(console),
             Command::Failover(failover) => failover.run(global, console),
             Command::Idle(idle) => idle.run(global, console),

@@ -1,0 +1,166 @@
+//! Drives a state machine through one shape, and measures every entry.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_model::{FeatureLevel, ForagerNo, Graph, GraphNo, LogIndex, Name, Node, OnDeadline, OnFailure, Span};
+use antfarm_scheduler::{
+    AttemptId, AttemptOutcome, Command, Draft, Drafts, Entry, GraphSource, InstanceId, InstanceState, Instances, Now,
+    Position, Registration, State,
+};
+use rustix::time::{ClockId, clock_gettime};
+use serde::Serialize;
+
+/// Submits graphs of the given total size, and triggers their work.
+pub(super) type Shape = fn(&mut Trial, u32);
+
+/// The most results in one entry, and their most bytes, as with default limits.
+const MAX_RESULTS: u32 = 4_096;
+const MAX_RESULT_BYTES: usize = 512 << 10;
+
+const FORAGER: ForagerNo = ForagerNo(0);
+
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Measured {
+    /// CPU time of this thread.
+    pub(super) longest_ms: f64,
+    pub(super) total_ms: f64,
+    pub(super) entries: u32,
+    /// Work units.
+    pub(super) most_work: u64,
+    pub(super) total_work: u64,
+    pub(super) most_events: usize,
+}
+
+pub(super) struct Trial {
+    state: State,
+    now: Now,
+    /// Results per entry.
+    pub(super) batch: usize,
+    measured: Measured,
+}
+
+impl Trial {
+    /// Runs a shape, then cancels and deletes its graphs. Without a budget, the state stays at feature level 1.
+    pub(super) fn run(shape: Shape, nodes: u32, budget: Option<u32>) -> Measured {
+        let batch = MAX_RESULTS.min(nodes / 4) as usize;
+        let mut trial = Self { state: State::new(0), now: Now::default(), batch, measured: Measured::default() };
+        if let Some(units) = budget {
+            trial.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
+        }
+        trial.apply(vec![Command::Register(Registration {
+            name: name("forager"),
+            process: None,
+            former: None,
+            known: Vec::new(),
+            rebooted: false,
+            slots: nodes,
+            class_slots: [None; 3],
+            prefetch: 0,
+            tools: vec![name("noop")],
+            poison_limit: 3,
+        })]);
+        trial.measured = Measured::default();
+        shape(&mut trial, nodes);
+        let active = trial.state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_none());
+        trial.apply(active.map(|graph| Command::CancelGraph { graph: graph.no }).collect());
+        let all = trial.state.graphs_from(GraphNo(0));
+        trial.apply(all.map(|graph| Command::RemoveGraph { graph: graph.no, dedupe_window: Span(1) }).collect());
+        trial.measured
+    }
+
+    /// Submits copies of a graph in one entry.
+    pub(super) fn submit(&mut self, copies: u32, on_failure: OnFailure, nodes: impl IntoIterator<Item = Node>) {
+        let nodes = nodes.into_iter().collect();
+        let mut graph = Graph { id: name("g"), on_failure, on_deadline: OnDeadline::Continue, nodes };
+        let submit = |copy| {
+            graph.id = name(&format!("g{copy}"));
+            Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()))
+        };
+        self.apply((0..copies).map(submit).collect());
+    }
+
+    /// Assigns instances and ends them, in full entries.
+    pub(super) fn end(
+        &mut self,
+        ids: impl IntoIterator<Item = InstanceId>,
+        outcome: impl Fn(InstanceId) -> AttemptOutcome,
+    ) {
+        let ids: Vec<_> = ids.into_iter().collect();
+        let bytes = if let AttemptOutcome::Succeeded { result } = outcome(ids[0]) { result.len() } else { 1 };
+        for batch in ids.chunks(self.batch.min(MAX_RESULT_BYTES / bytes)) {
+            let attempts = self.assign(batch);
+            self.report(&attempts, &outcome);
+        }
+    }
+
+    pub(super) fn assign(&mut self, ids: &[InstanceId]) -> Vec<AttemptId> {
+        let incarnation = self.state.forager(FORAGER).expect("it has registered").incarnation;
+        let fence = self.state.fence(self.next_index());
+        let assign =
+            |id: &InstanceId| Command::Assign { forager: FORAGER, incarnation, instances: Instances::one(*id) };
+        self.apply(ids.iter().map(assign).collect());
+        ids.iter().map(|&instance| AttemptId { instance, fence }).collect()
+    }
+
+    pub(super) fn report(&mut self, attempts: &[AttemptId], outcome: impl Fn(InstanceId) -> AttemptOutcome) {
+        let end =
+            |&id: &AttemptId| Command::End { forager: FORAGER, attempts: id.into(), outcome: outcome(id.instance) };
+        self.apply(attempts.iter().map(end).collect());
+    }
+
+    pub(super) fn pass(&mut self, span: Span) {
+        self.now = Now { wall: self.now.wall.plus(span), elapsed: self.now.elapsed.plus(span) };
+        self.apply(Vec::new());
+    }
+
+    /// Checks that the work that was measured has happened.
+    pub(super) fn expect(&self, state: InstanceState, count: u32) {
+        let found: u32 = self.state.graphs_from(GraphNo(0)).map(|graph| graph.counts().of(state)).sum();
+        assert_eq!(found, count, "instances that are {state}");
+    }
+
+    /// Applies one entry, then empty ones while any are due, as a leader does.
+    pub(super) fn apply(&mut self, commands: Vec<Command>) {
+        self.apply_entry(commands);
+        while self.state.is_due(self.now.wall, self.now.elapsed) {
+            self.apply_entry(Vec::new());
+        }
+    }
+
+    /// Like a queen, it decodes graphs and frees memory outside `apply`.
+    fn apply_entry(&mut self, commands: Vec<Command>) {
+        let mut drafts = Drafts::default();
+        for command in &commands {
+            if let Command::Submit(GraphSource::Inline(bytes)) = command {
+                drafts.add(Draft::read(vec![Arc::clone(bytes)]));
+            }
+        }
+        let position = Position { index: self.next_index(), term: 1 };
+        let entry = Entry { epoch: self.state.epoch(1), wall: self.now.wall, elapsed: self.now.elapsed, commands };
+        let began = thread_time();
+        let outcome = self.state.apply_drafted(position, &entry, &mut drafts);
+        let ms = thread_time().saturating_sub(began).as_secs_f64() * 1e3;
+        drop(self.state.take_garbage());
+        assert_eq!(outcome.answers.iter().find(|answer| answer.is_err()), None);
+        let (measured, work) = (&mut self.measured, self.state.last_work());
+        measured.longest_ms = measured.longest_ms.max(ms);
+        measured.total_ms += ms;
+        measured.entries += 1;
+        measured.most_work = measured.most_work.max(work);
+        measured.total_work += work;
+        measured.most_events = measured.most_events.max(outcome.events.len());
+    }
+
+    fn next_index(&self) -> LogIndex {
+        LogIndex(self.state.applied().index.0 + 1)
+    }
+}
+
+fn thread_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().expect("CPU time is not negative")
+}
+
+pub(super) fn name(text: &str) -> Name {
+    Name::new(text).expect("it is a valid name")
+}

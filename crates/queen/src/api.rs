@@ -22,6 +22,7 @@ mod health;
 mod leader;
 mod members;
 mod nodes;
+mod origin;
 mod peers;
 mod picture;
 mod problem;

@@ -4,6 +4,7 @@
 //! the values that hold.
 
 mod check;
+mod options;
 mod parse;
 mod print;
 mod settings;
@@ -19,6 +20,7 @@ use antfarm_replication::{Member, ReplicaConfig};
 use antfarm_scheduler::Policy;
 use serde::{Deserialize, Serialize};
 
+pub use options::QueenOptions;
 pub use parse::InvalidConfig;
 pub use text::Size;
 

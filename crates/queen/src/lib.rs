@@ -16,7 +16,7 @@ mod settings;
 mod shared;
 
 pub use config::{
-    EngineKind, InitialMember, InvalidConfig, LeaseConfig, LimitsConfig, Placement, QueenConfig, RaftConfig,
-    RetentionConfig, SchedulerConfig, Size, StorageConfig,
+    EngineKind, InitialMember, InvalidConfig, LeaseConfig, LimitsConfig, Placement, QueenConfig, QueenOptions,
+    RaftConfig, RetentionConfig, SchedulerConfig, Size, StorageConfig,
 };
 pub use queen::{Queen, QueenHandle, StartError};

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
 
 use crate::api;
-use crate::config::QueenConfig;
+use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
 use crate::leader;
 use crate::metrics::Metrics;
@@ -85,6 +85,20 @@ impl Queen {
         config: QueenConfig,
         max_level: FeatureLevel,
     ) -> Result<QueenHandle, StartError> {
+        Self::start_with_options::<R>(env, consensus, engine, disk, net, (config, QueenOptions::default()), max_level)
+            .await
+    }
+
+    /// Like [`Queen::start_with_max_level`], with the result of [`QueenConfig::parse_with_options`].
+    pub async fn start_with_options<R: AsyncRuntime>(
+        env: Env,
+        consensus: Env,
+        engine: Arc<dyn LogEngine>,
+        disk: Arc<dyn Disk>,
+        net: Net,
+        (config, options): (QueenConfig, QueenOptions),
+        max_level: FeatureLevel,
+    ) -> Result<QueenHandle, StartError> {
         let snapshots = config.data_dir.join(SNAPSHOTS);
         let (log, clock) = (engine.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
@@ -92,7 +106,7 @@ impl Queen {
         let replica = consensus.within(async move {
             Replica::start_with_max_level::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
-        start_services(env, net, log, replica.await?, config).await
+        start_services(env, net, log, replica.await?, config, options).await
     }
 }
 
@@ -105,6 +119,7 @@ fn start_services(
     log: Arc<dyn LogEngine>,
     replica: Replica,
     config: QueenConfig,
+    options: QueenOptions,
 ) -> BoxFuture<'static, Result<QueenHandle, StartError>> {
     Box::pin(async move {
         let listener = net
@@ -120,6 +135,7 @@ fn start_services(
         let shared = Shared::new(Parts {
             settings: ClusterSettings::new(&config),
             config,
+            options,
             env: env.clone(),
             net,
             log,

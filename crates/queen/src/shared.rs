@@ -8,7 +8,7 @@ use antfarm_replication::Replica;
 use antfarm_scheduler::{Liveness, Now};
 use antfarm_storage::LogEngine;
 
-use crate::config::QueenConfig;
+use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
 use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
@@ -24,6 +24,7 @@ pub(crate) struct Shared(Arc<Parts>);
 
 pub(crate) struct Parts {
     pub(crate) config: QueenConfig,
+    pub(crate) options: QueenOptions,
     /// Takes precedence over `config` for the values that are replicated.
     pub(crate) settings: ClusterSettings,
     pub(crate) env: Env,

@@ -9,7 +9,7 @@ use antfarm_client::Client;
 use antfarm_env::Env;
 use antfarm_forager::{ForagerConfig, ToolProgram};
 use antfarm_model::{MemberId, Name};
-use antfarm_queen::{InitialMember, QueenConfig, RaftConfig};
+use antfarm_queen::{InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use anyhow::Context;
 
 use super::child::Spec;
@@ -104,7 +104,7 @@ impl Layout {
     /// The base port of the cluster that the folder holds already.
     fn former_base_port(&self) -> Option<u16> {
         let text = fs::read_to_string(self.folder("queen-1").join("queen.toml")).ok()?;
-        let former = QueenConfig::parse(&text, &[]).ok()?;
+        let (former, _) = QueenConfig::parse_with_options(&text, &[]).ok()?;
         let port: u16 = former.http.rsplit_once(':')?.1.parse().ok()?;
         port.checked_sub(1)
     }
@@ -112,10 +112,12 @@ impl Layout {
     /// Writes the queens' configurations.
     pub fn write_queens(&self, env: &Env) -> anyhow::Result<Vec<Spec>> {
         let cluster_id = self.cluster_id(env)?;
+        let mut options = QueenOptions::default();
+        options.allowed_hosts = vec!["localhost".to_owned()];
         let queens = (1..=self.queens).map(|queen| {
             let name = format!("queen-{queen}");
             let config = self.queen(queen, &cluster_id, &name);
-            self.write("queen", name, &config.print())
+            self.write("queen", name, &config.print_with_options(&options))
         });
         queens.collect()
     }

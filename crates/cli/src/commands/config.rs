@@ -104,7 +104,11 @@ impl Config {
         match &self.command {
             Command::Print(print) => {
                 let text = print.of.print(print.config.as_deref(), &print.set)?;
-                console.result(&json!({"toml": text}), || text.clone())?;
+                if console.json() {
+                    console.result(&json!({"toml": text}), String::new)?;
+                } else {
+                    console.print_verbatim(&text)?;
+                }
             }
             Command::Check(check) => {
                 check.of.print(Some(&check.file), &check.set)?;
@@ -123,8 +127,9 @@ impl Role {
         match (self, text) {
             (Self::Queen, None) => Ok(QueenConfig::example().print()),
             (Self::Queen, Some(text)) => {
-                let config = QueenConfig::parse(&text.text, &text.overrides).map_err(|why| text.faulty(&why))?;
-                Ok(config.print())
+                let (config, options) =
+                    QueenConfig::parse_with_options(&text.text, &text.overrides).map_err(|why| text.faulty(&why))?;
+                Ok(config.print_with_options(&options))
             }
             (Self::Forager, None) => Ok(FORAGER.to_owned()),
             (Self::Forager, Some(text)) => Ok(toml::to_string(&parse_config(&text)?)?),

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
-use antfarm_queen::{EngineKind, QueenConfig};
+use antfarm_model::FeatureLevel;
+use antfarm_queen::{EngineKind, QueenConfig, QueenOptions};
 
 use antfarm_replication::{Failure, SystemRuntime};
 use antfarm_storage::{DataFolderLock, Disk, LogEngine, SegmentEngine, SledEngine, SystemDisk};
@@ -59,11 +60,12 @@ impl Queen {
         if run.insecure {
             text.overrides.push(("insecure".to_owned(), "true".to_owned()));
         }
-        let mut config = QueenConfig::parse(&text.text, &text.overrides).map_err(|why| text.faulty(&why))?;
+        let (mut config, options) =
+            QueenConfig::parse_with_options(&text.text, &text.overrides).map_err(|why| text.faulty(&why))?;
         daemon::start_log();
         config.limits.connections = affordable(config.limits.connections);
         let orphaned = run.daemon.orphaned();
-        daemon::block_on(serve(config, orphaned))
+        daemon::block_on(serve(config, options, orphaned))
     }
 }
 
@@ -81,7 +83,7 @@ fn affordable(connections: u32) -> u32 {
     connections.min(most)
 }
 
-async fn serve(config: QueenConfig, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
+async fn serve(config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let _lock = DataFolderLock::acquire(disk.as_ref(), &config.data_dir)
@@ -94,7 +96,15 @@ async fn serve(config: QueenConfig, mut orphaned: Orphaned) -> anyhow::Result<Ex
     let engine: Arc<dyn LogEngine> = Arc::new(engine.context("the log cannot be opened")?);
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let consensus = ConsensusThreads::start()?;
-    let started = antfarm_queen::Queen::start::<SystemRuntime>(env, consensus.env(), engine, disk, net, config);
+    let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(
+        env,
+        consensus.env(),
+        engine,
+        disk,
+        net,
+        (config, options),
+        FeatureLevel::LATEST,
+    );
     let queen = started.await.context("the queen does not start")?;
     tracing::info!(http = queen.http_address(), "the queen runs");
     tokio::select! {

@@ -10,6 +10,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::dated::INDEX;
 use super::leader::{Care, Certainty, at_leader};
+use super::origin::refuse_foreign;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
@@ -39,6 +40,7 @@ pub(super) fn router(api: Api) -> Router {
             Problem::new(Kind::MethodNotAllowed, "unsupported method; the Allow header lists the methods of this path")
         })
         .layer(DefaultBodyLimit::disable())
+        .layer(from_fn_with_state(api.clone(), refuse_foreign))
         .layer(from_fn_with_state(api.clone(), finish_response))
         .with_state(api)
 }

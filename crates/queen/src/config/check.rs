@@ -7,15 +7,15 @@ use antfarm_model::Span;
 use toml::{Table, Value};
 
 use super::settings::{Bounds, SETTINGS};
-use super::{QueenConfig, Size};
+use super::{QueenConfig, QueenOptions, Size};
 
 /// Room in a frame for what surrounds an entry.
 const FRAME_OVERHEAD: Size = Size(64 << 10);
 
 /// Everything that is wrong.
-pub(super) fn faults(config: &QueenConfig) -> Vec<String> {
-    let mut faults = Vec::new();
-    bounds(config, &mut faults);
+pub(super) fn faults(config: &QueenConfig, options: &QueenOptions) -> Vec<String> {
+    let mut faults = options.errors().collect();
+    bounds(config, options, &mut faults);
     times(config, &mut faults);
     sizes(config, &mut faults);
     members(config, &mut faults);
@@ -23,10 +23,10 @@ pub(super) fn faults(config: &QueenConfig) -> Vec<String> {
     faults
 }
 
-fn bounds(config: &QueenConfig, faults: &mut Vec<String>) {
-    let table = table(config);
+fn bounds(config: &QueenConfig, options: &QueenOptions, faults: &mut Vec<String>) {
+    let (table, options) = (table(config), options.table());
     for setting in SETTINGS {
-        let Some(value) = find(&table, setting.key) else { continue };
+        let Some(value) = find(&table, setting.key).or(options.get(setting.key)) else { continue };
         let text = plain(value);
         let (inside, least, most) = match setting.bounds {
             Bounds::Free => continue,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use toml::{Table, Value};
 
-use super::{QueenConfig, check};
+use super::{QueenConfig, QueenOptions, check};
 
 /// Why a configuration cannot be used: every fault that could be found at once.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -21,7 +21,19 @@ const PLACEMENTS_NOT_YET: [&str; 2] = ["least_loaded", "spread"];
 
 impl QueenConfig {
     /// Reads a configuration. `overrides` are keys (`raft.heartbeat`) with values (`50ms`), which win over the text.
+    ///
+    /// Refuses a file that sets any of the [`QueenOptions`].
     pub fn parse(text: &str, overrides: &[(String, String)]) -> Result<Self, InvalidConfig> {
+        let (config, options) = Self::parse_with_options(text, overrides)?;
+        let unused: Vec<_> = options.table().keys().map(|key| format!("this program does not support {key}")).collect();
+        if unused.is_empty() { Ok(config) } else { Err(InvalidConfig(unused)) }
+    }
+
+    /// Like [`QueenConfig::parse`], but also reads the options.
+    pub fn parse_with_options(
+        text: &str,
+        overrides: &[(String, String)],
+    ) -> Result<(Self, QueenOptions), InvalidConfig> {
         let one = |fault: String| InvalidConfig(vec![fault]);
         let mut table: Table = text.parse().map_err(|error: toml::de::Error| one(error.to_string()))?;
         unfold_raft(&mut table);
@@ -33,9 +45,11 @@ impl QueenConfig {
         if !unsupported.is_empty() {
             return Err(InvalidConfig(unsupported));
         }
-        let config: Self = table.try_into().map_err(|error| one(error.to_string().trim_end().to_owned()))?;
-        let faults = check::faults(&config);
-        if faults.is_empty() { Ok(config) } else { Err(InvalidConfig(faults)) }
+        let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
+        let options = QueenOptions::take(&mut table).map_err(mistyped)?;
+        let config: Self = table.try_into().map_err(mistyped)?;
+        let faults = check::faults(&config, &options);
+        if faults.is_empty() { Ok((config, options)) } else { Err(InvalidConfig(faults)) }
     }
 }
 

@@ -7,7 +7,8 @@ use antfarm_model::{MemberId, Name};
 use super::check::{find, table};
 use super::settings::{Bounds, SETTINGS, Setting};
 use super::{
-    InitialMember, LeaseConfig, LimitsConfig, QueenConfig, RaftConfig, RetentionConfig, SchedulerConfig, StorageConfig,
+    InitialMember, LeaseConfig, LimitsConfig, QueenConfig, QueenOptions, RaftConfig, RetentionConfig, SchedulerConfig,
+    StorageConfig,
 };
 
 /// Keys that every configuration must state: they have no default.
@@ -41,6 +42,12 @@ impl QueenConfig {
 
     /// The configuration as TOML that [`QueenConfig::parse`] reads, each key with its meaning, default and bounds.
     pub fn print(&self) -> String {
+        self.print_with_options(&QueenOptions::default())
+    }
+
+    /// Like [`QueenConfig::print`], for [`QueenConfig::parse_with_options`].
+    pub fn print_with_options(&self, options: &QueenOptions) -> String {
+        let options = options.table();
         let (values, defaults) = (table(self), table(&Self::example()));
         let mut text = String::new();
         let mut current = None;
@@ -55,7 +62,7 @@ impl QueenConfig {
             }
             let default = find(&defaults, setting.key).filter(|_| !REQUIRED.contains(&setting.key));
             let _ = writeln!(text, "# {}{}", setting.meaning, limits(setting, default));
-            let _ = match find(&values, setting.key) {
+            let _ = match find(&values, setting.key).or(options.get(setting.key)) {
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None => writeln!(text, "# {name} = \"\""),
             };

@@ -7,6 +7,8 @@ pub(super) struct Setting {
     pub(super) bounds: Bounds,
     /// A sentence for people.
     pub(super) meaning: &'static str,
+    /// Whether it belongs to `QueenOptions` instead of `QueenConfig`.
+    pub(super) is_option: bool,
 }
 
 /// The least and the greatest value, both allowed, as people write them.
@@ -20,7 +22,11 @@ pub(super) enum Bounds {
 use Bounds::{Free, Number, Size, Span};
 
 const fn setting(key: &'static str, bounds: Bounds, meaning: &'static str) -> Setting {
-    Setting { key, bounds, meaning }
+    Setting { key, bounds, meaning, is_option: false }
+}
+
+const fn option(key: &'static str, bounds: Bounds, meaning: &'static str) -> Setting {
+    Setting { key, bounds, meaning, is_option: true }
 }
 
 /// All keys, in the order in which they are printed: those of the root first, then table by table.
@@ -44,6 +50,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Address that other queens connect to. Defaults to this queen's entry in initial_members.",
     ),
     setting("insecure", Free, "Allow listening on non-loopback addresses without TLS."),
+    option(
+        "allowed_hosts",
+        Free,
+        "List of names accepted in the Host header, besides IP addresses. Unset accepts any.",
+    ),
     setting("initial_members", Free, "Members of a new cluster. Use the same list on all of them."),
     setting(
         "join",

@@ -1,0 +1,64 @@
+//! Keys of the configuration file that [`QueenConfig`](super::QueenConfig) cannot hold.
+
+use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
+
+use super::settings::SETTINGS;
+
+/// Further settings of a queen. Callers build `QueenConfig` with literals, so new keys go here.
+///
+/// Each field is serialized under its full dotted key and has an `option` row in `config/settings.rs`. Defaults are not
+/// serialized, so that older versions can read a printed configuration.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct QueenOptions {
+    /// Names accepted in the `Host` header, besides IP addresses and the queen's own address. Empty accepts any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allowed_hosts: Vec<String>,
+}
+
+impl QueenOptions {
+    /// Removes the options from a parsed configuration file.
+    pub(super) fn take(file: &mut Table) -> Result<Self, toml::de::Error> {
+        let mut remove = |key: &str| match key.split_once('.') {
+            Some((section, name)) => file.get_mut(section).and_then(Value::as_table_mut)?.remove(name),
+            None => file.remove(key),
+        };
+        let keys = SETTINGS.iter().filter(|setting| setting.is_option).map(|setting| setting.key);
+        keys.filter_map(|key| Some((key.to_owned(), remove(key)?))).collect::<Table>().try_into()
+    }
+
+    /// The options that are set, by dotted key.
+    pub(super) fn table(&self) -> Table {
+        Table::try_from(self).expect("options are valid TOML values")
+    }
+
+    /// Errors other than values out of bounds.
+    pub(super) fn errors(&self) -> impl Iterator<Item = String> {
+        let is_name =
+            |host: &str| !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+        let invalid = self.allowed_hosts.iter().filter(move |host| !is_name(host));
+        invalid.map(|host| format!("allowed_hosts: {host:?} must be a host name without a scheme, port or wildcard"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::QueenConfig;
+
+    #[test]
+    fn allowed_hosts_are_checked_and_survive_printing() {
+        let parse = |hosts: &str| {
+            QueenConfig::parse_with_options(&QueenConfig::example().print(), &[("allowed_hosts".into(), hosts.into())])
+        };
+        let (config, options) = parse("['queen.example']").expect("it is valid");
+        assert_eq!(options.allowed_hosts, ["queen.example"]);
+        let printed = config.print_with_options(&options);
+        assert_eq!(QueenConfig::parse_with_options(&printed, &[]), Ok((config, options)));
+        assert!(QueenConfig::parse(&printed, &[]).is_err(), "an option must not be ignored silently");
+        for invalid in ["['*']", "['http://a']", "['a:1']", "['']", "7"] {
+            assert!(parse(invalid).is_err_and(|error| error.to_string().contains("allowed_hosts")), "{invalid}");
+        }
+    }
+}

@@ -11,6 +11,7 @@ mod hostile;
 mod machines;
 
 mod bench;
+mod browsers;
 mod cancel;
 mod check;
 mod completions;
@@ -40,6 +41,8 @@ mod leader_replaced;
 mod long_run;
 mod no_cluster;
 mod no_quorum;
+mod ordinary_hosts;
+mod output;
 mod pause;
 mod program;
 mod queen_replaced;

@@ -100,6 +100,12 @@ bugs! {
         "S20, L8: bounded before allocation";
     33 OldLeaseIgnored: "After `lease.ttl` is lowered, a leader waits only for the new length.",
         "S22: lease order, across a change of settings";
+    34 HeartbeatDeadline: "A heartbeat times out after one heartbeat interval, whatever the round trip.",
+        "L10: a stable leader on slow links";
+    35 BatchDeadline: "A batch of entries times out and is sent again although it makes progress.",
+        "L10: commits on slow links";
+    36 SubmittedTwice: "A repeated submission of a large graph is replicated again.",
+        "L10: a large graph is replicated once";
 }
 
 impl Bug {

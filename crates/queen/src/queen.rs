@@ -200,7 +200,8 @@ impl QueenHandle {
     /// Hands leadership over if it leads, then stops.
     pub async fn stop(self) {
         if self.leads() {
-            match tokio::time::timeout(HAND_OVER, self.shared.replica.transfer(None)).await {
+            let within = HAND_OVER + self.shared.replica.latency().failover();
+            match tokio::time::timeout(within, self.shared.replica.transfer(None)).await {
                 Ok(Ok(to)) => tracing::info!(member = to.0, "leadership transferred"),
                 Ok(Err(error)) => tracing::warn!(%error, "leadership transfer failed"),
                 Err(_) => tracing::warn!("leadership transfer timed out"),

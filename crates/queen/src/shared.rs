@@ -1,7 +1,6 @@
 //! What all parts of one queen share.
 
 use std::sync::{Arc, RwLock};
-use std::time::Duration;
 
 use antfarm_env::{Env, Net};
 use antfarm_replication::Replica;
@@ -14,9 +13,6 @@ use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
-
-/// A leader that was not acknowledged for so long has lost its quorum, for clients and for itself.
-pub(crate) const QUORUM_SILENT: Duration = Duration::from_secs(1);
 
 /// One queen's parts. A clone is the same queen.
 #[derive(Clone)]

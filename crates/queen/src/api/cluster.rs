@@ -13,7 +13,6 @@ use bytes::Bytes;
 use super::Api;
 use super::ask::{Asked, json};
 use super::problem::{Kind, Problem};
-use crate::shared::QUORUM_SILENT;
 
 /// Answered by the queen that is asked, so that replicas can be compared.
 pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuery>) -> Response {
@@ -25,7 +24,7 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
         tokio::join!(api.member_views(&status), api.digest.of(&api.shared));
     let (ready, open_attempts) =
         api.shared.replica.read(|state| (ByClass::new(|class| state.ready_count(class)), state.open_count() as u64));
-    let lost_quorum = api.shared.replica.quorum_acked().is_some_and(|ago| ago > QUORUM_SILENT);
+    let lost_quorum = api.shared.replica.has_lost_quorum();
     let leader =
         members.iter().find(|member| member.role() == Role::Leader && member.reachable).map(|member| member.id);
     let view = ClusterView {

@@ -23,7 +23,8 @@ pub(super) async fn alive() -> &'static str {
 pub(super) async fn ready(State(api): State<Api>) -> Result<&'static str, Problem> {
     let not_ready = |detail: String| Problem::new(Kind::NotReady, detail);
     let replica = &api.shared.replica;
-    let leads = match *replica.leadership().borrow() {
+    let leadership = *replica.leadership().borrow();
+    let leads = match leadership {
         Leadership::Leading { .. } => true,
         Leadership::Following { leader: Some(_) } if api.is_in_touch() => false,
         Leadership::Following { leader: Some(_) } => {
@@ -46,7 +47,8 @@ pub(super) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
     }
     let committed = replica.status().commit_index;
     let mut applied = replica.applied();
-    let caught_up = timeout(CATCH_UP_WITHIN, applied.wait_for(|applied| *applied >= committed)).await.is_ok();
+    let within = CATCH_UP_WITHIN + 2 * replica.latency().commit();
+    let caught_up = timeout(within, applied.wait_for(|applied| *applied >= committed)).await.is_ok();
     if caught_up {
         Ok("ready\n")
     } else {

@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Command, GraphSource, Reply};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -52,7 +53,7 @@ impl Api {
         let (upload, parts) = self.shared.env.blocking(move || split(&bytes, part_bytes)).await;
         // The holder's proposals have timeouts, which bound this wait.
         let lock = self.upload_locks.of(upload).acquire_owned().await.map_err(|_| Problem::outcome_unknown())?;
-        if self.is_submitted(id, &parts).await? {
+        if !planted(Bug::SubmittedTwice) && self.is_submitted(id, &parts).await? {
             return Ok(false);
         }
         let turn = if parts.len() > 1 { Some(turn(&self.uploads).await?) } else { None };

@@ -52,7 +52,8 @@ impl Context {
             let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
             let entry = Entry { epoch, wall, elapsed, commands };
             let barrier = async { replica.propose(&entry).await?.await };
-            tokio::time::timeout(BARRIER_TIMEOUT, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
+            let within = BARRIER_TIMEOUT + 2 * replica.latency().commit();
+            tokio::time::timeout(within, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
         }
         let time = quorum_time(|timeout| replica.wall_clocks(timeout)).await.ok_or(EstablishError::NoQuorumTime)?;
         check_replica()?;

@@ -15,7 +15,6 @@ use super::proposals::{Item, Origin, Proposals, Settled, fail_all};
 use super::quorum_check::QuorumCheck;
 use crate::proposal_queue::{ProposeFailure, Request};
 use crate::sessions::SessionId;
-use crate::shared::QUORUM_SILENT;
 
 /// With this many items waiting to be proposed, the leader stops taking client requests.
 const MAX_QUEUED: usize = 8_192;
@@ -176,7 +175,7 @@ impl Leadership {
     pub(super) fn tick(&mut self) {
         self.planner.request_sweep();
         // A partitioned leader receives no message that deposes it.
-        if self.context.shared.replica.quorum_acked().is_some_and(|ago| ago > QUORUM_SILENT) {
+        if self.context.shared.replica.has_lost_quorum() {
             self.quorum_check.require();
         }
         self.foragers.tick();

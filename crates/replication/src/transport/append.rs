@@ -59,9 +59,9 @@ impl Appender {
         // openraft sends one heartbeat at a time; repeating it keeps the interval independent of the round trip. Behind a
         // batch, a ping makes a host that has lost the connection reset it.
         let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
-            (request, timing.heartbeat, false)
+            (request, timing.heartbeat, planted(Bug::HeartbeatDeadline))
         } else {
-            (&Request::Life, timing.election_max, false)
+            (&Request::Life, timing.election_max, planted(Bug::BatchDeadline))
         };
         tokio::select! {
             biased;

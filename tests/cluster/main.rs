@@ -13,6 +13,7 @@ mod machines;
 mod bench;
 mod browsers;
 mod cancel;
+mod capacity;
 mod check;
 mod completions;
 mod cost_classes;

@@ -112,6 +112,8 @@ async fn settled(field: &Field, client: &Client, pen: &mut Pen) -> anyhow::Resul
         let cluster = position(field, queen, pen).await.with_context(|| format!("queen-{queen} does not answer"))?;
         ensure!(cluster["open_attempts"] == 0, "{} attempts are open", cluster["open_attempts"]);
         ensure!(cluster["leader"].is_u64(), "queen-{queen} knows no leader");
+        let mut alarms = cluster["alarms"].as_array().into_iter().flatten();
+        ensure!(alarms.all(|alarm| alarm["critical"] == false), "queen-{queen} has alarms: {}", cluster["alarms"]);
         seen.push(
             [&cluster["applied_index"], &cluster["state_digest"], &cluster["leader"], &cluster["term"]]
                 .map(Value::to_string),

@@ -97,6 +97,7 @@ impl Conditions {
         };
         sleep(STEADY).await;
         is_stable("steady work")?;
+        no_false_alarm(first, None)?;
         let others: Vec<u16> = field.queens_from(first.host.0).skip(1).collect();
         submit(field, pen, &others[..1], "slow-forwarded").await?;
 
@@ -104,6 +105,7 @@ impl Conditions {
         absent.kill();
         submit_large(field, pen, first.host, Host(others[0])).await?;
         is_stable("a large submission")?;
+        no_false_alarm(first, Some(others[1].into()))?;
         // Once the leader has purged the entries, the absent follower needs a snapshot with the large graph.
         let submitted = status(first)?.applied_index;
         let until = Instant::now() + 2 * STEADY;
@@ -158,6 +160,13 @@ impl Conditions {
             confirmed_by: replaced.then(|| "another queen leads".to_owned()),
         });
     }
+}
+
+/// Slow conditions alone must raise no critical alarm.
+fn no_false_alarm(queen: &Machine, absent: Option<u64>) -> anyhow::Result<()> {
+    let alarms = queen.look(|handle, _| handle.alarms()).context("the leader is down")?;
+    ensure!(alarms.iter().all(|alarm| !alarm.critical || alarm.member == absent), "false alarms: {alarms:?}");
+    Ok(())
 }
 
 fn set(field: &Field, link: Shape, sync_ms: u64) {

@@ -41,7 +41,7 @@ operations! {
     OpenApi: GET "/openapi.json",
     /// Succeeds while the process runs.
     Health: GET "/healthz",
-    /// Succeeds if the queen knows a leader and has caught up.
+    /// Succeeds if the queen knows a leader, has caught up, and commits are not stalled.
     Readiness: GET "/readyz",
     /// Returns metrics in the Prometheus text format.
     Metrics: GET "/metrics",

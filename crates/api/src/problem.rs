@@ -80,6 +80,7 @@ problem_types! {
     NoLeader = "no-leader", 503, retry: true, "This queen is not the leader";
     OutcomeUnknown = "outcome-unknown", 503, retry: true, "The request may or may not take effect";
     NotReady = "not-ready", 503, retry: true, "This queen is not ready";
+    OutOfCapacity = "out-of-capacity", 507, retry: false, "The cluster is short of memory or disk space";
 }
 
 impl ProblemType {

@@ -134,6 +134,7 @@ string_enum! {
         NoForagerAvailable = "no_forager_available",
         NoFreeSlot = "no_free_slot",
         InQueue = "in_queue",
+        OutOfCapacity = "out_of_capacity",
         AboutToBeAssigned = "about_to_be_assigned",
         Assigned = "assigned",
         Runs = "runs",
@@ -162,5 +163,22 @@ string_enum! {
         BacksOff = "backs_off",
         HasAttempt = "has_attempt",
         Full = "full",
+    }
+}
+
+string_enum! {
+    /// The kind of an alarm.
+    AlarmName {
+        CommitStalled = "commit_stalled",
+        PeerUnreachable = "peer_unreachable",
+        SlowDisk = "slow_disk",
+        LowDisk = "low_disk",
+        Quota = "quota",
+        ClockSkew = "clock_skew",
+        SettingsDiffer = "settings_differ",
+        DigestsDiffer = "digests_differ",
+        LogRegressed = "log_regressed",
+        WorkUnassigned = "work_unassigned",
+        DecisionNeeded = "decision_needed",
     }
 }

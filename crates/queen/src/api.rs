@@ -44,6 +44,7 @@ use tokio::sync::Semaphore;
 use crate::shared::Shared;
 
 pub(crate) use convert::ToApi;
+pub(crate) use peers::Report;
 pub(crate) use server::serve;
 
 /// Bodies that may be held in memory at the same time, in KiB; more requests with bodies are refused.
@@ -62,7 +63,7 @@ const MAX_EVENT_STREAMS: usize = 1_024;
 
 /// What every handler is given. A clone is the same API.
 #[derive(Clone)]
-struct Api {
+pub(crate) struct Api {
     shared: Shared,
     bodies: Arc<Semaphore>,
     large_graphs: Arc<Semaphore>,
@@ -73,7 +74,7 @@ struct Api {
 }
 
 impl Api {
-    fn new(shared: Shared) -> Self {
+    pub(crate) fn new(shared: Shared) -> Self {
         Self {
             shared,
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),

@@ -3,7 +3,9 @@
 //! [`Queen::start`] is handed everything that surrounds it: clocks, network, disk, log engine. There are no globals, no
 //! signals, and no `std::time` or `tokio::spawn` beneath it.
 
+mod alarms;
 mod api;
+mod capacity;
 mod config;
 mod events;
 mod leader;
@@ -11,7 +13,6 @@ mod metrics;
 mod proposal_queue;
 mod queen;
 mod sessions;
-#[expect(dead_code, reason = "the health monitor does not compare settings yet")]
 mod settings;
 mod shared;
 

@@ -12,14 +12,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use antfarm_api::AlarmName;
 use antfarm_model::{CostClass, Epoch};
-use antfarm_replication::{ElectionCause, Replica, ReplicaStatus};
+use antfarm_replication::{ElectionCause, ReplicaStatus};
 use antfarm_scheduler::{Ending, ForagerState, InstanceState, RejectReason, State};
 use antfarm_storage::LogEngine;
 
 use family::Family;
 use histogram::Histogram;
 use text::Page;
+
+use crate::capacity::watermarks::{Demand, headroom};
+use crate::shared::Shared;
 
 /// Nobody ever leads in this epoch: it is that of a queen before any election.
 const NOT_LEADING: Epoch = Epoch(0);
@@ -64,6 +68,16 @@ impl Metrics {
         epoch != NOT_LEADING && self.0.leader_epoch.load(Ordering::Relaxed) == epoch.0
     }
 
+    /// Whether the leader task is running a leadership.
+    pub(crate) fn is_leading(&self) -> bool {
+        self.0.leader_epoch.load(Ordering::Relaxed) != NOT_LEADING.0
+    }
+
+    /// The number of attempts that this queen has assigned.
+    pub(crate) fn assignments(&self) -> u64 {
+        self.0.assignments.values().values().sum()
+    }
+
     /// Attempts were opened.
     pub(crate) fn assigned(&self, class: CostClass, number: u64) {
         self.0.assignments.add(class.as_str(), number);
@@ -105,7 +119,8 @@ impl Metrics {
     }
 
     /// Everything in Prometheus' text format.
-    pub(crate) fn render(&self, replica: &Replica, log: &dyn LogEngine, state_bytes: usize) -> String {
+    pub(crate) fn render(&self, shared: &Shared, state_bytes: usize) -> String {
+        let (replica, log) = (&shared.replica, shared.log.as_ref());
         let status = replica.status();
         let counters = &self.0;
         let mut page = Page::default();
@@ -139,7 +154,27 @@ impl Metrics {
         page.gauge("antfarm_state_bytes", "Memory used by the replicated state, in bytes.");
         page.value(&[], state_bytes);
         replica.read(|state| state_gauges(&mut page, state, &status));
+        health_gauges(&mut page, shared);
         page.finish()
+    }
+}
+
+fn health_gauges(page: &mut Page, shared: &Shared) {
+    let alarms = shared.alarms.all();
+    page.gauge("antfarm_alarm", "1 while the alarm is raised for the cluster or any member, otherwise 0.");
+    for name in AlarmName::ALL {
+        page.value(&[("name", name.as_str())], u8::from(alarms.iter().any(|alarm| alarm.name() == *name)));
+    }
+    page.gauge("antfarm_critical_alarms", "Number of critical alarms.");
+    page.value(&[], alarms.iter().filter(|alarm| alarm.critical).count());
+    let resources = shared.capacity.resources(shared.config.id);
+    if let Some(bytes) = resources.state_limit_bytes {
+        page.gauge("antfarm_state_limit_bytes", "State size above which submissions are refused.");
+        page.value(&[], bytes);
+    }
+    if let Some(bytes) = headroom(&resources, Demand { state_bytes: shared.capacity.state_bytes(), log_bytes: 0 }) {
+        page.gauge("antfarm_disk_headroom_bytes", "Free disk space that is not needed for snapshots.");
+        page.value(&[], bytes);
     }
 }
 

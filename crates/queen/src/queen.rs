@@ -1,17 +1,22 @@
 //! A queen: one replica of the control plane, from its start to its stop.
 
+use std::path::Path;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use antfarm_api::views::Alarm;
 use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
 use antfarm_scheduler::State;
-use antfarm_storage::{Disk, LogEngine};
+use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
 use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
 
+use crate::alarms::{self, Alarms};
 use crate::api;
+use crate::capacity::Capacity;
+use crate::capacity::sampler::Sampler;
 use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
 use crate::leader;
@@ -26,6 +31,9 @@ const HAND_OVER: Duration = Duration::from_secs(2);
 
 /// The folder of the snapshots in the data folder.
 const SNAPSHOTS: &str = "snapshots";
+
+/// With this much free space, a queen starts without removing anything.
+const START_BYTES: u64 = 16 << 20;
 
 /// A replica of the control plane.
 #[derive(Debug)]
@@ -56,6 +64,16 @@ pub enum StartError {
 }
 
 impl Queen {
+    /// If the disk is nearly full, removes the files that a queen can do without: its reserve, and all snapshots but the
+    /// latest. Call it with the data folder locked and before opening the log, which needs some space.
+    pub fn make_room(disk: &Arc<dyn Disk>, data_dir: &Path) -> Result<(), StorageError> {
+        let Some(space) = disk.space(data_dir).filter(|space| space.free_bytes < START_BYTES) else { return Ok(()) };
+        if Reserve::new(disk.clone(), data_dir).release_if_full(space)? {
+            tracing::warn!("the disk is full; released the reserve file");
+        }
+        SnapshotFiles::open(disk.clone(), &data_dir.join(SNAPSHOTS))?.remove_older()
+    }
+
     /// Starts a queen. `engine` holds its log and vote; snapshots go to `disk`, below the configured data folder.
     ///
     /// Consensus and the state machine run on `consensus`, everything else on `env`: whatever clients and foragers ask
@@ -100,13 +118,13 @@ impl Queen {
         max_level: FeatureLevel,
     ) -> Result<QueenHandle, StartError> {
         let snapshots = config.data_dir.join(SNAPSHOTS);
-        let (log, clock) = (engine.clone(), env.clone());
+        let (log, files, clock) = (engine.clone(), disk.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
         let (replicated, theirs, peers) = (config.replica(), consensus.clone(), net.clone());
         let replica = consensus.within(async move {
             Replica::start_with_max_level::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
-        start_services(env, net, log, replica.await?, config, options).await
+        start_services(env, net, log, files, replica.await?, config, options).await
     }
 }
 
@@ -117,6 +135,7 @@ fn start_services(
     env: Env,
     net: Net,
     log: Arc<dyn LogEngine>,
+    disk: Arc<dyn Disk>,
     replica: Replica,
     config: QueenConfig,
     options: QueenOptions,
@@ -133,6 +152,8 @@ fn start_services(
         let events = Events::start(&env, &replica, metrics.clone());
         let liveness = RwLock::new(None);
         let shared = Shared::new(Parts {
+            alarms: Alarms::default(),
+            capacity: Capacity::new(env.clone(), replica.clone()),
             settings: ClusterSettings::new(&config),
             config,
             options,
@@ -147,6 +168,9 @@ fn start_services(
             liveness,
         });
         let stop = watch::Sender::new(false);
+        let sampler = Sampler::start(shared.clone(), disk).await;
+        env.spawn(until_stopped(sampler.run(), stop.subscribe()));
+        env.spawn(until_stopped(alarms::run(shared.clone()), stop.subscribe()));
         let (ended, leader_ended) = oneshot::channel();
         let inputs = leader::Inputs { requests, session_events, stop: stop.subscribe() };
         let running = leader::run(shared.clone(), inputs);
@@ -157,6 +181,14 @@ fn start_services(
         env.spawn(api::serve(shared.clone(), listener, stop.subscribe()));
         Ok(QueenHandle { shared, http_address, stop, leader_ended })
     })
+}
+
+async fn until_stopped(task: impl Future<Output = ()>, mut stop: watch::Receiver<bool>) {
+    tokio::select! {
+        biased;
+        _ = stop.wait_for(|stop| *stop) => {}
+        () = task => {}
+    }
 }
 
 impl QueenHandle {
@@ -178,6 +210,11 @@ impl QueenHandle {
     /// How its replica stands.
     pub fn status(&self) -> ReplicaStatus {
         self.shared.replica.status()
+    }
+
+    /// The alarms of this queen and of all members that it reaches.
+    pub fn alarms(&self) -> Vec<Alarm> {
+        self.shared.alarms.all()
     }
 
     /// How much waits in its queues, each of which has a bound.

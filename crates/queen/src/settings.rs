@@ -39,6 +39,11 @@ impl ClusterSettings {
         self.observed().stored.unwrap_or(self.configured)
     }
 
+    /// Whether the state holds settings. At feature level 1 it does not.
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.observed().stored.is_some()
+    }
+
     /// The values in this queen's file.
     pub(crate) fn configured(&self) -> Values {
         values(&self.configured)

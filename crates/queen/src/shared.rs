@@ -7,6 +7,8 @@ use antfarm_replication::Replica;
 use antfarm_scheduler::{Liveness, Now};
 use antfarm_storage::LogEngine;
 
+use crate::alarms::Alarms;
+use crate::capacity::Capacity;
 use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
 use crate::metrics::Metrics;
@@ -29,6 +31,8 @@ pub(crate) struct Parts {
     pub(crate) log: Arc<dyn LogEngine>,
     pub(crate) replica: Replica,
     pub(crate) proposal_queue: ProposalQueue,
+    pub(crate) alarms: Alarms,
+    pub(crate) capacity: Capacity,
     pub(crate) events: Events,
     pub(crate) metrics: Metrics,
     pub(crate) sessions: Sessions,

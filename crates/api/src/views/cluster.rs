@@ -1,8 +1,10 @@
 //! Responses about the cluster and its members.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
-use super::ByClass;
+use super::{Alarm, ByClass, Checkpoint, Resources};
 use crate::Role;
 
 /// Cluster status as seen by the responding queen.
@@ -18,6 +20,12 @@ pub struct ClusterStatus {
     /// The version of each reachable member. Empty if the responding queen runs 0.1.0.
     #[serde(default)]
     pub versions: Vec<MemberVersion>,
+    /// The alarms of the responding queen and of all members that it reaches.
+    #[serde(default)]
+    pub alarms: Vec<Alarm>,
+    /// The cluster-wide settings in force, by configuration key.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
 }
 
 /// The build that a member runs.
@@ -115,6 +123,18 @@ pub struct LocalStatus {
     /// The highest feature level that it supports.
     #[serde(default = "first_level")]
     pub max_feature_level: u16,
+    /// The alarms that it has raised itself.
+    #[serde(default)]
+    pub alarms: Vec<Alarm>,
+    /// The cluster-wide settings in its configuration file, by key.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
+    /// Its memory and disk.
+    #[serde(default)]
+    pub resources: Resources,
+    /// Recent digests of its state, oldest first.
+    #[serde(default)]
+    pub checkpoints: Vec<Checkpoint>,
 }
 
 /// Only 0.1.0 omits its version and level.

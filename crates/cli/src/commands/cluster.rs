@@ -5,7 +5,7 @@ mod members;
 use std::time::Duration;
 
 use antfarm_client::Client;
-use antfarm_client::views::{ClusterStatus, ClusterView};
+use antfarm_client::views::{Alarm, ClusterStatus, ClusterView};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -44,14 +44,13 @@ enum Command {
     Upgrade,
 }
 
-/// Show the members, who leads, and how far each is
+/// Show the members, the leader and the alarms
 ///
-/// Ends with 3 if nobody leads, so that scripts can wait for a leader; with --all, also while a member cannot be reached or
-/// is behind, so that they can restart one queen after another.
+/// Exits with status 3 if there is no leader. Use --all as a health check, or to wait between restarts of queens.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster-status.txt"))]
 struct Status {
-    /// End with 3, too, while a member cannot be reached or has yet to catch up
+    /// Also exit with status 3 if a member is unreachable or behind, or an alarm is critical
     #[arg(long)]
     all: bool,
 }
@@ -102,7 +101,7 @@ impl Status {
             tokio::time::sleep(LOOK_AGAIN).await;
             status = client.cluster_status().await?;
         }
-        console.result(&status, || format!("{}\n{}", summary(&status), listing(&status)))?;
+        console.result(&status, || format!("{}\n{}{}", summary(&status), listing(&status), alarms(&status.alarms)))?;
         if status.cluster.leader.is_none() {
             console.say(
                 "nobody leads at this moment: an election takes less than a second, if a majority of the queens runs and \
@@ -113,6 +112,10 @@ impl Status {
         let missing = missing(&status.cluster, committed);
         if self.all && !missing.is_empty() {
             console.say(&format!("not all are there: {}", missing.join(", ")));
+            return Ok(Exit::Unknown);
+        }
+        if let Some(alarm) = status.alarms.iter().find(|alarm| self.all && alarm.critical) {
+            console.say(&format!("the cluster is unhealthy: {}", alarm.message));
             return Ok(Exit::Unknown);
         }
         Ok(Exit::Done)
@@ -136,7 +139,7 @@ fn missing(cluster: &ClusterView, committed: u64) -> Vec<String> {
     why.collect()
 }
 
-fn feature_level(ClusterStatus { cluster, feature_level, versions }: &ClusterStatus) -> String {
+fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &ClusterStatus) -> String {
     match versions.iter().map(|member| member.max_feature_level).min() {
         Some(common) if common > *feature_level && versions.len() == cluster.members.len() => {
             format!("{feature_level} (`antfarm cluster upgrade` raises it to {common})")
@@ -159,6 +162,7 @@ fn summary(status: &ClusterStatus) -> String {
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),
         ("open", format!("{} attempts", cluster.open_attempts)),
         ("level", feature_level(status)),
+        ("alarms", status.alarms.len().to_string()),
     ])
 }
 
@@ -181,4 +185,16 @@ fn listing(ClusterStatus { cluster, versions, .. }: &ClusterStatus) -> String {
         ]);
     }
     table.render()
+}
+
+fn alarms(alarms: &[Alarm]) -> String {
+    if alarms.is_empty() {
+        return String::new();
+    }
+    let mut table = Table::new(&["alarm", "severity", "message"]);
+    for alarm in alarms {
+        let severity = if alarm.critical { "critical" } else { "warning" };
+        table.row([alarm.name.clone(), severity.to_owned(), alarm.message.clone()]);
+    }
+    format!("\n{}", table.render())
 }

@@ -88,6 +88,7 @@ async fn serve(config: QueenConfig, options: QueenOptions, mut orphaned: Orphane
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let _lock = DataFolderLock::acquire(disk.as_ref(), &config.data_dir)
         .context("the queen does not start without its data folder")?;
+    antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
     let log = config.data_dir.join("log");
     let engine = match config.storage.engine {
         EngineKind::Segments => SegmentEngine::open(disk.clone(), &log),

@@ -55,8 +55,19 @@ impl Api {
             bytes.extend_from_slice(&part);
             let missing = bytes.len().div_ceil(KIB).saturating_sub(share.num_permits());
             share.merge(self.share(missing)?);
+            if missing > 0 && self.bodies_exceed_memory() {
+                return Err(Problem::overloaded(
+                    "request bodies take too much of this queen's memory; retry, or send less",
+                ));
+            }
         }
         Ok(HeldBody { bytes: bytes.freeze(), _share: share })
+    }
+
+    /// Whether all bodies together take more than an eighth of this process's memory.
+    fn bodies_exceed_memory(&self) -> bool {
+        let held = (super::MAX_BODIES_KIB - self.bodies.available_permits()) * KIB;
+        self.shared.capacity.memory_bytes().is_some_and(|memory| held as u64 > memory / 8)
     }
 
     fn share(&self, kib: usize) -> Result<OwnedSemaphorePermit, Problem> {

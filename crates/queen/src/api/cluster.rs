@@ -13,6 +13,7 @@ use bytes::Bytes;
 use super::Api;
 use super::ask::{Asked, json};
 use super::problem::{Kind, Problem};
+use crate::settings;
 
 /// Answered by the queen that is asked, so that replicas can be compared.
 pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuery>) -> Response {
@@ -24,12 +25,11 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
         tokio::join!(api.member_views(&status), api.digest.of(&api.shared));
     let (ready, open_attempts) =
         api.shared.replica.read(|state| (ByClass::new(|class| state.ready_count(class)), state.open_count() as u64));
-    let lost_quorum = api.shared.replica.has_lost_quorum();
     let leader =
         members.iter().find(|member| member.role() == Role::Leader && member.reachable).map(|member| member.id);
     let view = ClusterView {
         cluster_id: api.shared.config.cluster_id.to_string(),
-        leader: leader.filter(|leader| *leader != status.member.0 || !lost_quorum),
+        leader,
         term: status.term,
         members,
         commit_index: status.commit_index.0.max(applied.0),
@@ -39,7 +39,8 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
         open_attempts,
     };
     let feature_level = api.shared.replica.read(|state| state.feature_level().0);
-    Json(ClusterStatus { cluster: view, feature_level, versions }).into_response()
+    let (alarms, settings) = (api.shared.alarms.all(), settings::values(&api.shared.settings.current()));
+    Json(ClusterStatus { cluster: view, feature_level, versions, alarms, settings }).into_response()
 }
 
 /// Hands leadership over. Answered by the leader.

@@ -1,8 +1,9 @@
 //! Why an instance is where it is, as the leader sees it.
 
+use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ExplanationView, ObstacleView};
-use antfarm_scheduler::{Instance, InstanceId, Obstacle, explain};
+use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain};
 use axum::Json;
 use axum::extract::{Path, State};
 
@@ -36,7 +37,7 @@ pub(super) async fn show(
     });
     let (explained, state) = found.ok_or_else(|| Problem::not_found("the graph was removed in this moment"))?;
     let foragers = explained.reason.obstacles().into_iter().map(|(name, obstacle)| view(name.to_string(), obstacle));
-    Ok(Json(ExplanationView {
+    let mut view = ExplanationView {
         id: picture.name(Place { index: Some(index), ..place }),
         state: state.to_api().into(),
         reason: explained.reason.to_api().into(),
@@ -44,7 +45,13 @@ pub(super) async fn show(
         change: explained.change(),
         deadline: explained.deadline.map(moment),
         foragers: foragers.collect(),
-    }))
+    };
+    if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
+        view.reason = Reason::OutOfCapacity.into();
+        view.explanation = format!("{} is ready, but assignments are on hold: {shortage}.", explained.path);
+        view.change = Some(format!("To resume them, {}.", shortage.remedy()));
+    }
+    Ok(Json(view))
 }
 
 fn view(name: String, obstacle: Obstacle) -> ObstacleView {

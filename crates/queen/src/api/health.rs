@@ -19,7 +19,9 @@ pub(super) async fn alive() -> &'static str {
     "alive\n"
 }
 
-/// Knows a leader, and has applied what was committed when asked.
+/// Succeeds if this queen knows a leader, has applied what was committed, and commits are not stalled.
+///
+/// Other alarms do not count. A shortage affects all queens at once, and clients must still reach one to delete graphs.
 pub(super) async fn ready(State(api): State<Api>) -> Result<&'static str, Problem> {
     let not_ready = |detail: String| Problem::new(Kind::NotReady, detail);
     let replica = &api.shared.replica;
@@ -42,8 +44,11 @@ pub(super) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
             return Err(not_ready("this queen knows no leader: an election is under way, or no majority runs".into()));
         }
     };
-    if leads && !api.may_commit() {
+    if leads && !api.is_confirmed_leader() {
         return Err(not_ready("this queen leads, but no majority has answered it for a while".into()));
+    }
+    if let Some(alarm) = api.shared.alarms.stall() {
+        return Err(not_ready(format!("commits are stalled: {}", alarm.message)));
     }
     let committed = replica.status().commit_index;
     let mut applied = replica.applied();
@@ -70,6 +75,6 @@ pub(super) async fn metrics(State(api): State<Api>) -> impl IntoResponse {
     let shared = &api.shared;
     let (snapshot, indexes) = shared.replica.read(|state| (state.snapshot(), state.index_bytes()));
     let state_bytes = shared.env.blocking(move || snapshot.bytes()).await + indexes;
-    let text = shared.metrics.render(&shared.replica, shared.log.as_ref(), state_bytes);
+    let text = shared.metrics.render(shared, state_bytes);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_api::Role;
-use antfarm_api::views::{LocalStatus, MemberVersion, MemberView};
+use antfarm_api::views::{Checkpoint, LocalStatus, MemberVersion, MemberView};
 use antfarm_model::MemberId;
 use antfarm_replication::{MemberStatus, ReplicaStatus};
 use futures_util::future::join_all;
@@ -11,21 +11,35 @@ use http_body_util::{BodyExt, Limited};
 use tokio::time::timeout;
 
 use super::Api;
+use super::convert::hex;
 
-/// How long a member may take to say how it is.
-const ANSWER_WITHIN: Duration = Duration::from_millis(300);
+/// How long `cluster status` waits for a member on a fast network. [`Api::ask`] extends it on a slow one.
+const TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The longest such answer.
-const MAX_ANSWER_BYTES: usize = 16 << 10;
+/// The largest status that is read.
+const MAX_ANSWER_BYTES: usize = 64 << 10;
 
 /// Where a member says how it is.
 pub(super) const PATH: &str = "/v1/cluster?scope=member";
+
+/// Another member's response to a status request.
+#[derive(Debug, Clone)]
+pub(crate) struct Report {
+    pub(crate) status: LocalStatus,
+    /// How far its wall clock is ahead of this queen's.
+    pub(crate) skew_ms: i64,
+    /// The largest possible error of that: half the duration of the request.
+    pub(crate) skew_error_ms: u64,
+}
 
 impl Api {
     pub(super) fn local_status(&self, status: &ReplicaStatus) -> LocalStatus {
         LocalStatus {
             id: status.member.0,
-            leader: status.leader.map(|leader| leader.0),
+            leader: status
+                .leader
+                .filter(|leader| *leader != status.member || self.is_confirmed_leader())
+                .map(|leader| leader.0),
             term: status.term,
             last_log_index: status.last_index.0,
             commit_index: status.commit_index.0,
@@ -33,6 +47,10 @@ impl Api {
             wall_ms: self.shared.env.wall_ms(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             max_feature_level: self.shared.replica.max_level().0,
+            alarms: self.shared.alarms.own(),
+            settings: self.shared.settings.configured(),
+            resources: self.shared.capacity.resources(status.member),
+            checkpoints: self.checkpoints(),
         }
     }
 
@@ -42,7 +60,8 @@ impl Api {
             let (said, skew) = if *id == status.member {
                 (Some(self.local_status(status)), Some(0))
             } else {
-                self.asked_member(*id, &member.member.http).await.unzip()
+                let report = self.request_report(*id, &member.member.http, TIMEOUT).await;
+                report.map(|report| (report.status, report.skew_ms)).unzip()
             };
             let view = member_view(status, *id, member, said.as_ref(), skew);
             let version = said.map(|said| MemberVersion {
@@ -56,15 +75,25 @@ impl Api {
         (views, versions.into_iter().flatten().collect())
     }
 
-    /// What another member says, and how far its clock was ahead when it was in the middle of saying so.
-    async fn asked_member(&self, id: MemberId, address: &str) -> Option<(LocalStatus, i64)> {
+    /// Requests the status of another member.
+    pub(crate) async fn request_report(&self, id: MemberId, address: &str, within: Duration) -> Option<Report> {
         let began = self.shared.env.wall_ms();
-        let answer = self.ask(address, PATH, ANSWER_WITHIN).await?;
-        let body = timeout(ANSWER_WITHIN, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
-        let said: LocalStatus = serde_json::from_slice(&body.ok()?.to_bytes()).ok()?;
+        let answer = self.ask(address, PATH, within).await?;
+        let body = timeout(within, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
+        let status: LocalStatus = serde_json::from_slice(&body.ok()?.to_bytes()).ok()?;
         let middle = began.midpoint(self.shared.env.wall_ms());
-        let skew = i64::try_from(said.wall_ms).ok()? - i64::try_from(middle).ok()?;
-        (said.id == id.0).then_some((said, skew))
+        let skew_ms = i64::try_from(status.wall_ms).ok()? - i64::try_from(middle).ok()?;
+        (status.id == id.0).then_some(Report { status, skew_ms, skew_error_ms: middle.abs_diff(began) })
+    }
+
+    /// Whether this queen leads, and a quorum has recently acknowledged that.
+    pub(crate) fn is_confirmed_leader(&self) -> bool {
+        self.may_commit() && self.shared.replica.quorum_acked().is_some()
+    }
+
+    pub(crate) fn checkpoints(&self) -> Vec<Checkpoint> {
+        let digests = self.shared.replica.checkpoints().digests().into_iter();
+        digests.map(|(index, digest)| Checkpoint { index: index.0, digest: hex(&digest) }).collect()
     }
 }
 

@@ -50,7 +50,7 @@ impl Api {
     }
 
     /// Whether what is committed reaches this queen: it leads a quorum, or heard from a leader not long ago.
-    pub(super) fn is_in_touch(&self) -> bool {
+    pub(crate) fn is_in_touch(&self) -> bool {
         let replica = &self.shared.replica;
         let is_recent = |ago| ago < OUT_OF_TOUCH + replica.latency().failover();
         let leadership = *replica.leadership().borrow();

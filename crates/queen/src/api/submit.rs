@@ -13,8 +13,9 @@ use bytes::Bytes;
 use super::Api;
 use super::ask::Asked;
 use super::dated::Dated;
-use super::problem::Problem;
+use super::problem::{Kind, Problem};
 use super::upload::turn;
+use crate::capacity::watermarks::{Demand, rounded};
 
 /// Larger bodies are read on a thread that may be held up.
 const MAX_INLINE_BYTES: usize = 256 << 10;
@@ -33,6 +34,13 @@ pub(super) async fn submit(
     let is_ndjson = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).is_some_and(|kind| {
         kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/x-ndjson"))
     });
+    if !api.shared.capacity.can_parse(&body) {
+        let (member, size) = (api.shared.config.id, rounded(body.len() as u64));
+        let detail = format!(
+            "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
+        );
+        return Err(Problem::new(Kind::OutOfCapacity, detail));
+    }
     let known = api.known_tools();
     let now =
         api.hearing().map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
@@ -41,9 +49,9 @@ pub(super) async fn submit(
         move || read(&body, is_ndjson, &limits, &known, now)
     };
     let read = if body.len() <= MAX_INLINE_BYTES { read() } else { api.read_large(read).await? };
-    let Readable { id, bytes, warnings } = read.map_err(Problem::invalid)?;
+    let Readable { id, bytes, demand, warnings } = read.map_err(Problem::invalid)?;
     drop(body);
-    let new = api.commit_graph(&id, bytes, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY).await?;
+    let new = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY).await?;
     let warning = |Fault { path, message, .. }| WarningView { path, message };
     let warnings = warnings.into_iter().map(warning).collect();
     let Dated { at, view } = api.graph_view(&id).await?;
@@ -74,6 +82,7 @@ pub(super) struct Readable {
     id: String,
     /// Its bytes for the log.
     bytes: Vec<u8>,
+    demand: Demand,
     /// What speaks against it all the same.
     warnings: Vec<Fault>,
 }
@@ -90,7 +99,9 @@ pub(super) fn read(
     let tree = || if is_ndjson { None } else { document::parse(body, limits).ok() };
     match parsed {
         Ok(graph) if uses_only(&graph, known) => {
-            Ok(Readable { id: graph.id.to_string(), bytes: GraphSource::encode(&graph), warnings: graph.warnings(now) })
+            let bytes = GraphSource::encode(&graph);
+            let demand = Demand::of_graph(&graph, bytes.len());
+            Ok(Readable { id: graph.id.to_string(), bytes, demand, warnings: graph.warnings(now) })
         }
         Ok(graph) => Err(tree().map_or_else(|| unknown_in_graph(&graph, known), |tree| unknown_in_tree(&tree, known))),
         Err(mut faults) => {

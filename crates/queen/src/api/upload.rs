@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use super::Api;
 use super::problem::{Kind, Problem};
+use crate::capacity::watermarks::Demand;
 
 /// A duplicate of a smaller graph is left to `apply`.
 const DEDUPLICATE_BYTES: usize = 16 << 10;
@@ -46,8 +47,16 @@ impl UploadLocks {
 
 impl Api {
     /// Commits the encoded graph `id` in parts of at most `part_bytes`, and returns whether it is new.
-    pub(super) async fn commit_graph(&self, id: &str, bytes: Vec<u8>, part_bytes: usize) -> Result<bool, Problem> {
-        if bytes.len() <= DEDUPLICATE_BYTES.min(part_bytes) {
+    pub(super) async fn commit_graph(
+        &self,
+        id: &str,
+        bytes: Vec<u8>,
+        demand: Demand,
+        part_bytes: usize,
+    ) -> Result<bool, Problem> {
+        if bytes.len() <= DEDUPLICATE_BYTES.min(part_bytes)
+            && let Ok(_room) = self.shared.capacity.admit(demand).await
+        {
             return self.propose_graph(GraphSource::Inline(bytes.into())).await;
         }
         let (upload, parts) = self.shared.env.blocking(move || split(&bytes, part_bytes)).await;
@@ -56,12 +65,24 @@ impl Api {
         if !planted(Bug::SubmittedTwice) && self.is_submitted(id, &parts).await? {
             return Ok(false);
         }
+        let room = match self.shared.capacity.admit(demand).await {
+            Ok(room) => room,
+            Err(shortage) => {
+                // A new leader may not have applied this very graph yet, and a deposed one must not refuse it.
+                self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
+                if self.is_submitted(id, &parts).await? {
+                    return Ok(false);
+                }
+                let detail = format!("no room for graph {id}: with it, {shortage}; {}", shortage.remedy());
+                return Err(Problem::new(Kind::OutOfCapacity, detail));
+            }
+        };
         let turn = if parts.len() > 1 { Some(turn(&self.uploads).await?) } else { None };
         // The task outlives a client that disconnects, so its retry does not propose what is still in flight.
         let (api, (sender, outcome)) = (self.clone(), oneshot::channel());
         self.shared.env.spawn(async move {
             let _ = sender.send(api.propose_parts(upload, parts).await);
-            drop((turn, lock));
+            drop((room, turn, lock));
         });
         outcome.await.unwrap_or_else(|_| Err(Problem::outcome_unknown()))
     }

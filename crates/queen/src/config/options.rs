@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
+use super::Size;
 use super::settings::SETTINGS;
 
 /// Further settings of a queen. Callers build `QueenConfig` with literals, so new keys go here.
@@ -16,6 +17,12 @@ pub struct QueenOptions {
     /// Names accepted in the `Host` header, besides IP addresses and the queen's own address. Empty accepts any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allowed_hosts: Vec<String>,
+    /// The size of the state above which submissions are refused. `None` derives it from the process's memory.
+    #[serde(rename = "limits.state_bytes", skip_serializing_if = "Option::is_none")]
+    pub state_bytes: Option<Size>,
+    /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
+    #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
+    pub min_free: Option<Size>,
 }
 
 impl QueenOptions {

@@ -103,6 +103,16 @@ pub(super) const SETTINGS: &[Setting] = &[
         Number(16, 1_000_000),
         "Log entries retained after a snapshot, so that lagging followers can catch up without it.",
     ),
+    option(
+        "storage.min_free",
+        Size("1MiB", "65536GiB"),
+        "Free space to keep besides room for a snapshot. Defaults to an eighth of the disk, at most 256MiB.",
+    ),
+    option(
+        "limits.state_bytes",
+        Size("1MiB", "65536GiB"),
+        "State size above which submissions are refused. Defaults to about a quarter of this process's memory.",
+    ),
     setting("limits.graph_bytes", Size("1KiB", "128MiB"), "Maximum size of a graph document."),
     setting(
         "limits.nodes",

@@ -59,14 +59,16 @@ impl Planner {
         if !std::mem::take(&mut self.dirty) {
             return None;
         }
-        let budget = Budget { sweep: std::mem::take(&mut self.sweep), ..Budget::default() };
+        // Every tick requests a decision, so assignments resume when the shortage ends.
+        let instances = if context.shared.capacity.hold().is_some() { 0 } else { Budget::default().instances };
+        let budget = Budget { instances, sweep: std::mem::take(&mut self.sweep) };
         let (now, policy) = (context.clock.now(), context.settings.policy);
         decision(context.read(|state| decide(state, &self.in_flight, now, liveness, &policy, budget)))
     }
 
     /// Assigns the instances that `items` will make ready, which saves a commit per level of a graph.
     fn foresee(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &[Item]) -> Option<Item> {
-        if items.is_empty() {
+        if items.is_empty() || context.shared.capacity.hold().is_some() {
             return None;
         }
         let commands: Vec<&Command> = items.iter().flat_map(|item| &item.commands).collect();

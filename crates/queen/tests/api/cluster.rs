@@ -8,7 +8,7 @@ use antfarm_client::{Answer, Ask, Client, ClientError, Problem};
 use antfarm_env::{Env, Net};
 use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, FeatureLevel, Manifest, Name};
-use antfarm_queen::{Queen, QueenConfig, QueenHandle};
+use antfarm_queen::{Queen, QueenConfig, QueenHandle, QueenOptions};
 use antfarm_replication::SystemRuntime;
 use antfarm_storage::{MemoryDisk, MemoryEngine};
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ pub(crate) struct Cluster {
     /// Those of all queens.
     pub(crate) clocks: Clocks,
     env: Env,
-    configs: Vec<QueenConfig>,
+    configs: Vec<(QueenConfig, QueenOptions)>,
     /// By position; what outlives the queens.
     engines: Vec<Arc<MemoryEngine>>,
     disks: Vec<Arc<MemoryDisk>>,
@@ -59,7 +59,7 @@ impl Cluster {
         let (env, clocks) = (Env::new(Clocks::new()), Clocks::new());
         let overrides: Vec<(String, String)> =
             overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let config = |id| QueenConfig::parse(&text(id, number), &overrides).expect("it is valid");
+        let config = |id| QueenConfig::parse_with_options(&text(id, number), &overrides).expect("it is valid");
         let mut cluster = Self {
             network,
             clocks,
@@ -127,7 +127,7 @@ impl Cluster {
         let config = self.configs[position].clone();
         let env = Env::new(self.clocks.clone());
         let queen =
-            Queen::start_with_max_level::<SystemRuntime>(env, self.env.clone(), engine, disk, net, config, level).await;
+            Queen::start_with_options::<SystemRuntime>(env, self.env.clone(), engine, disk, net, config, level).await;
         self.queens[position] = Some(queen.expect("it starts"));
     }
 
@@ -140,7 +140,7 @@ impl Cluster {
             raft(id),
             raft(1)
         );
-        self.configs.push(QueenConfig::parse(&text, &[]).expect("it is valid"));
+        self.configs.push(QueenConfig::parse_with_options(&text, &[]).expect("it is valid"));
         self.engines.push(Arc::new(MemoryEngine::new()));
         self.disks.push(Arc::new(MemoryDisk::new()));
         self.queens.push(None);
@@ -157,6 +157,11 @@ impl Cluster {
     /// A queen's log engine.
     pub(crate) fn engine(&self, id: usize) -> &MemoryEngine {
         &self.engines[id - 1]
+    }
+
+    /// The disk of a queen's snapshots.
+    pub(crate) fn disk(&self, id: usize) -> &MemoryDisk {
+        &self.disks[id - 1]
     }
 
     /// Stops a queen in order.

@@ -2,6 +2,8 @@
 //!
 //! Tests run on tokio's paused clock, so load causes no elections and time bounds are exact.
 
+mod alarms;
+mod capacity;
 mod clocks;
 mod cluster;
 mod contract;

@@ -52,7 +52,7 @@ async fn after_a_storage_failure_requests_are_refused_without_being_proposed() {
     assert!(answer.contains("problem:no-quorum"), "a proposal would have an unknown outcome: {answer}");
 }
 
-fn assigned(message: QueenMessage) -> Option<AttemptRef> {
+pub(crate) fn assigned(message: QueenMessage) -> Option<AttemptRef> {
     if let QueenMessage::Assign(assign) = message { Some(assign.attempt) } else { None }
 }
 

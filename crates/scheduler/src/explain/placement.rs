@@ -1,12 +1,21 @@
 //! Why a ready instance has no forager.
 
-use antfarm_model::{Name, ToolNo};
+use antfarm_model::{CostClass, Name, ToolNo};
 
 use super::{MAX_LISTED, Obstacle, Reason, View};
 use crate::forager::{Forager, ForagerState};
+use crate::instances::InstanceId;
+use crate::state::State;
 
 /// How far the place in the queue is counted.
 const MAX_PLACE: usize = 10_000;
+
+impl State {
+    /// The first ready instance of each tool and pin in a class. The ones behind it wait for the same foragers.
+    pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
+        self.index.ready.lanes(class).map(|(head, _)| head.instance)
+    }
+}
 
 impl View<'_> {
     pub(super) fn ready(&self) -> Reason {

@@ -1,0 +1,51 @@
+//! Alarms, and the measurements that queens exchange to raise them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::AlarmName;
+
+/// A condition that needs an operator's attention. It clears by itself when the condition ends.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Alarm {
+    /// The kind of condition.
+    #[cfg_attr(test, schema(value_type = AlarmName))]
+    pub name: String,
+    /// The affected member, or null for the whole cluster.
+    pub member: Option<u64>,
+    /// Whether the cluster has lost service or redundancy. Other alarms are warnings.
+    pub critical: bool,
+    /// What is wrong and what to do.
+    pub message: String,
+}
+
+impl Alarm {
+    /// The `name` field as an enum.
+    pub fn name(&self) -> AlarmName {
+        AlarmName::from_name(&self.name)
+    }
+}
+
+/// The memory and disk available to one queen.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Resources {
+    /// Its effective `limits.state_bytes`, if it has one.
+    pub state_limit_bytes: Option<u64>,
+    /// Free space on its data disk, including what a snapshot in progress has taken. Null if unknown.
+    pub disk_free_bytes: Option<u64>,
+    /// Its effective `storage.min_free`.
+    pub min_free_bytes: u64,
+    /// The size of its latest snapshot.
+    pub snapshot_bytes: u64,
+}
+
+/// The digest of a queen's state at a log position.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Checkpoint {
+    /// The last applied entry.
+    pub index: u64,
+    /// The digest in hexadecimal.
+    pub digest: String,
+}

@@ -1,0 +1,87 @@
+//! Named alarms: conditions that need an operator's attention.
+//!
+//! On every queen, `monitor.rs` collects observations of the queen itself, of the other members (`peers.rs`) and of the
+//! waiting work (`work.rs`). `rules.rs` turns them into alarms. Queens exchange their alarms over HTTP, so each shows
+//! all of them, also while nothing commits.
+
+mod monitor;
+mod peers;
+mod rules;
+#[cfg(test)]
+mod tests;
+mod work;
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use antfarm_api::AlarmName;
+use antfarm_api::views::Alarm;
+use antfarm_model::MemberId;
+
+use self::peers::Peer;
+use self::work::Work;
+use crate::api::Api;
+use crate::shared::Shared;
+
+/// The current alarms, as one queen knows them.
+#[derive(Default)]
+pub(crate) struct Alarms(Mutex<Board>);
+
+#[derive(Default)]
+struct Board {
+    own: Vec<Alarm>,
+    all: Vec<Alarm>,
+    peers: BTreeMap<MemberId, Peer>,
+    work: Work,
+}
+
+/// Keeps the alarms up to date. Never returns.
+pub(crate) async fn run(shared: Shared) {
+    let api = Api::new(shared.clone());
+    tokio::join!(monitor::run(&shared, &api), peers::run(&shared, &api), work::run(&shared));
+}
+
+impl Alarms {
+    /// The alarms that this queen has raised.
+    pub(crate) fn own(&self) -> Vec<Alarm> {
+        self.board().own.clone()
+    }
+
+    /// The alarms of this queen and of all members that it reaches.
+    pub(crate) fn all(&self) -> Vec<Alarm> {
+        self.board().all.clone()
+    }
+
+    /// This queen's own `commit_stalled` alarm, if it is raised.
+    pub(crate) fn stall(&self) -> Option<Alarm> {
+        self.board().own.iter().find(|alarm| alarm.name() == AlarmName::CommitStalled).cloned()
+    }
+
+    /// Replaces this queen's alarms, merges in those of its peers, and logs the changes.
+    fn publish(&self, own: Vec<Alarm>) {
+        let mut board = self.board();
+        let reports = board.peers.values().filter_map(|peer| peer.report.as_ref());
+        let mut all: Vec<_> = own.iter().chain(reports.flat_map(|report| &report.status.alarms)).cloned().collect();
+        all.sort_by(|a, b| (key(a), !a.critical).cmp(&(key(b), !b.critical)));
+        all.dedup_by(|a, b| key(a) == key(b));
+        board.own = own;
+        let before = std::mem::replace(&mut board.all, all.clone());
+        drop(board);
+        for alarm @ Alarm { name, member, critical, message } in &all {
+            if !before.iter().any(|old| key(old) == key(alarm) && old.critical == *critical) {
+                tracing::warn!(name, member, critical, "alarm raised: {message}");
+            }
+        }
+        for old in before.iter().filter(|old| !all.iter().any(|alarm| key(alarm) == key(old))) {
+            tracing::info!(name = old.name, member = old.member, "alarm cleared");
+        }
+    }
+
+    fn board(&self) -> MutexGuard<'_, Board> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn key(alarm: &Alarm) -> (&str, Option<u64>) {
+    (&alarm.name, alarm.member)
+}

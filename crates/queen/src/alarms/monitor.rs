@@ -1,0 +1,109 @@
+//! Collects the observations for the alarm rules. Never waits for the state's lock, the disk or the network.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use antfarm_model::LogIndex;
+use antfarm_replication::ReplicaStatus;
+use antfarm_storage::SyncTimes;
+
+use super::rules::{self, Observations};
+use crate::api::Api;
+use crate::settings;
+use crate::shared::Shared;
+
+/// Durations are counted in ticks, so a pause of this process raises no alarm.
+const TICK: Duration = Duration::from_millis(250);
+
+/// The ticks over which fsync times are averaged.
+const SYNC_WINDOW: usize = 40;
+
+#[derive(Default)]
+struct Monitor {
+    seen: Observations,
+    applied: LogIndex,
+    syncs: VecDeque<SyncTimes>,
+}
+
+pub(super) async fn run(shared: &Shared, api: &Api) {
+    let mut monitor = Monitor::default();
+    monitor.seen.member = shared.config.id.0;
+    loop {
+        let status = shared.replica.status();
+        monitor.observe_members(shared, &status);
+        monitor.observe_progress(shared, api, &status);
+        monitor.observe_resources(shared);
+        monitor.observe_settings(shared, &status);
+        shared.alarms.publish(rules::evaluate(&monitor.seen));
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+impl Monitor {
+    fn observe_members(&mut self, shared: &Shared, status: &ReplicaStatus) {
+        let seen = &mut self.seen;
+        (seen.peers, seen.work) = {
+            let board = shared.alarms.board();
+            (board.peers.clone(), board.work.clone())
+        };
+        seen.regressed = shared.replica.log_regressions().iter().map(|one| (one.member, one.repaired)).collect();
+        let before = std::mem::take(&mut seen.raft_silent_for);
+        if status.leader == Some(status.member) {
+            for (id, member) in status.members.iter().filter(|(id, _)| **id != status.member) {
+                let counted = before.get(id).map_or(TICK, |silent| *silent + TICK);
+                seen.raft_silent_for.insert(*id, member.heard.map_or(counted, |ago| ago.min(counted)));
+            }
+        }
+    }
+
+    fn observe_progress(&mut self, shared: &Shared, api: &Api, status: &ReplicaStatus) {
+        let seen = &mut self.seen;
+        seen.expected_delay = shared.config.raft.election_timeout_max.to_std() + shared.replica.latency().commit();
+        // Only the leader knows of entries that it cannot replicate, and whether a quorum responds.
+        let report = status.leader.and_then(|leader| seen.peers.get(&leader)?.report.as_ref());
+        let theirs = report.map(|report| &report.status).filter(|theirs| theirs.term == status.term);
+        let last = status.last_index.max(status.commit_index).0.max(theirs.map_or(0, |theirs| theirs.last_log_index));
+        let applied = *shared.replica.applied().borrow();
+        let has_advanced = std::mem::replace(&mut self.applied, applied) != applied;
+        seen.pending_entries = last.saturating_sub(applied.0);
+        count(&mut seen.pending_for, seen.pending_entries > 0 && !has_advanced);
+        let has_leader = match status.leader {
+            Some(leader) if leader == status.member => api.is_confirmed_leader() && shared.metrics.is_leading(),
+            Some(leader) => api.is_in_touch() && theirs.is_none_or(|theirs| theirs.leader == Some(leader.0)),
+            None => false,
+        };
+        count(&mut seen.leaderless_for, !has_leader && status.members.contains_key(&status.member));
+    }
+
+    fn observe_resources(&mut self, shared: &Shared) {
+        let (seen, latest) = (&mut self.seen, shared.log.sync_times());
+        let oldest = self.syncs.back().copied().unwrap_or(latest);
+        self.syncs.push_front(latest);
+        self.syncs.truncate(SYNC_WINDOW);
+        let [now, then] = [latest, oldest].map(|times| times.counts.iter().sum::<u64>());
+        seen.syncs = u32::try_from(now - then).unwrap_or(u32::MAX);
+        seen.sync_time = latest.total.saturating_sub(oldest.total);
+        seen.disk_stalled_for = shared.replica.disk_stalled_for().min(seen.disk_stalled_for + TICK);
+        seen.resources = shared.capacity.resources(shared.config.id);
+        seen.state_bytes = shared.capacity.state_bytes();
+    }
+
+    fn observe_settings(&mut self, shared: &Shared, status: &ReplicaStatus) {
+        let (own, peers) = (shared.settings.configured(), &self.seen.peers);
+        let file_of = |id| {
+            if id == status.member { Some(&own) } else { Some(&peers.get(&id)?.report.as_ref()?.status.settings) }
+        };
+        let voters = status.members.iter().filter(|(_, member)| member.voter);
+        shared.settings.observe_voters(voters.map(|(id, _)| file_of(*id)));
+        // Until the settings are replicated, the leader's are in force.
+        self.seen.setting_differences = match status.leader.and_then(file_of) {
+            Some(leaders) if !shared.settings.is_replicated() => settings::differences(&own, leaders),
+            Some(_) | None => shared.settings.differences(),
+        };
+    }
+}
+
+/// Tracks for how long a condition has held without a break.
+fn count(duration: &mut Duration, holds: bool) {
+    *duration = if holds { *duration + TICK } else { Duration::ZERO };
+}

@@ -1,0 +1,87 @@
+//! Polls the other members for their status.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_api::views::Checkpoint;
+use antfarm_model::MemberId;
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use super::rules::UNREACHABLE_AFTER;
+use crate::api::{Api, Report};
+use crate::shared::Shared;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What this queen knows of another member.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Peer {
+    /// Its last response, until it counts as unreachable.
+    pub(super) report: Option<Report>,
+    /// The time spent on polls that failed since its last response.
+    pub(super) silent_for: Duration,
+    /// The latest common checkpoint, if the two digests differed there.
+    pub(super) differs_at: Option<u64>,
+}
+
+/// Polls each member on its own schedule, so that a silent one delays no other.
+pub(super) async fn run(shared: &Shared, api: &Api) {
+    let mut changes = shared.replica.members();
+    loop {
+        let mut members = changes.borrow_and_update().clone();
+        members.remove(&shared.config.id);
+        shared.alarms.board().peers.retain(|id, _| {
+            if !members.contains_key(id) {
+                shared.capacity.forget(*id);
+            }
+            members.contains_key(id)
+        });
+        let polls = async {
+            join_all(members.iter().map(|(id, member)| poll(shared, api, *id, &member.http))).await;
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            biased;
+            changed = changes.changed() => if changed.is_err() { return },
+            () = polls => {}
+        }
+    }
+}
+
+async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
+    loop {
+        let (began, applied_bytes) = (shared.env.monotonic(), shared.capacity.applied_bytes());
+        let report = api.request_report(id, address, TIMEOUT).await;
+        // This process may have been paused, which is not the peer's fault.
+        let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
+        let mut peer = shared.alarms.board().peers.get(&id).cloned().unwrap_or_default();
+        if let Some(report) = report {
+            shared.capacity.report(id, report.status.resources, applied_bytes);
+            // The digest is not a contract between versions.
+            if report.status.version == env!("CARGO_PKG_VERSION") {
+                peer.compare(&api.checkpoints(), &report.status.checkpoints);
+            }
+            (peer.report, peer.silent_for) = (Some(report), Duration::ZERO);
+        } else {
+            peer.silent_for += took.max(INTERVAL);
+            if peer.silent_for >= UNREACHABLE_AFTER {
+                peer.report = None;
+                shared.capacity.forget(id);
+            }
+        }
+        shared.alarms.board().peers.insert(id, peer);
+        sleep(INTERVAL.saturating_sub(took)).await;
+    }
+}
+
+impl Peer {
+    /// Without a common checkpoint, the last result stands.
+    fn compare(&mut self, ours: &[Checkpoint], theirs: &[Checkpoint]) {
+        let theirs: BTreeMap<_, _> = theirs.iter().map(|checkpoint| (checkpoint.index, &checkpoint.digest)).collect();
+        if let Some(latest) = ours.iter().rfind(|ours| theirs.contains_key(&ours.index)) {
+            self.differs_at = (*theirs[&latest.index] != latest.digest).then_some(latest.index);
+        }
+    }
+}

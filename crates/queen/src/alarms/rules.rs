@@ -1,0 +1,220 @@
+//! The alarm rules, as a pure function of one queen's observations.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_api::AlarmName;
+use antfarm_api::views::{Alarm, Resources};
+use antfarm_model::MemberId;
+
+use super::peers::Peer;
+use super::work::Work;
+use crate::capacity::watermarks::{Demand, Pressure, disk_pressure, headroom, memory_pressure, rounded};
+use crate::capacity::{DISK_REMEDY, MEMORY_REMEDY};
+
+pub(super) const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
+const STALLED_AFTER: Duration = Duration::from_secs(5);
+const DISK_STALLED_AFTER: Duration = Duration::from_secs(3);
+const UNASSIGNED_AFTER: Duration = Duration::from_secs(10);
+const SLOW_SYNC: Duration = Duration::from_millis(200);
+const MAX_SKEW_MS: u64 = 1_000;
+
+/// Fewer syncs than this give no useful average.
+const MIN_SYNCS: u32 = 3;
+
+/// Everything that the alarms depend on. The default is a healthy queen.
+#[derive(Debug, Default)]
+pub(super) struct Observations {
+    pub(super) member: u64,
+    /// The longest election timeout plus the measured time of a commit.
+    pub(super) expected_delay: Duration,
+    pub(super) leaderless_for: Duration,
+    /// Entries in this queen's log or the leader's that this queen has not applied.
+    pub(super) pending_entries: u64,
+    /// For how long entries have been pending while none was applied.
+    pub(super) pending_for: Duration,
+    pub(super) peers: BTreeMap<MemberId, Peer>,
+    /// On the leader: the time since each member answered a Raft heartbeat.
+    pub(super) raft_silent_for: BTreeMap<MemberId, Duration>,
+    /// On the leader: the members that have lost entries they had acknowledged, and whether they have them again.
+    pub(super) regressed: Vec<(MemberId, bool)>,
+    /// The number of recent syncs.
+    pub(super) syncs: u32,
+    /// Their total duration.
+    pub(super) sync_time: Duration,
+    pub(super) disk_stalled_for: Duration,
+    pub(super) resources: Resources,
+    pub(super) state_bytes: u64,
+    pub(super) setting_differences: Vec<String>,
+    pub(super) work: Work,
+}
+
+pub(super) fn evaluate(seen: &Observations) -> Vec<Alarm> {
+    let single = [commit_stalled, slow_disk, low_disk, quota, settings_differ, work_unassigned, decision_needed];
+    let per_member = [peer_unreachable, clock_skew, digests_differ, log_regressed];
+    single.iter().filter_map(|rule| rule(seen)).chain(per_member.iter().flat_map(|rule| rule(seen))).collect()
+}
+
+fn commit_stalled(seen: &Observations) -> Option<Alarm> {
+    let (member, limit) = (seen.member, STALLED_AFTER.max(2 * seen.expected_delay));
+    let message = if seen.leaderless_for >= limit {
+        format!(
+            "queen {member} has had no working leader for {} s; check that a majority of the queens runs and is connected",
+            seen.leaderless_for.as_secs()
+        )
+    } else if seen.pending_for >= limit {
+        format!(
+            "queen {member} has applied no entry for {} s, with {} pending; check the queens' disks, links and logs",
+            seen.pending_for.as_secs(),
+            seen.pending_entries
+        )
+    } else {
+        return None;
+    };
+    Some(critical(AlarmName::CommitStalled, member, message))
+}
+
+fn peer_unreachable(seen: &Observations) -> Vec<Alarm> {
+    let raft_limit = UNREACHABLE_AFTER.max(2 * seen.expected_delay);
+    let alarm = |(id, peer): (&MemberId, &Peer)| {
+        let raft = seen.raft_silent_for.get(id).is_some_and(|silent| *silent >= raft_limit);
+        let address = match (peer.silent_for >= UNREACHABLE_AFTER, raft) {
+            (true, true) => "HTTP and Raft addresses",
+            (true, false) => "HTTP address",
+            (false, true) => "Raft address",
+            (false, false) => return None,
+        };
+        let message = format!(
+            "queen {id} does not respond to queen {} at its {address}; start it, repair the network, or replace it",
+            seen.member
+        );
+        Some(critical(AlarmName::PeerUnreachable, id.0, message))
+    };
+    seen.peers.iter().filter_map(alarm).collect()
+}
+
+fn slow_disk(seen: &Observations) -> Option<Alarm> {
+    let member = seen.member;
+    if seen.disk_stalled_for >= DISK_STALLED_AFTER {
+        let seconds = seen.disk_stalled_for.as_secs();
+        let message = format!("queen {member} has been waiting for an fsync for {seconds} s; check its disk");
+        return Some(critical(AlarmName::SlowDisk, member, message));
+    }
+    (seen.syncs >= MIN_SYNCS && seen.sync_time / seen.syncs > SLOW_SYNC).then(|| {
+        let mean = (seen.sync_time / seen.syncs).as_millis();
+        let message = format!("fsync takes {mean} ms on queen {member}; move its data to a faster or less busy disk");
+        warning(AlarmName::SlowDisk, Some(member), message)
+    })
+}
+
+fn low_disk(seen: &Observations) -> Option<Alarm> {
+    let (member, demand) = (seen.member, Demand { state_bytes: seen.state_bytes, log_bytes: 0 });
+    let (critical, effect) = effect(disk_pressure(&seen.resources, demand))?;
+    let message = format!(
+        "queen {member} has {} of disk left besides room for a snapshot, and storage.min_free is {}: {effect}; {DISK_REMEDY}",
+        rounded(headroom(&seen.resources, demand)?),
+        rounded(seen.resources.min_free_bytes)
+    );
+    Some(Alarm { critical, ..warning(AlarmName::LowDisk, Some(member), message) })
+}
+
+fn quota(seen: &Observations) -> Option<Alarm> {
+    let (member, demand) = (seen.member, Demand { state_bytes: seen.state_bytes, log_bytes: 0 });
+    let (critical, effect) = effect(memory_pressure(&seen.resources, demand))?;
+    let message = format!(
+        "the state takes {} of the {} allowed on queen {member}: {effect}; {MEMORY_REMEDY}",
+        rounded(seen.state_bytes),
+        rounded(seen.resources.state_limit_bytes?)
+    );
+    Some(Alarm { critical, ..warning(AlarmName::Quota, Some(member), message) })
+}
+
+/// Whether a level of pressure is critical, and what it means for users.
+fn effect(pressure: Pressure) -> Option<(bool, &'static str)> {
+    match pressure {
+        Pressure::Normal => None,
+        Pressure::Warn => Some((false, "graphs that do not fit are refused")),
+        Pressure::RefuseSubmissions => Some((true, "all new graphs are refused")),
+        Pressure::HoldAssignments => Some((true, "all new graphs are refused and no work is assigned")),
+    }
+}
+
+/// Compares each clock with the median, allowing for the error of both measurements.
+fn clock_skew(seen: &Observations) -> Vec<Alarm> {
+    let reports = seen.peers.values().filter_map(|peer| peer.report.as_ref());
+    let mut clocks: Vec<_> = reports.map(|report| (report.skew_ms, report.skew_error_ms, report.status.id)).collect();
+    clocks.push((0, 0, seen.member));
+    clocks.sort_unstable();
+    let (median, median_error, reference) = clocks[(clocks.len() - 1) / 2];
+    clocks.retain(|(skew, error, _)| skew.abs_diff(median) > MAX_SKEW_MS + error + median_error);
+    let alarm = |(skew, _, member): (i64, u64, u64)| {
+        let (offset, direction) = (skew.abs_diff(median), if skew > median { "ahead of" } else { "behind" });
+        let message = format!(
+            "the clock of queen {member} is {offset} ms {direction} queen {reference}; synchronize it with NTP"
+        );
+        warning(AlarmName::ClockSkew, Some(member), message)
+    };
+    clocks.into_iter().map(alarm).collect()
+}
+
+fn settings_differ(seen: &Observations) -> Option<Alarm> {
+    (!seen.setting_differences.is_empty()).then(|| {
+        let (member, differences) = (seen.member, seen.setting_differences.join(", "));
+        let message =
+            format!("on queen {member}, {differences}; give all queens the same values and restart them in turn");
+        warning(AlarmName::SettingsDiffer, Some(member), message)
+    })
+}
+
+/// Names this queen if it disagrees with a majority, otherwise the members that it disagrees with.
+fn digests_differ(seen: &Observations) -> Vec<Alarm> {
+    let alarm = |member: u64, other: u64, index: u64| {
+        let message = format!(
+            "the state of queen {member} differs from that of queen {other} at log index {index}; stop the queen that \
+             disagrees with the majority, keep its data for a bug report, and replace it"
+        );
+        critical(AlarmName::DigestsDiffer, member, message)
+    };
+    let others: Vec<_> = seen.peers.iter().filter_map(|(id, peer)| Some((id.0, peer.differs_at?))).collect();
+    match others.first() {
+        Some(&(other, index)) if 2 * others.len() > seen.peers.len() + 1 => vec![alarm(seen.member, other, index)],
+        Some(_) | None => others.into_iter().map(|(other, index)| alarm(other, seen.member, index)).collect(),
+    }
+}
+
+fn log_regressed(seen: &Observations) -> Vec<Alarm> {
+    let alarm = |&(member, repaired): &(MemberId, bool)| {
+        let repair = if repaired { "has resent" } else { "is resending" };
+        let message = format!(
+            "queen {member} lost acknowledged log entries, and the leader {repair} them; check its \
+             disk, and never start a queen from a copy of its data"
+        );
+        Alarm { critical: !repaired, ..warning(AlarmName::LogRegressed, Some(member.0), message) }
+    };
+    seen.regressed.iter().map(alarm).collect()
+}
+
+fn work_unassigned(seen: &Observations) -> Option<Alarm> {
+    let (waited, explanation) = seen.work.unassigned.values().find(|(waited, _)| *waited >= UNASSIGNED_AFTER)?;
+    let (path, seconds) = (&explanation.path, waited.as_secs());
+    let message = format!(
+        "{path} has been ready for {seconds} s while foragers have free slots; `antfarm node explain {path}` shows why"
+    );
+    Some(warning(AlarmName::WorkUnassigned, None, message))
+}
+
+fn decision_needed(seen: &Observations) -> Option<Alarm> {
+    let (count, graph) = seen.work.undecided.as_ref()?;
+    let message = format!(
+        "instances with an unknown outcome: {count}; see `antfarm graph show {graph}`, then run `antfarm node decide`"
+    );
+    Some(warning(AlarmName::DecisionNeeded, None, message))
+}
+
+fn warning(name: AlarmName, member: Option<u64>, message: String) -> Alarm {
+    Alarm { name: name.into(), member, critical: false, message }
+}
+
+fn critical(name: AlarmName, member: u64, message: String) -> Alarm {
+    Alarm { critical: true, ..warning(name, Some(member), message) }
+}

@@ -1,0 +1,83 @@
+//! The alarm rules at their thresholds.
+
+use std::time::Duration;
+
+use antfarm_model::MemberId;
+use serde_json::json;
+
+use super::peers::Peer;
+use super::rules::{Observations, evaluate};
+use crate::api::Report;
+
+/// The alarms of queen 1 of three, as `name member`, followed by `!` if critical.
+#[track_caller]
+fn check(change: impl FnOnce(&mut Observations), expected: &[&str]) {
+    let peers = [2, 3].map(|id| (MemberId(id), Peer::default())).into();
+    let mut seen = Observations { member: 1, peers, ..Observations::default() };
+    change(&mut seen);
+    let shown = evaluate(&seen)
+        .into_iter()
+        .map(|alarm| format!("{} {}{}", alarm.name, alarm.member.unwrap_or(0), if alarm.critical { "!" } else { "" }));
+    assert_eq!(shown.collect::<Vec<_>>(), expected);
+}
+
+fn peer(seen: &mut Observations, id: u64) -> &mut Peer {
+    seen.peers.entry(MemberId(id)).or_default()
+}
+
+fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+#[test]
+fn an_election_or_a_backlog_is_not_a_stall() {
+    check(|seen| (seen.leaderless_for, seen.pending_entries) = (secs(4), 10_000), &[]);
+    check(|seen| (seen.leaderless_for, seen.expected_delay) = (secs(15), secs(10)), &[]);
+    check(|seen| seen.leaderless_for = secs(5), &["commit_stalled 1!"]);
+    check(|seen| seen.pending_for = secs(5), &["commit_stalled 1!"]);
+}
+
+#[test]
+fn a_peer_must_respond_at_both_addresses() {
+    check(|seen| peer(seen, 2).silent_for = secs(4), &[]);
+    check(|seen| peer(seen, 2).silent_for = secs(5), &["peer_unreachable 2!"]);
+    check(|seen| seen.raft_silent_for = [(MemberId(3), secs(5))].into(), &["peer_unreachable 3!"]);
+}
+
+#[test]
+fn a_slow_disk_is_a_warning_and_a_hung_one_is_critical() {
+    check(|seen| (seen.syncs, seen.sync_time) = (1, secs(1)), &[]);
+    check(|seen| (seen.syncs, seen.sync_time) = (5, secs(1)), &[]);
+    check(|seen| (seen.syncs, seen.sync_time) = (4, secs(1)), &["slow_disk 1"]);
+    check(|seen| seen.disk_stalled_for = secs(3), &["slow_disk 1!"]);
+}
+
+#[test]
+fn skew_is_blamed_on_the_clock_that_disagrees_with_the_median() {
+    let clocks = |skews: [i64; 2], skew_error_ms| {
+        move |seen: &mut Observations| {
+            for (id, skew_ms) in (2..).zip(skews) {
+                let status = json!({"id": id, "term": 1, "last_log_index": 0, "commit_index": 0, "applied_index": 0, "wall_ms": 0});
+                let status = serde_json::from_value(status).expect("the status of a 0.1.0 queen parses");
+                peer(seen, id).report = Some(Report { status, skew_ms, skew_error_ms });
+            }
+        }
+    };
+    check(clocks([3, -1_400], 1), &["clock_skew 3"]);
+    check(clocks([1_400, 1_410], 1), &["clock_skew 1"]);
+    check(clocks([3, -1_400], 500), &[]);
+}
+
+#[test]
+fn a_different_digest_is_blamed_on_the_minority() {
+    check(|seen| peer(seen, 3).differs_at = Some(7), &["digests_differ 3!"]);
+    check(|seen| seen.peers.values_mut().for_each(|peer| peer.differs_at = Some(7)), &["digests_differ 1!"]);
+}
+
+#[test]
+fn different_settings_do_not_stop_a_rolling_restart_but_a_regressed_log_does() {
+    check(|seen| seen.setting_differences = vec!["lease.ttl is 1s instead of 2s".into()], &["settings_differ 1"]);
+    let regressed = |repaired| vec![(MemberId(2), repaired)];
+    check(|seen| seen.regressed = regressed(false), &["log_regressed 2!"]);
+    check(|seen| seen.regressed = regressed(true), &["log_regressed 2"]);
+}

@@ -1,0 +1,80 @@
+//! Looks in the state for work that waits without a good reason.
+
+use std::collections::BTreeMap;
+use std::sync::PoisonError;
+use std::time::Duration;
+
+use antfarm_model::{CostClass, GraphNo, LogIndex};
+use antfarm_scheduler::{Explanation, ForagerState, InstanceId, InstanceState, Obstacle, Reason, State, explain};
+
+use crate::shared::Shared;
+
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// How many queues of each cost class are examined. Each takes O(foragers) under the state's lock.
+const MAX_QUEUES: usize = 32;
+
+/// What the leader found. Empty on a follower.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Work {
+    /// Ready instances that free slots did not take: for how long, and why.
+    pub(super) unassigned: BTreeMap<InstanceId, (Duration, Explanation)>,
+    /// How many instances need a decision, and the first graph that has one.
+    pub(super) undecided: Option<(u64, String)>,
+}
+
+pub(super) async fn run(shared: &Shared) {
+    let (mut applied, mut assignments) = (LogIndex(0), 0);
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let before = (applied, assignments);
+        (applied, assignments) = (*shared.replica.applied().borrow(), shared.metrics.assignments());
+        let own = shared.clone();
+        // The other alarms share this task, and must not wait for `apply` to release the state.
+        let work = shared.env.blocking(move || {
+            if applied == before.0 {
+                own.replica.checkpoints().take_while_idle();
+            }
+            examine(&own, assignments != before.1)
+        });
+        let work = work.await;
+        shared.alarms.board().work = work;
+    }
+}
+
+fn examine(shared: &Shared, is_assigning: bool) -> Work {
+    let liveness = shared.liveness.read().unwrap_or_else(PoisonError::into_inner).clone();
+    let Some((liveness, now)) = liveness else { return Work::default() };
+    let (policy, is_held) = (shared.settings.current().policy, shared.capacity.hold().is_some());
+    let before = shared.alarms.board().work.unassigned.clone();
+    shared.replica.read(|state| {
+        let mut work = Work { undecided: undecided(state), ..Work::default() };
+        let mut foragers = state.foragers();
+        if is_held || !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
+            return work;
+        }
+        for id in CostClass::ALL.into_iter().flat_map(|class| state.ready_fronts(class).take(MAX_QUEUES)) {
+            let explanation = explain(state, &liveness, &policy, now, id);
+            if let Some(explanation) = explanation.filter(|found| !waits_for_turn(&found.reason, is_assigning)) {
+                let waited = before.get(&id).map_or(Duration::ZERO, |(waited, _)| *waited + INTERVAL);
+                work.unassigned.insert(id, (waited, explanation));
+            }
+        }
+        work
+    })
+}
+
+/// Whether the foragers that could run an instance are merely busy. Busy ones have a free slot now and then.
+fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
+    matches!(
+        reason,
+        Reason::NoFreeSlot { .. } | Reason::InQueue { .. } | Reason::PinNotMet { obstacle: Obstacle::Full, .. }
+    ) || (is_assigning && *reason == Reason::AboutToBeAssigned)
+}
+
+fn undecided(state: &State) -> Option<(u64, String)> {
+    let graphs = state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_none());
+    let mut counts = graphs.map(|graph| (graph, u64::from(graph.counts().of(InstanceState::NeedsDecision))));
+    let (first, count) = counts.find(|(_, count)| *count > 0)?;
+    Some((count + counts.map(|(_, count)| count).sum::<u64>(), first.shape().graph().id.to_string()))
+}

@@ -1,0 +1,214 @@
+//! Admission control: refuses submissions and holds assignments before any queen runs out of memory or disk.
+//!
+//! Every queen measures its resources (`sampler.rs`) and reports them to the others. All hold the same state, so the
+//! leader checks the size of its own against each report (`watermarks.rs`). Measurements are always a little old; it
+//! adds the entries applied since then, and the submissions in progress.
+
+pub(crate) mod sampler;
+pub(crate) mod watermarks;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_api::views::Resources;
+use antfarm_env::Env;
+use antfarm_model::{LogIndex, MemberId};
+use antfarm_replication::Replica;
+
+use self::watermarks::{Demand, Pressure, disk_pressure, headroom, memory_pressure, rounded};
+
+/// What ends a shortage of memory.
+pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete`, or raise limits.state_bytes";
+
+/// What ends a shortage of disk space.
+pub(crate) const DISK_REMEDY: &str = "free space on that disk, or delete graphs with `antfarm graph delete`";
+
+/// The pause between two measurements of the state that refusals cause, as a multiple of the time that one takes.
+const REFUSAL_PAUSE_FACTOR: u32 = 4;
+
+/// The longest pause between two measurements. One that had to wait for the CPU or for `apply` only seems expensive.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
+
+/// One queen's knowledge of the cluster's resources. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Capacity {
+    env: Env,
+    replica: Replica,
+    ledger: Arc<Mutex<Ledger>>,
+}
+
+#[derive(Default)]
+struct Ledger {
+    measured: Measurement,
+    memory_bytes: Option<u64>,
+    /// Each member's resources, and the replica's `applied_bytes` when they were requested.
+    members: BTreeMap<MemberId, (Resources, u64)>,
+    /// The submissions in progress.
+    reserved: Demand,
+    /// The memory that all ended submissions needed beyond the size of their entries.
+    expanded_bytes: u64,
+}
+
+/// A measurement of the state.
+#[derive(Debug, Clone, Copy, Default)]
+struct Measurement {
+    state_bytes: u64,
+    index: LogIndex,
+    /// The sum of `applied_bytes` and `expanded_bytes` at that time.
+    growth_bytes: u64,
+    started_at: Duration,
+    took: Duration,
+}
+
+/// A resource that one member lacks.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+pub(crate) enum Shortage {
+    #[error("the state needs {}, and limits.state_bytes is {} on queen {member}", rounded(*.needed), rounded(*.limit))]
+    Memory { member: MemberId, needed: u64, limit: u64 },
+    #[error(
+        "queen {member} has {} of disk left besides room for a snapshot, and storage.min_free is {}",
+        rounded(*.left),
+        rounded(*.min_free)
+    )]
+    Disk { member: MemberId, left: u64, min_free: u64 },
+}
+
+/// The room set aside for a submission, until this is dropped.
+pub(crate) struct Reservation {
+    capacity: Capacity,
+    demand: Demand,
+}
+
+impl Capacity {
+    pub(crate) fn new(env: Env, replica: Replica) -> Self {
+        Self { env, replica, ledger: Arc::default() }
+    }
+
+    /// Reserves room for a submission on all members.
+    pub(crate) async fn admit(&self, demand: Demand) -> Result<Reservation, Shortage> {
+        if let Ok(reservation) = self.reserve(demand) {
+            return Ok(reservation);
+        }
+        // The estimate errs on the high side, and does not include deletions.
+        self.measure(REFUSAL_PAUSE_FACTOR).await;
+        self.reserve(demand)
+    }
+
+    fn reserve(&self, demand: Demand) -> Result<Reservation, Shortage> {
+        let mut ledger = self.ledger();
+        let reserved = Demand {
+            state_bytes: ledger.reserved.state_bytes + demand.state_bytes,
+            log_bytes: ledger.reserved.log_bytes + demand.log_bytes,
+        };
+        if let Some(shortage) = ledger.shortage(Pressure::RefuseSubmissions, reserved, self.applied_bytes()) {
+            return Err(shortage);
+        }
+        ledger.reserved = reserved;
+        Ok(Reservation { capacity: self.clone(), demand })
+    }
+
+    /// The reason to assign no new work, if there is one.
+    pub(crate) fn hold(&self) -> Option<Shortage> {
+        self.ledger().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
+    }
+
+    /// Whether this queen has the memory to parse a graph document.
+    pub(crate) fn can_parse(&self, document: &[u8]) -> bool {
+        self.memory_bytes().is_none_or(|memory| watermarks::can_parse(document, memory))
+    }
+
+    /// The memory that this process may use.
+    pub(crate) fn memory_bytes(&self) -> Option<u64> {
+        self.ledger().memory_bytes
+    }
+
+    /// The size of the state at the last measurement.
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.ledger().measured.state_bytes
+    }
+
+    /// The last report of a member.
+    pub(crate) fn resources(&self, member: MemberId) -> Resources {
+        self.ledger().members.get(&member).map(|(resources, _)| *resources).unwrap_or_default()
+    }
+
+    /// Records a report. `applied_bytes` must have been read before the report was requested.
+    pub(crate) fn report(&self, member: MemberId, resources: Resources, applied_bytes: u64) {
+        self.ledger().members.insert(member, (resources, applied_bytes));
+    }
+
+    /// Drops the report of a member that is unreachable or was removed, so that it cannot block the cluster.
+    pub(crate) fn forget(&self, member: MemberId) {
+        self.ledger().members.remove(&member);
+    }
+
+    pub(crate) fn applied_bytes(&self) -> u64 {
+        self.replica.compaction().usage().applied_bytes
+    }
+
+    /// Measures the state if it may have changed, and `pause_factor` times the cost of the last measurement has passed.
+    async fn measure(&self, pause_factor: u32) {
+        let started_at = self.env.monotonic();
+        let (last, growth_bytes) = {
+            let ledger = self.ledger();
+            (ledger.measured, ledger.expanded_bytes + self.applied_bytes())
+        };
+        let is_current = (last.index, last.growth_bytes) == (*self.replica.applied().borrow(), growth_bytes);
+        if is_current || started_at < last.started_at + (last.took * pause_factor).min(MAX_PAUSE) {
+            return;
+        }
+        let replica = self.replica.clone();
+        let measure = move || {
+            let (state, index_bytes) = replica.read(|state| (state.snapshot(), state.index_bytes()));
+            (state.position().index, (state.bytes() + index_bytes) as u64)
+        };
+        let (index, state_bytes) = self.env.blocking(measure).await;
+        let took = self.env.monotonic().saturating_sub(started_at);
+        let mut ledger = self.ledger();
+        if index >= ledger.measured.index {
+            ledger.measured = Measurement { state_bytes, index, growth_bytes, started_at, took };
+        }
+    }
+
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Ledger {
+    /// The first resource that would be at `level` or beyond with `extra` added.
+    fn shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
+        let growth = (applied_bytes + self.expanded_bytes).saturating_sub(self.measured.growth_bytes);
+        let state_bytes = self.measured.state_bytes + growth + extra.state_bytes;
+        self.members.iter().find_map(|(&member, (resources, applied_then))| {
+            let log_bytes = applied_bytes.saturating_sub(*applied_then) + extra.log_bytes;
+            let demand = Demand { state_bytes, log_bytes };
+            if memory_pressure(resources, demand) >= level {
+                Some(Shortage::Memory { member, needed: state_bytes, limit: resources.state_limit_bytes? })
+            } else if disk_pressure(resources, demand) >= level {
+                Some(Shortage::Disk { member, left: headroom(resources, demand)?, min_free: resources.min_free_bytes })
+            } else {
+                None
+            }
+        })
+    }
+}
+
+impl Shortage {
+    pub(crate) fn remedy(self) -> &'static str {
+        match self {
+            Self::Memory { .. } => MEMORY_REMEDY,
+            Self::Disk { .. } => DISK_REMEDY,
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        let (mut ledger, Demand { state_bytes, log_bytes }) = (self.capacity.ledger(), self.demand);
+        ledger.reserved.state_bytes -= state_bytes;
+        ledger.reserved.log_bytes -= log_bytes;
+        ledger.expanded_bytes += state_bytes.saturating_sub(log_bytes);
+    }
+}

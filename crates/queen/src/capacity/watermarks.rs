@@ -1,0 +1,158 @@
+//! Compares the size of the state with one queen's memory and disk. Pure.
+
+use antfarm_api::views::Resources;
+use antfarm_model::Graph;
+
+const MIB: u64 = 1 << 20;
+
+/// Memory that a queen needs besides its state: stacks, log caches, the event ring and Raft's tables.
+const BASE_BYTES: u64 = 128 * MIB;
+
+/// Disk bytes per byte of log. sled rewrites a page several times before it reuses the space.
+const LOG_AMPLIFICATION: u64 = 4;
+
+/// The memory of a node, besides its encoded form.
+const NODE_BYTES: u64 = 64;
+
+/// The memory of an instance that has finished, besides its result.
+const INSTANCE_BYTES: u64 = 272;
+
+/// The memory of one value in a document that is being parsed.
+const VALUE_BYTES: u64 = 40;
+
+/// How scarce a resource is. Each level includes those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Pressure {
+    Normal,
+    Warn,
+    RefuseSubmissions,
+    HoldAssignments,
+}
+
+/// A need for memory and disk.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Demand {
+    pub(crate) state_bytes: u64,
+    /// Log that the last measurement of the disk does not include.
+    pub(crate) log_bytes: u64,
+}
+
+impl Demand {
+    /// What a graph needs to run to its end, not counting results.
+    pub(crate) fn of_graph(graph: &Graph, encoded_bytes: usize) -> Self {
+        let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();
+        Self { state_bytes: encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
+    }
+}
+
+/// A quarter of the spare memory: a queen holds two states while it installs a snapshot, and the allocator adds overhead.
+pub(super) fn default_state_limit(memory_bytes: u64) -> u64 {
+    spare(memory_bytes) / 4
+}
+
+pub(super) fn default_min_free(disk_bytes: u64) -> u64 {
+    (disk_bytes / 8).min(256 * MIB)
+}
+
+fn spare(memory_bytes: u64) -> u64 {
+    memory_bytes.saturating_sub(BASE_BYTES).max(memory_bytes / 4)
+}
+
+/// Whether parsing a document takes at most half the spare memory. The answer does not depend on the state, so a
+/// document that was accepted can always be submitted again.
+pub(super) fn can_parse(document: &[u8], memory_bytes: u64) -> bool {
+    let fits = |values: usize| 4 * document.len() as u64 + VALUE_BYTES * values as u64 <= spare(memory_bytes) / 2;
+    fits(document.len()) || fits(document.iter().filter(|byte| b",:[{\n".contains(byte)).count())
+}
+
+pub(crate) fn memory_pressure(resources: &Resources, demand: Demand) -> Pressure {
+    let Some(limit) = resources.state_limit_bytes else { return Pressure::Normal };
+    match demand.state_bytes {
+        bytes if bytes > limit.saturating_add(limit / 4) => Pressure::HoldAssignments,
+        bytes if bytes > limit => Pressure::RefuseSubmissions,
+        bytes if bytes > limit - limit / 5 => Pressure::Warn,
+        _ => Pressure::Normal,
+    }
+}
+
+pub(crate) fn disk_pressure(resources: &Resources, demand: Demand) -> Pressure {
+    match headroom(resources, demand) {
+        Some(bytes) if bytes < resources.min_free_bytes / 2 => Pressure::HoldAssignments,
+        Some(bytes) if bytes < resources.min_free_bytes => Pressure::RefuseSubmissions,
+        Some(bytes) if bytes / 2 < resources.min_free_bytes => Pressure::Warn,
+        Some(_) | None => Pressure::Normal,
+    }
+}
+
+/// The free space that is not needed for snapshots: the stored one must be able to grow to the size of the state, with
+/// room to write the next one beside it.
+pub(crate) fn headroom(resources: &Resources, Demand { state_bytes, log_bytes }: Demand) -> Option<u64> {
+    let snapshots = state_bytes + state_bytes.saturating_sub(resources.snapshot_bytes);
+    Some(resources.disk_free_bytes?.saturating_sub(snapshots + LOG_AMPLIFICATION * log_bytes))
+}
+
+/// Whether a snapshot and a purge would free space that matters. The log is kept well below the headroom, because sled
+/// is slow to return space to the file system.
+pub(super) fn should_compact(resources: &Resources, state_bytes: u64, stored_log_bytes: u64) -> bool {
+    let Some(headroom) = headroom(resources, Demand { state_bytes, log_bytes: 0 }) else { return false };
+    let reclaimable = stored_log_bytes + resources.snapshot_bytes.saturating_sub(state_bytes);
+    reclaimable > headroom.max(resources.min_free_bytes / 2) / (4 * LOG_AMPLIFICATION)
+}
+
+/// A size for a message.
+pub(crate) fn rounded(bytes: u64) -> String {
+    if bytes < 10 * MIB { format!("{} KiB", bytes.div_ceil(1 << 10)) } else { format!("{} MiB", bytes.div_ceil(MIB)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Pressure::{HoldAssignments, Normal, RefuseSubmissions, Warn};
+    use super::*;
+
+    fn state(mib: u64) -> Demand {
+        Demand { state_bytes: mib * MIB, log_bytes: 0 }
+    }
+
+    fn disk(total_mib: u64, free_mib: u64, snapshot_mib: u64) -> Resources {
+        Resources {
+            state_limit_bytes: None,
+            disk_free_bytes: Some(free_mib * MIB),
+            min_free_bytes: default_min_free(total_mib * MIB),
+            snapshot_bytes: snapshot_mib * MIB,
+        }
+    }
+
+    #[test]
+    fn a_growing_state_is_warned_of_then_refused_then_held() {
+        let levels = [Normal, Warn, RefuseSubmissions, HoldAssignments];
+        let memory = Resources { state_limit_bytes: Some(default_state_limit(528 * MIB)), ..Resources::default() };
+        assert_eq!([80, 100, 125, 126].map(|mib| memory_pressure(&memory, state(mib))), levels);
+        assert_eq!([22, 26, 28, 29].map(|mib| disk_pressure(&disk(64, 60, 0), state(mib))), levels);
+    }
+
+    #[test]
+    fn a_terabyte_that_is_nine_tenths_full_is_under_no_pressure() {
+        let laptop = disk(1_000_000, 100_000, 1_000);
+        assert_eq!(disk_pressure(&laptop, state(4_000)), Normal);
+        assert!(!should_compact(&laptop, 4_000 * MIB, 1_000 * MIB));
+    }
+
+    #[test]
+    fn writing_a_snapshot_takes_no_headroom() {
+        assert_eq!(headroom(&disk(64, 55, 5), state(20)), headroom(&disk(64, 40, 20), state(20)));
+    }
+
+    #[test]
+    fn a_small_disk_is_compacted_only_if_that_frees_space() {
+        let small = disk(64, 30, 25);
+        assert!(!should_compact(&small, 25 * MIB, 1_000));
+        assert!(should_compact(&small, 25 * MIB, MIB));
+        assert!(should_compact(&small, 20 * MIB, 1_000), "graphs were deleted");
+    }
+
+    #[test]
+    fn many_small_values_need_more_memory_than_one_long_one() {
+        assert!(can_parse(&b"aa".repeat(10_000), MIB));
+        assert!(!can_parse(&b"0,".repeat(10_000), MIB));
+    }
+}

@@ -1,0 +1,151 @@
+//! Alarms are raised and cleared on every queen, and readiness follows commits.
+
+use std::time::Duration;
+
+use antfarm_api::AlarmName;
+use antfarm_api::views::Alarm;
+use antfarm_client::Ask;
+use antfarm_model::document::ManifestDocument;
+use antfarm_model::{CostClass, EffectClass, Manifest, Name};
+use antfarm_protocol::{Hello, Outcome, TaskResult};
+use antfarm_storage::LogEngine;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::cluster::{Cluster, PATIENCE, read};
+use crate::forager::{Forager, hello};
+use crate::storage_failure::assigned;
+
+pub(crate) const STEP: Duration = Duration::from_millis(500);
+
+pub(crate) async fn alarms(cluster: &Cluster, queen: usize) -> Vec<Alarm> {
+    cluster.client_of(&[queen]).cluster_status().await.expect("the queen responds").alarms
+}
+
+async fn wait_for<T>(cluster: &Cluster, queen: usize, find: impl Fn(&[Alarm]) -> Option<T>) -> T {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let alarms = alarms(cluster, queen).await;
+        if let Some(found) = find(&alarms) {
+            return found;
+        }
+        assert!(Instant::now() < deadline, "queen {queen} has {alarms:?}");
+        sleep(STEP).await;
+    }
+}
+
+pub(crate) async fn raised(cluster: &Cluster, queen: usize, name: AlarmName, member: Option<usize>) -> Alarm {
+    let wanted = (name, member.map(|id| id as u64));
+    wait_for(cluster, queen, |alarms| alarms.iter().find(|alarm| (alarm.name(), alarm.member) == wanted).cloned()).await
+}
+
+pub(crate) async fn cleared(cluster: &Cluster, queen: usize) {
+    wait_for(cluster, queen, |alarms| alarms.is_empty().then_some(())).await;
+}
+
+pub(crate) async fn is_ready(cluster: &Cluster, queen: usize) -> bool {
+    cluster.client_within(&[queen], STEP).ask(&Ask::read("/readyz")).await.is_ok()
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_commits_fail_readiness_on_all_queens() {
+    let cluster = Cluster::of(3, &[]).await;
+    let followers = cluster.followers().await;
+    let hold = |held| followers.iter().for_each(|id| cluster.engine(*id).hold(held));
+    hold(true);
+    let client = cluster.client_within(&[1, 2, 3], STEP);
+    client.submit("{id: g, nodes: {a: {tool: echo}}}", "application/yaml").await.expect_err("nothing commits");
+    for queen in 1..=3 {
+        assert!(raised(&cluster, queen, AlarmName::CommitStalled, Some(queen)).await.critical);
+        assert!(!is_ready(&cluster, queen).await);
+        raised(&cluster, queen, AlarmName::SlowDisk, Some(followers[0])).await;
+    }
+    hold(false);
+    for queen in 1..=3 {
+        cleared(&cluster, queen).await;
+        assert!(is_ready(&cluster, queen).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_queen_shows_in_the_metrics_until_it_returns() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    cluster.stop(3).await;
+    raised(&cluster, 1, AlarmName::PeerUnreachable, Some(3)).await;
+    let metrics = read(&cluster.client_of(&[1]), "/metrics").await.expect("it has metrics");
+    let metrics = String::from_utf8_lossy(&metrics.body);
+    assert!(metrics.contains("antfarm_alarm{name=\"peer_unreachable\"} 1\n"), "{metrics}");
+    assert!(metrics.contains("antfarm_alarm{name=\"commit_stalled\"} 0\n"), "{metrics}");
+    assert!(is_ready(&cluster, 1).await);
+    cluster.start(3).await;
+    cleared(&cluster, 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_diverged_replica_is_found_whether_the_cluster_is_idle_or_busy() {
+    for submissions in [0, 24] {
+        let mut cluster = Cluster::of(3, &[]).await;
+        cluster.submit("original").await;
+        sleep(STEP).await;
+        cluster.stop(3).await;
+        let engine = cluster.engine(3);
+        let mut records = engine.read(1, u64::MAX, usize::MAX).expect("the log is readable");
+        for record in &mut records {
+            if let Some(at) = record.payload.windows(8).position(|bytes| bytes == b"original") {
+                record.payload = [&record.payload[..at], b"modified", &record.payload[at + 8..]].concat().into();
+            }
+        }
+        engine.truncate_after(Some(0), Box::new(drop));
+        engine.append(records, Box::new(drop));
+        cluster.start(3).await;
+        for number in 0..submissions {
+            cluster.submit(&format!("g{number}")).await;
+            sleep(STEP).await;
+        }
+        if submissions == 0 {
+            raised(&cluster, 1, AlarmName::DigestsDiffer, Some(3)).await;
+        }
+        let alarms = alarms(&cluster, 1).await;
+        assert!(alarms.iter().any(|one| (one.name(), one.member) == (AlarmName::DigestsDiffer, Some(3))), "{alarms:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_for_a_busy_forager_is_healthy_but_waiting_for_a_missing_tool_is_not() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut busy, _) = Forager::registered(&cluster, hello("busy")).await;
+    let tools = vec![Name::new("sleep").expect("a name")];
+    let (mut idle, _) = Forager::registered(&cluster, Hello { tools, ..hello("idle") }).await;
+    let mut alarms_later = async || {
+        for _ in 0..30 {
+            tokio::join!(busy.beat(), idle.beat(), sleep(STEP));
+        }
+        alarms(&cluster, 1).await
+    };
+    cluster.submit("runs").await;
+    cluster.submit("queued").await;
+    assert_eq!(alarms_later().await, []);
+
+    cluster.client().submit("{id: stuck, nodes: {a: {tool: noop}}}", "application/yaml").await.expect("it is valid");
+    let [alarm] = &alarms_later().await[..] else { panic!("expected one alarm") };
+    assert!(alarm.name() == AlarmName::WorkUnassigned && alarm.message.starts_with("stuck/a "), "{alarm:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unknown_outcome_is_an_alarm_until_it_is_decided() {
+    let cluster = Cluster::of(1, &[]).await;
+    let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
+    let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };
+    cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
+    let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+    cluster.submit("g").await;
+    let attempt = forager.until(assigned).await;
+    forager.say(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
+    assert!(!raised(&cluster, 1, AlarmName::DecisionNeeded, None).await.critical);
+    cluster
+        .client()
+        .decide("g", "a", &json!({"verdict": "fail", "fence": attempt.fence.0}))
+        .await
+        .expect("it needs a decision");
+    cleared(&cluster, 1).await;
+}

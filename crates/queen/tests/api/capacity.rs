@@ -1,0 +1,112 @@
+//! A shortage of memory or disk refuses submissions, then holds assignments, and ends by itself.
+
+use antfarm_api::{AlarmName, ProblemType, Reason};
+use antfarm_client::{Problem, Submitted};
+use antfarm_protocol::{FailureKind, Outcome, QueenMessage, TaskResult};
+use antfarm_storage::{DiskSpace, LogEngine};
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::alarms::{STEP, cleared, is_ready, raised};
+use crate::cluster::{Cluster, refused};
+use crate::forager::{Forager, hello};
+use crate::storage_failure::assigned;
+
+async fn submit(cluster: &Cluster, id: &str, nodes: Value) -> Result<Submitted, Problem> {
+    refused(cluster.client().submit(json!({"id": id, "nodes": nodes}).to_string(), "application/json").await)
+}
+
+/// Ten nodes whose arguments add up to this size.
+fn nodes(kib: usize) -> Value {
+    (0..10)
+        .map(|n| (format!("n{n}"), json!({"tool": "echo", "args": n.to_string().repeat((kib << 10) / 10)})))
+        .collect()
+}
+
+fn set_free(cluster: &Cluster, queen: usize, mib: u64) {
+    cluster.disk(queen).report_space(DiskSpace { total_bytes: 64 << 20, free_bytes: mib << 20 });
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_uploads_cannot_exceed_the_quota() {
+    let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB"), ("limits.entry_bytes", "128KiB")]).await;
+    let array = submit(&cluster, "wide", json!({"a": {"tool": "echo", "array": {"count": 100_000}}})).await;
+    assert_eq!(array.expect_err("a short document can be a large graph").problem_type(), ProblemType::OutOfCapacity);
+
+    let answers = join_all(["a", "b", "c", "d", "e", "f"].map(|id| submit(&cluster, id, nodes(220)))).await;
+    assert!(
+        answers.iter().filter_map(|answer| answer.as_ref().err()).all(|problem| problem.status == 507),
+        "{answers:?}"
+    );
+    let mut accepted: Vec<_> = answers.into_iter().flatten().map(|submitted| submitted.graph.id).collect();
+    for id in ["g", "h", "i", "j"] {
+        accepted.extend(submit(&cluster, id, nodes(220)).await.map(|submitted| submitted.graph.id));
+    }
+    assert_eq!(accepted.len(), 4);
+    raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
+
+    let (first, logged) = (&accepted[0], cluster.engine(1).log_bytes());
+    submit(&cluster, first, nodes(220)).await.expect("an identical graph needs no room");
+    submit(&cluster, first, nodes(221)).await.expect_err("it differs");
+    assert_eq!(cluster.engine(1).log_bytes(), logged);
+
+    cluster.client().cancel(first).await.expect("cancel works");
+    cluster.client().delete_graph(first).await.expect("delete works");
+    submit(&cluster, "next", nodes(220)).await.expect("there is room at once");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_is_short_of_disk_warns_then_refuses_then_holds() {
+    let cluster = Cluster::of(3, &[("lease.ttl", "1m"), ("lease.heartbeat", "20s")]).await;
+    let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
+    let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+    set_free(&cluster, follower, 12);
+    assert!(!raised(&cluster, leader, AlarmName::LowDisk, Some(follower)).await.critical);
+    submit(&cluster, "runs", json!({"a": {"tool": "echo", "retries": 0}})).await.expect("a warning refuses nothing");
+    cluster.submit("queued").await;
+    let attempt = forager.until(assigned).await;
+
+    for (free_mib, reason) in [(6, Reason::NoFreeSlot), (3, Reason::OutOfCapacity)] {
+        set_free(&cluster, follower, free_mib);
+        sleep(3 * STEP).await;
+        let problem = submit(&cluster, "new", nodes(1)).await.expect_err("there is no room");
+        assert!(problem.status == 507 && problem.detail.contains(&format!("queen {follower}")), "{problem}");
+        assert_eq!(cluster.client().explain("queued", "a").await.expect("reads work").reason(), reason);
+        assert!(is_ready(&cluster, leader).await && is_ready(&cluster, follower).await);
+    }
+    forager.say(TaskResult { attempt, outcome: Outcome::Failed { kind: FailureKind::Exit, message: "".into() } }).await;
+    sleep(STEP).await;
+    cluster.client().delete_graph("runs").await.expect("the result was recorded");
+    assert!(!forager.beat().await.1.iter().any(|message| matches!(message, QueenMessage::Assign(_))));
+
+    set_free(&cluster, follower, 60);
+    assert_ne!(forager.until(assigned).await, attempt);
+    cleared(&cluster, leader).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_queen_that_is_stopped_does_not_block_the_others() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    set_free(&cluster, 3, 0);
+    raised(&cluster, 1, AlarmName::LowDisk, Some(3)).await;
+    cluster.stop(3).await;
+    for queen in [1, 2] {
+        raised(&cluster, queen, AlarmName::PeerUnreachable, Some(3)).await;
+    }
+    sleep(2 * STEP).await;
+    cluster.submit("g").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_log_is_purged_as_soon_as_a_snapshot_fits() {
+    let mut cluster = Cluster::of(1, &[]).await;
+    submit(&cluster, "g", nodes(300)).await.expect("there is room");
+    for (free_mib, is_purged) in [(0, false), (2, true)] {
+        set_free(&cluster, 1, free_mib);
+        sleep(8 * STEP).await;
+        assert_eq!(cluster.engine(1).log_bytes() < 1_000, is_purged);
+    }
+    cluster.cut_power().await;
+    cluster.client().graph("g").await.expect("the snapshot has it");
+}

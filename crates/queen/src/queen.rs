@@ -8,7 +8,7 @@ use antfarm_api::views::Alarm;
 use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
-use antfarm_scheduler::State;
+use antfarm_scheduler::{Command, State};
 use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
 use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
@@ -227,6 +227,14 @@ impl QueenHandle {
     /// Looks at the state. `f` must be short: entries are not applied meanwhile.
     pub fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
         self.shared.replica.read(f)
+    }
+
+    /// Proposes [`Command::SetWorkBudget`], and returns whether it was applied. For simulations; only a leader accepts it.
+    pub fn set_work_budget(&self, units: u32) -> BoxFuture<'static, bool> {
+        let queue = self.shared.proposal_queue.clone();
+        Box::pin(async move {
+            matches!(queue.propose(vec![Command::SetWorkBudget { units }]).await.as_deref(), Ok([Ok(_)]))
+        })
     }
 
     /// Waits until the queen has stopped by itself, and tells why: the process must say so and exit.

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use antfarm_model::{LogIndex, MemberId};
-use antfarm_scheduler::{Drafts, Entry, Event, GraphRecord, InstanceState, Outcome, Position, State};
+use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, State};
 use tokio::sync::{broadcast, watch};
 
 /// The state, and everybody who is told when it changes. Cheap to clone.
@@ -64,21 +64,16 @@ impl Feed {
         f(&self.state.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Applies an entry, with what was read for it, and tells everybody. The graphs that it removed are for the caller to free.
-    pub(crate) fn apply(
-        &self,
-        position: Position,
-        entry: &Entry,
-        drafts: &mut Drafts,
-    ) -> (Arc<Outcome>, Vec<Arc<GraphRecord>>) {
-        let (outcome, removed) = self.write(|state| {
+    /// Applies an entry, with what was read for it, and tells everybody. What it discarded is for the caller to free.
+    pub(crate) fn apply(&self, position: Position, entry: &Entry, drafts: &mut Drafts) -> (Arc<Outcome>, Garbage) {
+        let (outcome, garbage) = self.write(|state| {
             let outcome = state.apply_drafted(position, entry, drafts);
             trace_ready(&outcome); // before anybody can see it and send what is assigned in the same entry
-            (outcome, state.take_removed())
+            (outcome, state.take_garbage())
         });
         let outcome = Arc::new(outcome);
         self.tell(Item::Applied(outcome.clone()), position.index);
-        (outcome, removed)
+        (outcome, garbage)
     }
 
     /// Steps over an entry that carries no commands.

@@ -3,7 +3,7 @@
 use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ExplanationView, ObstacleView};
-use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain};
+use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
 use axum::Json;
 use axum::extract::{Path, State};
 
@@ -21,24 +21,33 @@ pub(super) async fn show(
 ) -> Result<Json<ExplanationView>, Problem> {
     let picture = api.picture(&id)?;
     let place = picture.place(&node)?;
-    let graph = picture.graph.no;
-    let index = place.index.unwrap_or_else(|| {
-        let unended = |(_, one): &(u32, &Instance)| !picture.graph.state_of(one).is_final();
-        let instances = (0..).map_while(|index| Some((index, picture.graph.instance(place.node, index)?)));
-        instances.into_iter().find(unended).map_or(0, |(index, _)| index)
-    });
-    let instance = InstanceId { graph, node: place.node, index };
     let (liveness, now) = api.hearing().ok_or_else(Problem::no_leader)?;
+    let (instance, name, found) = api
+        .look(picture, move |picture| {
+            let graph = &picture.graph;
+            let index = place.index.unwrap_or_else(|| {
+                let unended = |(_, one): &(u32, &Instance)| !graph.state_of(one).is_final();
+                let mut instances = (0..).map_while(|index| Some((index, graph.instance(place.node, index)?)));
+                instances.find(unended).map_or(0, |(index, _)| index)
+            });
+            let instance = InstanceId { graph: graph.no, node: place.node, index };
+            let state = graph.instance(place.node, index).map(|one| graph.state_of(one));
+            let name = picture.name(Place { index: Some(index), ..place });
+            (instance, name, explain_dependencies(graph, now, instance).zip(state))
+        })
+        .await;
     let policy = api.shared.settings.current().policy;
-    let found = api.shared.replica.read(|state| {
-        let explained = explain(state, &liveness, &policy, now, instance)?;
-        let (graph, one) = state.instance(instance)?;
-        Some((explained, graph.state_of(one)))
+    let found = found.or_else(|| {
+        api.shared.replica.read(|state| {
+            let explained = explain(state, &liveness, &policy, now, instance)?;
+            let (graph, one) = state.instance(instance)?;
+            Some((explained, graph.state_of(one)))
+        })
     });
     let (explained, state) = found.ok_or_else(|| Problem::not_found("the graph was removed in this moment"))?;
     let foragers = explained.reason.obstacles().into_iter().map(|(name, obstacle)| view(name.to_string(), obstacle));
     let mut view = ExplanationView {
-        id: picture.name(Place { index: Some(index), ..place }),
+        id: name,
         state: state.to_api().into(),
         reason: explained.reason.to_api().into(),
         explanation: explained.to_string(),

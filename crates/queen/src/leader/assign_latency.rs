@@ -1,6 +1,7 @@
 //! Measures the time from an instance becoming ready to its assignment being sent.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use antfarm_model::{GraphNo, NodeNo};
@@ -28,9 +29,8 @@ impl AssignLatency {
                     }
                 }
                 Event::Instances { instances, state, .. } if state.is_final() => {
-                    for id in instances.iter() {
-                        self.ready_at.remove(&id);
-                    }
+                    let id = |index| InstanceId { graph: instances.graph, node: instances.node, index };
+                    self.forget(id(instances.start)..id(instances.range().end));
                 }
                 Event::Graph { graph, finished: true, .. } => self.forget_graph(*graph),
                 Event::Instances { .. }
@@ -46,8 +46,12 @@ impl AssignLatency {
 
     fn forget_graph(&mut self, graph: GraphNo) {
         let first = |graph| InstanceId { graph, node: NodeNo(0), index: 0 };
-        let all = first(graph)..first(GraphNo(graph.0 + 1));
-        while let Some(id) = self.ready_at.range(all.clone()).next().map(|(id, _)| *id) {
+        self.forget(first(graph)..first(GraphNo(graph.0 + 1)));
+    }
+
+    /// Visits only tracked instances: one event can cover millions.
+    fn forget(&mut self, range: Range<InstanceId>) {
+        while let Some(id) = self.ready_at.range(range.clone()).next().map(|(id, _)| *id) {
             self.ready_at.remove(&id);
         }
     }

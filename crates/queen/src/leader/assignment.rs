@@ -8,17 +8,29 @@ use antfarm_scheduler::{AttemptId, GraphRecord, State};
 
 use super::convert;
 
+/// Bytes of arguments that one dispatch renders before it releases the state lock and the leader task.
+const MAX_RENDERED_BYTES: usize = 1 << 20;
+
+/// A reference counts as this many bytes, however short its value is.
+const REFERENCE_BYTES: usize = 32;
+
 pub(super) struct AssignmentBuilder<'a> {
     state: &'a State,
     epoch: Epoch,
     now: WallTime,
     /// The node rendered last. All instances of an array share its arguments.
     cached: Option<((GraphNo, NodeNo), Arc<Work>)>,
+    rendered_bytes: usize,
 }
 
 impl<'a> AssignmentBuilder<'a> {
     pub(super) fn new(state: &'a State, epoch: Epoch, now: WallTime) -> Self {
-        Self { state, epoch, now, cached: None }
+        Self { state, epoch, now, cached: None, rendered_bytes: 0 }
+    }
+
+    /// Whether further assignments must wait for the next dispatch.
+    pub(super) fn is_spent(&self) -> bool {
+        self.rendered_bytes >= MAX_RENDERED_BYTES
     }
 
     /// Returns `None` if the node is gone or past its deadline, and a failure message if its arguments cannot be rendered.
@@ -33,6 +45,7 @@ impl<'a> AssignmentBuilder<'a> {
             Some((cached, work)) if *cached == key => Arc::clone(work),
             Some(_) | None => {
                 let Some(work) = render(self.state, graph, id.instance.node)? else { return Ok(None) };
+                self.rendered_bytes += work.args.as_str().len() + node.references().len() * REFERENCE_BYTES;
                 Arc::clone(&self.cached.insert((key, Arc::new(work))).1)
             }
         };

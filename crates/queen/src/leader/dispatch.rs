@@ -3,6 +3,7 @@
 //! Dispatch is level-triggered, so a lost message, a new leader or a restarted forager needs no special case.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
 use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Hello};
@@ -16,6 +17,9 @@ use super::proposals::{Item, Origin, Proposals};
 use super::results::accepts_late_result;
 use super::sessions::ActiveSessions;
 
+/// Pause after a dispatch that spent its budget, in which entries are applied and messages are handled.
+const RESUME_AFTER: Duration = Duration::from_millis(1);
+
 #[derive(Default)]
 pub(super) struct Dispatcher {
     /// For each forager with an active session, the attempts that it reported or was sent.
@@ -24,6 +28,8 @@ pub(super) struct Dispatcher {
     dispatched: LogIndex,
     /// Foragers that the next dispatch compares even if their attempts did not change.
     recheck: Vec<ForagerNo>,
+    /// The forager at which the last dispatch spent its budget. The next one starts after it.
+    spent_at: Option<ForagerNo>,
 }
 
 impl Dispatcher {
@@ -77,6 +83,11 @@ impl Dispatcher {
         }
     }
 
+    /// Time until the next dispatch, if the last one may have left assignments unsent.
+    pub(super) fn resumes_in(&self) -> Option<Duration> {
+        self.spent_at.map(|_| RESUME_AFTER)
+    }
+
     /// Queues assignments and cancellations for every forager whose attempts changed. Returns the attempts assigned.
     pub(super) fn dispatch(
         &mut self,
@@ -96,7 +107,8 @@ impl Dispatcher {
                 .chain(recheck.iter().filter_map(|forager| state.forager(*forager)))
                 .map(|forager| (forager.no, forager))
                 .collect();
-            for (no, forager) in foragers {
+            let first = self.spent_at.take().map_or(ForagerNo(0), |last| ForagerNo(last.0 + 1));
+            for (&no, forager) in foragers.range(first..).chain(foragers.range(..first)) {
                 let (Some(session), Some(held)) = (sessions.of(no), self.held.get_mut(&no)) else { continue };
                 let Some(connection) = connections.get_mut(session.id) else { continue };
                 if in_flight.touches_forager(no) {
@@ -104,6 +116,10 @@ impl Dispatcher {
                 } else if session.incarnation == forager.incarnation {
                     pass.send_open(forager, held, connection);
                     pass.cancel_unknown(forager, held, connection);
+                    if pass.builder.is_spent() {
+                        self.spent_at.get_or_insert(no);
+                        self.recheck.push(no);
+                    }
                 }
             }
             self.dispatched = state.applied().index;
@@ -167,7 +183,7 @@ impl Pass<'_> {
                 }
                 continue;
             }
-            if attempts.contains_key(&id) {
+            if self.builder.is_spent() || attempts.contains_key(&id) {
                 continue;
             }
             match self.builder.build(forager.incarnation, id) {

@@ -236,8 +236,8 @@ impl Foragers {
         self.assign_latency.on_events(events, now);
     }
 
-    pub(super) fn starts_due_in(&self) -> Option<Duration> {
-        self.results.starts_due_in(&self.context.clock)
+    pub(super) fn flush_due_in(&self) -> Option<Duration> {
+        self.results.starts_due_in(&self.context.clock).into_iter().chain(self.dispatcher.resumes_in()).min()
     }
 
     pub(super) fn queue_due_starts(&mut self, proposals: &mut Proposals) {

@@ -82,9 +82,9 @@ impl Leadership {
         self.foragers.sessions().by_id(id).map(|session| session.incarnation)
     }
 
-    /// Time until [`flush`](Self::flush) must run to propose reported starts.
-    pub(super) fn starts_due_in(&self) -> Option<Duration> {
-        self.foragers.starts_due_in()
+    /// Time until [`flush`](Self::flush) must run to propose reported starts or to continue a dispatch.
+    pub(super) fn flush_due_in(&self) -> Option<Duration> {
+        self.foragers.flush_due_in()
     }
 
     /// Whether the caller must run a quorum read.

@@ -52,7 +52,7 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
     };
     let mut events = Vec::new();
     loop {
-        let starts_due_in = task.leadership.as_ref().and_then(Leadership::starts_due_in);
+        let flush_due_in = task.leadership.as_ref().and_then(Leadership::flush_due_in);
         let current = *hint.borrow_and_update();
         task.follow_hint(current);
         let wakeup = tokio::select! {
@@ -63,13 +63,13 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
             Some(result) = quorum_read.recv() => Wakeup::QuorumRead(result),
             _ = tick.tick() => Wakeup::Tick,
             settled = next_settled(task.leadership.as_mut()) => Wakeup::Settled(settled),
-            () = tokio::time::sleep(starts_due_in.unwrap_or_default()), if starts_due_in.is_some() => Wakeup::StartsDue,
+            () = tokio::time::sleep(flush_due_in.unwrap_or_default()), if flush_due_in.is_some() => Wakeup::FlushDue,
             _ = inputs.session_events.recv_many(&mut events, MAX_PER_ITERATION) => Wakeup::SessionEvents,
             Some(request) = inputs.requests.recv(), if task.accepts_requests() => Wakeup::Request(request),
         };
         task.step_down_if_failed();
         match wakeup {
-            Wakeup::HintChanged | Wakeup::StartsDue => {}
+            Wakeup::HintChanged | Wakeup::FlushDue => {}
             Wakeup::MembersChanged => task.announce_members(),
             Wakeup::QuorumRead(result) => task.on_quorum_read(result).await,
             Wakeup::Tick => task.tick(&mut inputs.session_events),
@@ -98,7 +98,7 @@ enum Wakeup {
     QuorumRead(Result<Confirmation, NotLeading>),
     Tick,
     Settled(Settled),
-    StartsDue,
+    FlushDue,
     SessionEvents,
     Request(Request),
 }

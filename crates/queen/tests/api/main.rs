@@ -10,6 +10,7 @@ mod contract;
 mod deadlines;
 mod events;
 mod failures;
+mod fan_out;
 mod forager;
 mod leases;
 mod members;

@@ -35,6 +35,7 @@ pub(crate) struct Summary {
     pub(crate) losses: u64,
     pub(crate) restarts: u64,
     pub(crate) graphs_finished: u64,
+    pub(crate) backlogs_restored: u64,
 }
 
 impl Summary {
@@ -46,6 +47,7 @@ impl Summary {
         self.starts += other.starts;
         self.stale_messages += other.stale_messages;
         self.losses += other.losses;
+        self.backlogs_restored += other.backlogs_restored;
         self.restarts += other.restarts;
         self.graphs_finished += other.graphs_finished;
     }
@@ -58,6 +60,7 @@ impl Summary {
             ("stale messages", self.stale_messages),
             ("lost foragers", self.losses),
             ("restarted foragers", self.restarts),
+            ("snapshots with a backlog", self.backlogs_restored),
             ("finished graphs", self.graphs_finished),
         ];
         for (kind, count) in kinds {

@@ -10,6 +10,7 @@
 //!
 //! Time is virtual, there is one thread, and every random number comes from the seed: a seed gives the same bytes twice.
 
+mod budget;
 mod chronicle;
 mod client;
 mod clock;

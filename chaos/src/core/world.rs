@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use antfarm_model::{
-    CostClass, EffectClass, Epoch, ForagerNo, GraphNo, Incarnation, Limits, Manifest, Name, Span, document,
+    CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Limits, Manifest, Name, Span,
+    document,
 };
 use antfarm_scheduler::{AttemptOutcome, Command, GraphRecord, GraphSource, LoadError, Registration, Reply, State};
 
@@ -79,6 +80,13 @@ impl World {
         world.elect();
         let manifests = TOOLS.map(|(tool, effects)| Manifest { effects, ..Manifest::new(name(tool), CostClass::Cpu) });
         world.propose(0, &manifests.map(Command::PutTool));
+        if seed % 4 == 3 {
+            let units = 1 << (seed / 4 % 7);
+            world.propose(
+                0,
+                &[Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }],
+            );
+        }
         world
     }
 
@@ -236,6 +244,7 @@ impl World {
         let replica = usize::try_from(self.random.below(REPLICAS as u64)).unwrap_or(0);
         let records: Vec<_> = self.replicas[replica].snapshot().records().map(Ok::<_, LoadError>).collect();
         self.replicas[replica] = State::load(records).expect("a snapshot loads");
+        self.summary.backlogs_restored += u64::from(self.replicas[replica].has_backlog());
         self.leaders.retain(|leader| leader.replica != replica);
     }
 
@@ -249,7 +258,8 @@ impl World {
         self.leaders[which].settle(self.replicas[replica].applied().index.0);
         let commands = self.leaders[which].decide(&self.replicas[replica], self.now);
         self.summary.losses += commands.iter().filter(|command| matches!(command, Command::Lose { .. })).count() as u64;
-        if !commands.is_empty() {
+        let continues = self.replicas[replica].has_backlog() && self.leaders[which].under_way.is_empty();
+        if !commands.is_empty() || continues {
             self.propose(which, &commands);
         }
         self.dispatch(which);

@@ -49,6 +49,8 @@ pub(super) struct Plan {
     pub(super) hangs: bool,
     /// This many queens run a build of feature level 1 until their first restart.
     pub(super) old_queens: u16,
+    /// The scheduler's work budget during the faults, if it is not the default.
+    pub(super) work_budget: Option<u32>,
 }
 
 /// Something goes wrong.
@@ -223,6 +225,7 @@ impl Plan {
             slow: None,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
             hangs: random.percent(HANG_PERCENT),
+            work_budget: (seed % 3 == 2).then(|| 1 << (seed % 8)),
             old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
         }
     }

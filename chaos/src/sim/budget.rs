@@ -1,0 +1,75 @@
+//! Lowers the scheduler's work budget during the faults, so that small graphs leave a backlog.
+
+use std::time::Duration;
+
+use antfarm_scheduler::State;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::field::{Field, PATIENCE};
+use super::plan::Plan;
+
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+/// Restores the default after the last fault has started, because the bounds of the liveness checks assume it.
+pub(super) fn lower(field: &Field, plan: &Plan) {
+    let (Some(units), Some(last)) = (plan.work_budget, plan.faults.last()) else { return };
+    let (own, until) = (field.clone(), Instant::now() + last.at);
+    field.clients.spawn(Box::pin(async move {
+        let _ = tokio::time::timeout_at(until, set(&own, units)).await; // the cluster may stay at level 1
+        tokio::time::sleep_until(until).await;
+        set(&own, State::DEFAULT_WORK_BUDGET).await;
+    }));
+}
+
+async fn set(field: &Field, units: u32) {
+    while field.has_work() {
+        for queen in field.queens() {
+            if let Some(Some(proposal)) = queen.look(|handle, _| handle.leads().then(|| handle.set_work_budget(units)))
+                && timeout(PATIENCE, proposal).await == Ok(true)
+            {
+                return;
+            }
+        }
+        sleep(RETRY_AFTER).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::plan::{Fault, Trouble, Who};
+    use super::super::run::run;
+    use super::super::verdict::{Verdict, judge};
+    use super::*;
+
+    #[test]
+    fn a_backlog_survives_leader_crashes() {
+        let crash = |number| Fault {
+            number,
+            at: Duration::from_secs(number),
+            lasts: Duration::from_millis(300),
+            trouble: Trouble::PowerLoss(Who::Leader),
+            pick: 0,
+        };
+        let plan = Plan {
+            work_budget: Some(1),
+            old_queens: 0,
+            hangs: false,
+            faults: (1..=3).map(crash).collect(),
+            ..Plan::of(1)
+        };
+        if let Verdict::Violated(violated) = judge(&plan) {
+            panic!("{:?}", violated.what);
+        }
+        let log = run(&plan).expect("it runs").evidence.log;
+        let submitted_at = |graph| {
+            let mut entries = log.entries.iter();
+            entries
+                .find(|(_, events)| events.iter().any(|event| event.graph.as_deref() == Some(graph)))
+                .map(|(at, _)| *at)
+        };
+        let mut seen = std::collections::BTreeSet::new();
+        let first_changes = log.changes().filter(|change| seen.insert(change.graph));
+        let deferred = first_changes.filter(|change| submitted_at(change.graph) == Some(change.index - 1)).count();
+        assert!(deferred > 0, "no submission was continued in the next entry");
+    }
+}

@@ -65,6 +65,9 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     Case { bug: Bug::HeartbeatDeadline, layer: Layer::SlowSim, seeds: 10 },
     Case { bug: Bug::BatchDeadline, layer: Layer::SlowSim, seeds: 10 },
     Case { bug: Bug::SubmittedTwice, layer: Layer::SlowSim, seeds: 10 },
+    sim(Bug::GraceNotAwaited, 100),
+    sim(Bug::SilenceRestarts, 100),
+    sim(Bug::OutageCountsAsPoison, 100),
 ];
 
 /// Some of them have to be found by another layer, too.

@@ -53,6 +53,7 @@ string_enum! {
         Suspect = "suspect",
         Lost = "lost",
         Quarantined = "quarantined",
+        Stopped = "stopped",
     }
 }
 
@@ -140,6 +141,7 @@ string_enum! {
         Runs = "runs",
         BeingCancelled = "being_cancelled",
         ForagerSilent = "forager_silent",
+        DisconnectGrace = "disconnect_grace",
         NeedsDecision = "needs_decision",
         Succeeded = "succeeded",
         Failed = "failed",
@@ -163,6 +165,8 @@ string_enum! {
         BacksOff = "backs_off",
         HasAttempt = "has_attempt",
         Full = "full",
+        Stopped = "stopped",
+        Outdated = "outdated",
     }
 }
 

@@ -106,6 +106,12 @@ bugs! {
         "L10: commits on slow links";
     36 SubmittedTwice: "A repeated submission of a large graph is replicated again.",
         "L10: a large graph is replicated once";
+    37 GraceNotAwaited: "A lost forager's attempts are closed without waiting for their disconnect grace.",
+        "S6: no concurrent attempts";
+    38 SilenceRestarts: "Every new leader restarts the wait for a forager that is marked silent.",
+        "L10: a dead forager's attempts close within two leases";
+    39 OutageCountsAsPoison: "An attempt that an outage interrupted counts toward the poison limit.",
+        "L10: outages do not fail healthy work";
 }
 
 impl Bug {

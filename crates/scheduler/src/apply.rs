@@ -10,6 +10,7 @@ mod end;
 mod forget;
 mod graphs;
 mod hand_back;
+mod lease;
 mod lose;
 mod nodes;
 mod pause_graph;
@@ -116,7 +117,8 @@ impl Step<'_> {
     fn apply(&mut self, command: &Command) -> Answer {
         self.state.permits(command)?;
         match command {
-            Command::PutTool(manifest) => self.put_tool(manifest),
+            Command::PutTool(manifest) => self.put_tool(manifest, None),
+            Command::Lease(command) => self.lease(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, CodecError};
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
+use crate::lease::LeaseCommand;
 use crate::settings::Settings;
 
 /// One change of the state. Names have become numbers before; where a name is not known yet, it stands itself.
@@ -82,7 +83,7 @@ pub enum Command {
         /// The incarnation that is heard.
         incarnation: Incarnation,
     },
-    /// A forager's lease is over: all its attempts are closed.
+    /// A forager's lease is over: its attempts are closed, except those with a disconnect grace.
     Lose {
         /// The forager.
         forager: ForagerNo,
@@ -149,6 +150,8 @@ pub enum Command {
         /// Clamped to between 1 and [`State::DEFAULT_WORK_BUDGET`](crate::State::DEFAULT_WORK_BUDGET).
         units: u32,
     },
+    /// A command about leases. Needs feature level 2.
+    Lease(LeaseCommand),
 }
 
 impl Command {

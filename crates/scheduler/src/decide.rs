@@ -16,6 +16,7 @@ use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
 pub use foresee::{Foreseen, foresee};
+pub use judge::mark_silent;
 pub use recall::recalls;
 
 use crate::command::Command;
@@ -60,8 +61,13 @@ impl Liveness {
         self.contacts.get(&forager.no).filter(|contact| contact.incarnation == forager.incarnation)
     }
 
-    /// From when its silence counts: nobody is missed from before this leadership, or from before it registered.
-    pub(crate) fn heard_at(&self, forager: &Forager) -> Elapsed {
+    /// The time from which its silence counts. Without a replicated mark, that is never before this leadership began.
+    pub(crate) fn heard_at(&self, state: &State, forager: &Forager) -> Elapsed {
+        if let (None, Some(since)) = (self.contact(forager), state.silent_since(forager.no))
+            && !planted(Bug::SilenceRestarts)
+        {
+            return since;
+        }
         let since = if planted(Bug::NoGrace) { Elapsed(0) } else { self.since };
         let known_since = since.max(forager.registered_at);
         self.contact(forager).map_or(known_since, |contact| contact.heard_at.max(known_since))

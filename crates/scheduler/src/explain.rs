@@ -15,6 +15,7 @@ use crate::forager::Forager;
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instance::{Instance, InstanceState};
 use crate::instances::InstanceId;
+use crate::lease::LeaseTerms;
 use crate::state::State;
 
 /// References, and foragers, that are listed.
@@ -131,6 +132,14 @@ impl View<'_> {
         let Some(attempt) = forager.attempt(&id) else { return Reason::AboutToBeAssigned };
         let name = forager.name.clone();
         let tool = self.graph.shape().tool(self.id.node);
+        if let Some(grace) = self.state.disconnect_grace(self.id)
+            && (forager.lost || forager.suspect || !self.hears(forager))
+        {
+            let lost_at =
+                self.state.in_grace_since(forager.no).unwrap_or(self.now.elapsed.plus(self.lease_left(forager)));
+            let over_at = lost_at.plus(LeaseTerms { ttl: grace, ..self.policy.lease() }.patience());
+            return Reason::DisconnectGrace { forager: name, grace, left: over_at.since(self.now.elapsed) };
+        }
         if !self.hears(forager) {
             return Reason::ForagerSilent {
                 forager: name,
@@ -161,8 +170,11 @@ impl View<'_> {
 
     /// For how long a forager that is not heard may still hold a lease, as far as this leader knows.
     fn lease_left(&self, forager: &Forager) -> Span {
-        let over_at =
-            self.liveness.heard_at(forager).plus(self.policy.lease().patience()).max(self.state.lease_horizon());
+        let over_at = self
+            .liveness
+            .heard_at(self.state, forager)
+            .plus(self.policy.lease().patience())
+            .max(self.state.lease_horizon());
         over_at.since(self.now.elapsed)
     }
 

@@ -28,6 +28,8 @@ pub enum ForagerState {
     Lost,
     /// It rejected too much in a row, and gets nothing for a while.
     Quarantined,
+    /// It stopped cleanly. Only [`State::forager_state`](crate::State::forager_state) and events report this.
+    Stopped,
 }
 
 impl ForagerState {
@@ -38,6 +40,7 @@ impl ForagerState {
             Self::Draining => "draining",
             Self::Suspect => "suspect",
             Self::Lost => "lost",
+            Self::Stopped => "stopped",
             Self::Quarantined => "quarantined",
         }
     }
@@ -137,15 +140,20 @@ impl Forager {
         }
     }
 
+    /// Whether its lease and every disconnect grace are over.
+    pub(crate) fn is_gone(&self) -> bool {
+        self.lost && self.open_count() == 0
+    }
+
     /// Whether this is the record of the process that drew that number.
     pub fn is_process(&self, number: Option<u64>) -> bool {
         number.is_some() && number == self.process
     }
 
     /// Whether a process may register under the name: the one that has it, one that holds the journal of the incarnation
-    /// that counts, or any when that incarnation's lease is over. Two processes never have one name at the same time.
+    /// that counts, or any when that incarnation is gone. Two processes never have one name at the same time.
     pub fn may_be_followed_by(&self, process: Option<u64>, former: Option<Incarnation>) -> bool {
-        self.lost || self.is_process(process) || former == Some(self.incarnation)
+        self.is_gone() || self.is_process(process) || former == Some(self.incarnation)
     }
 
     /// Whether it has a tool, and is not kept from it.

@@ -75,6 +75,7 @@ impl InFlight {
                 Command::RemoveGraph { graph, .. } => {
                     noted.graphs.insert(*graph);
                 }
+                Command::Lease(command) => noted.foragers.extend(command.blocked_forager(state)),
                 Command::Submit(_) => noted.submits = true,
                 Command::PutTool(_)
                 | Command::DeleteTool { .. }

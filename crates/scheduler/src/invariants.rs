@@ -39,6 +39,7 @@ impl State {
         attempts_are_known_on_both_sides(core);
         foragers_keep_their_slots(core);
         tool_users_are_counted(core);
+        self.check_leases();
         only_active_graphs_have_tasks(core);
         self.tools_are_known_for_a_reason();
         self.indexes_are_derived();
@@ -156,7 +157,7 @@ fn foragers_keep_their_slots(core: &Core) {
         for (id, attempt) in forager.attempts() {
             assert_eq!(attempt.incarnation, forager.incarnation, "{id}: addressed to the incarnation that counts");
         }
-        assert!(!forager.lost || forager.open_count() == 0, "forager {}: lost, with open attempts", forager.name);
+
         let has = |tool| forager.tools.contains(&tool);
         assert!(forager.standing.keeps_bounds(has), "forager {}: what speaks against it is bounded", forager.name);
     }

@@ -2,11 +2,16 @@
 //!
 //! Every instant is an argument, so that a test stands on either side of every inequality. `DESIGN.md` has the argument.
 
+mod command;
+mod records;
+
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, Span};
 
 use crate::decide::{Liveness, Policy};
+pub use command::LeaseCommand;
+pub(crate) use records::{Absence, LeaseRecord, Leases};
 
 /// What all queens of a cluster agree on about leases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

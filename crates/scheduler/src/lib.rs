@@ -43,7 +43,7 @@ pub use codec::CodecError;
 pub use command::{
     AttemptOutcome, Command, Decision, FailureKind, GraphSource, Registration, RejectReason, Verdict, VerdictKind,
 };
-pub use decide::{Budget, Contact, Foreseen, Liveness, Now, Policy, decide, foresee, recalls};
+pub use decide::{Budget, Contact, Foreseen, Liveness, Now, Policy, decide, foresee, mark_silent, recalls};
 pub use draft::{Draft, Drafts};
 pub use entry::{Entry, Position};
 pub use event::Event;
@@ -56,7 +56,7 @@ pub use instance::{
     AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt, Story,
 };
 pub use instances::{AttemptId, Attempts, InstanceId, Instances};
-pub use lease::{LeaseTerms, stall};
+pub use lease::{LeaseCommand, LeaseTerms, stall};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use settings::Settings;
 pub use shape::{GraphSpec, NodeSpec, Shape};

@@ -55,7 +55,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let uploads: usize = parts.map(|part| allocated(COUNTERS + part.len())).sum();
     let names: usize = core.tombstones.iter().map(|(name, _)| of_text(name.as_str())).sum();
     let maps = core.tombstones.bytes() + of_map(&core.graphs) + of_map(&core.foragers) + of_map(&core.tools);
-    graphs + foragers + uploads + names + maps + core.backlog.bytes()
+    graphs + foragers + uploads + names + maps + core.leases.bytes() + core.backlog.bytes()
 }
 
 fn of_forager(forager: &Forager) -> usize {

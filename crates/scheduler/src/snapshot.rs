@@ -19,6 +19,7 @@ use crate::forager::Forager;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
 use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
+use crate::lease::LeaseRecord;
 use crate::memory;
 use crate::result_index::ResultIndex;
 use crate::settings::Settings;
@@ -96,6 +97,7 @@ pub(crate) enum Record {
         lease_horizon: Elapsed,
     },
     Backlog(BacklogRecord),
+    Lease(LeaseRecord),
 }
 
 #[derive(Debug)]
@@ -180,6 +182,7 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .chain(uploads)
         .chain(tombstones)
         .chain(removed)
+        .chain(core.leases.records().map(Record::Lease))
 }
 
 fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
@@ -299,6 +302,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         Record::Tombstone { name, until } => {
             core.tombstones.insert(name, Tombstone { until });
         }
+        Record::Lease(record) => core.leases.load(record),
         Record::RemovedMembers(removed) => core.removed_members = removed,
         Record::Settings { settings, lease_horizon } => {
             (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);

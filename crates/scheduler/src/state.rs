@@ -16,6 +16,7 @@ use crate::graph_record::GraphRecord;
 use crate::index::Index;
 use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
+use crate::lease::Leases;
 use crate::settings::Settings;
 use crate::shared_map::SharedMap;
 use crate::snapshot::Snapshot;
@@ -60,6 +61,7 @@ pub(crate) struct Core {
     pub(crate) feature_level: FeatureLevel,
     pub(crate) settings: Option<Settings>,
     pub(crate) lease_horizon: Elapsed,
+    pub(crate) leases: Leases,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -86,6 +88,7 @@ impl Core {
             feature_level: FeatureLevel::V1,
             settings: None,
             lease_horizon: Elapsed::default(),
+            leases: Leases::default(),
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),

@@ -120,6 +120,23 @@ impl TryFrom<ManifestDocument> for Manifest {
     }
 }
 
+/// The longest disconnect grace.
+const MAX_GRACE: Span = Span::from_secs(24 * 3_600);
+
+/// Checks the `disconnect_grace` of a manifest with these effects. Zero is the same as none.
+pub fn disconnect_grace(text: Option<&str>, effects: EffectClass) -> Result<Option<Span>, Fault> {
+    let invalid = |message| Err(fault("disconnect_grace", message));
+    match text.map(str::parse::<Span>) {
+        None | Some(Ok(Span(0))) => Ok(None),
+        Some(Err(error)) => invalid(error.to_string()),
+        Some(Ok(grace)) if grace > MAX_GRACE => invalid(format!("must be at most {MAX_GRACE}, not {grace}")),
+        Some(Ok(grace)) if effects == EffectClass::Guarded => Ok(Some(grace)),
+        Some(Ok(_)) => {
+            invalid(format!("applies only to guarded tools; {effects} attempts already outlive their lease"))
+        }
+    }
+}
+
 /// Why a length of time is no time-out and no wait.
 #[derive(Debug, thiserror::Error)]
 enum WrongSpan {

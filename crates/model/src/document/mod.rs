@@ -31,7 +31,7 @@ mod yaml_scalar;
 pub use bounds::{MAX_DEPTH, VALUES_PER_NODE};
 pub use faults::MAX_FAULTS;
 pub use graph::{MAX_RETRIES, graph, graph_from_tree, graph_with_id, parse_ndjson_graph};
-pub use manifest::{BackoffDocument, ManifestDocument};
+pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use read::parse;
 pub use suggestion::ending as did_you_mean;
 pub use tree::{Key, Position, Tree, Value};

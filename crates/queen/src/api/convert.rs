@@ -34,7 +34,7 @@ to_api! {
     antfarm_scheduler::Ending => AttemptState {
         Succeeded, Failed, Cancelled, TimedOut, Interrupted, Lost, Rejected, Returned
     }
-    antfarm_scheduler::ForagerState => ForagerState { Ready, Draining, Suspect, Lost, Quarantined }
+    antfarm_scheduler::ForagerState => ForagerState { Ready, Draining, Suspect, Lost, Quarantined, Stopped }
     antfarm_model::CostClass => CostClass { Cpu, Io, Model }
     antfarm_model::EffectClass => EffectClass { Pure, Idempotent, Guarded, Irrevocable }
     antfarm_model::OnFailure => OnFailure { FailGraph, Continue }
@@ -44,11 +44,11 @@ to_api! {
     antfarm_scheduler::Reason => Reason {
         WaitsFor, NotBefore, HeldBack, Paused, DeadlinePassed, NoForagerWithTool, PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
-        Failed, Expired, Cancelled, Skipped
+        Failed, Expired, Cancelled, Skipped, DisconnectGrace
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
-        Full
+        Full, Stopped, Outdated
     }
 }
 

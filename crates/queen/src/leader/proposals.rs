@@ -9,7 +9,7 @@ use std::time::Duration;
 use antfarm_model::ForagerNo;
 use antfarm_protocol::AttemptRef;
 use antfarm_replication::{Pending, ProposeError};
-use antfarm_scheduler::{AttemptOutcome, Command, GraphSource, Outcome};
+use antfarm_scheduler::{AttemptOutcome, Command, GraphSource, LeaseCommand, Outcome};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
@@ -171,7 +171,9 @@ fn size_of_command(command: &Command) -> usize {
         Command::Upload { bytes, .. } | Command::Submit(GraphSource::Inline(bytes)) => bytes.len(),
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,
         Command::Decide(_) => 1 << 17,
+        Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::PutTool(_)
+        | Command::Lease(_)
         | Command::DeleteTool { .. }
         | Command::Submit(GraphSource::Uploaded { .. })
         | Command::CancelGraph { .. }

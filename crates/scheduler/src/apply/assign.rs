@@ -41,7 +41,7 @@ impl Step<'_> {
             return Err(Refusal::UnknownInstance);
         }
         let tool = shape.tool(instances.node);
-        if !record.tools.contains(&tool.tool) {
+        if !record.tools.contains(&tool.tool) || self.state.is_too_old_for(forager, instances.first()) {
             return Err(Refusal::NoSuchToolThere);
         }
         if record.standing.tool_quarantined_until(tool.tool).is_some() {

@@ -16,6 +16,7 @@ impl Step<'_> {
             return Err(Refusal::ToolInUse(name.clone()));
         }
         record.manifest = None;
+        self.state.core.leases.tool_graces.remove(&no);
         self.drop_tool_without_reason(no);
         self.tell(Event::Tool { name: name.clone() });
         Ok(Reply::Done)

@@ -34,7 +34,7 @@ impl Step<'_> {
         let due = |at: Option<Elapsed>| at.is_some_and(|at| at <= now);
         let Some(record) = self.state.forager(forager).filter(|record| due(record.forget_at)) else { return };
         let name = record.name.clone();
-        if self.is_waited_for(&name) {
+        if !record.is_gone() || self.is_waited_for(&name) {
             self.remember_for_a_while(forager);
             return;
         }
@@ -46,6 +46,7 @@ impl Step<'_> {
         self.forgive(forager);
         self.set_tools(forager, BTreeSet::new());
         self.state.core.foragers.remove(&forager);
+        self.state.core.leases.end_registration(forager);
         self.state.index.foragers.remove(&name);
         self.state.index.free.remove(forager);
         self.state.index.changed.forget(forager);

@@ -1,11 +1,13 @@
-//! `Lose`: a forager's lease is over, so all its attempts are closed.
+//! `Lose`: a forager's lease is over, so its attempts are closed, each when its disconnect grace is over too.
 
-use antfarm_model::{ForagerNo, Incarnation};
+use antfarm_model::{FeatureLevel, ForagerNo, Incarnation, Span};
+use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
-use crate::instance::{Ending, InstanceState};
+use crate::instance::{Ending, Instance, InstanceState};
 use crate::instances::AttemptId;
+use crate::lease::Absence;
 use crate::outcome::Reply;
 
 impl Step<'_> {
@@ -14,27 +16,70 @@ impl Step<'_> {
         if record.lost {
             return Ok(Reply::Done);
         }
-        let open: Vec<AttemptId> = record.attempts().map(|(id, _)| *id).collect();
+
         self.change_forager(forager, |record| {
             record.lost = true;
             record.suspect = false;
         });
         self.remember_for_a_while(forager);
-        for id in open {
+        let lost_at = self.elapsed();
+        self.state.core.leases.absences.insert(forager, Absence::InGrace { lost_at });
+        self.expire_grace(forager, incarnation, if planted(Bug::GraceNotAwaited) { Span::MAX } else { Span(0) })
+    }
+
+    pub(super) fn expire_grace(&mut self, forager: ForagerNo, incarnation: Incarnation, up_to: Span) -> Answer {
+        let record = self.incarnation(forager, incarnation)?;
+        if self.state.in_grace_since(forager).is_none() {
+            return Ok(Reply::Done);
+        }
+        let is_over = |id: &AttemptId| self.state.disconnect_grace(id.instance).is_none_or(|grace| grace <= up_to);
+        let over: Vec<AttemptId> = record.attempts().map(|(id, _)| *id).filter(is_over).collect();
+        for id in over {
             self.close_without_end(id, forager, Ending::Lost);
+        }
+        if self.forager(forager)?.is_gone() {
+            self.state.core.leases.absences.remove(&forager);
         }
         Ok(Reply::Done)
     }
 
+    /// A lost process has returned, so these attempts did not kill it. An instance that makes every forager unresponsive
+    /// for a while must still fail in the end, so refunds stop once all its remembered attempts were lost.
+    pub(super) fn refund_losses(&mut self, forager: ForagerNo, attempts: &[AttemptId]) {
+        if self.state.feature_level() < FeatureLevel::V2 {
+            return;
+        }
+        for id in attempts {
+            let is_owed = self.instance(id.instance).is_some_and(|instance| {
+                let mut lost = instance.closed.iter().filter(|closed| closed.ending == Ending::Lost);
+                instance.losses > 0
+                    && lost.clone().count() < Instance::MAX_CLOSED
+                    && lost.any(|closed| {
+                        (closed.fence, closed.forager) == (id.fence, forager) && closed.times.started_at.is_some()
+                    })
+            });
+            if is_owed && let Some(instance) = self.instance_mut(id.instance) {
+                instance.story_mut().losses -= 1;
+            }
+        }
+    }
+
     /// Closes an attempt from which no end of its own came, and decides by its effect class what follows.
     pub(super) fn close_without_end(&mut self, id: AttemptId, forager: ForagerNo, ending: Ending) {
-        let poison_limit = self.forager(forager).map_or(u32::MAX, |record| record.poison_limit);
         let Some(attempt) = self.close(&id.into(), forager, |_| (ending, None)) else { return };
-        let Some(shape) = self.shape(id.instance.graph) else { return };
-        let Some(instance) = self.instance_mut(id.instance) else { return };
-        if attempt.started_at.is_some() {
+        if attempt.started_at.is_some()
+            && let Some(instance) = self.instance_mut(id.instance)
+        {
             instance.story_mut().losses += 1;
         }
+        let poison_limit = self.forager(forager).map_or(u32::MAX, |record| record.poison_limit);
+        self.follow_unknown_end(id, ending, poison_limit);
+    }
+
+    /// Decides what becomes of an instance whose attempt was just closed without a result.
+    pub(super) fn follow_unknown_end(&mut self, id: AttemptId, ending: Ending, poison_limit: u32) {
+        let Some(shape) = self.shape(id.instance.graph) else { return };
+        let Some(instance) = self.instance(id.instance) else { return };
         let (losses, state, open) = (instance.losses, instance.state, instance.open.clone());
         if let ([left], InstanceState::Assigned | InstanceState::Running) = (open.as_slice(), state)
             && self.forager(left.forager).is_ok_and(|record| record.suspect)

@@ -24,7 +24,12 @@ impl Step<'_> {
                 if record.is_process(registration.process) && !record.lost {
                     return Ok(Reply::Registered { forager, incarnation: record.incarnation }); // its answer was lost
                 }
-                self.take_over(forager, incarnation, registration)?
+                let survived = record.is_process(registration.process);
+                self.take_over(forager, incarnation, registration)?;
+                if survived {
+                    self.refund_losses(forager, &registration.known);
+                }
+                forager
             }
             None => self.add_forager(incarnation, registration),
         };
@@ -45,6 +50,7 @@ impl Step<'_> {
                 attempt.incarnation = incarnation;
             }
         });
+        self.state.core.leases.end_registration(forager);
         self.remember(forager);
         self.forgive(forager);
         self.set_tools(forager, tools);

@@ -7,11 +7,11 @@ use super::step::Step;
 use crate::outcome::{Refusal, Reply};
 
 impl Step<'_> {
-    /// Only a lost forager can be removed: its lease has expired, so it has no open attempt and its name is free.
+    /// Only a lost or stopped forager without open attempts can be removed.
     pub(super) fn remove_forager(&mut self, forager: ForagerNo) -> Answer {
         let record = self.forager(forager)?;
         let name = record.name.clone();
-        if !record.lost {
+        if !record.is_gone() {
             return Err(Refusal::ForagerNotLost(name));
         }
         self.remember(forager);

@@ -25,6 +25,7 @@ impl Step<'_> {
         }
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
+        self.state.core.leases.graph_graces.remove(&graph);
         self.state.index.graphs.remove(&id);
         self.state.index.finished.remove(&(finished, graph));
         self.state.core.tombstones.insert(id.clone(), Tombstone { until });

@@ -68,6 +68,7 @@ impl Step<'_> {
         let shape = Arc::new(outline.using(|name| state.tool_use(name)).map_err(Refusal::UnknownTools)?);
         let no = state.core.next_graph;
         state.core.next_graph = GraphNo(no.0 + 1);
+        state.core.leases.add_graph(no, &shape);
         for tool in shape.tools() {
             if let Some(record) = state.core.tools.get_mut(&tool.tool) {
                 record.users += 1;

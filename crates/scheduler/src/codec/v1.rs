@@ -6,4 +6,4 @@
 pub(super) mod entry;
 pub(super) mod graph;
 pub(super) mod snapshot;
-mod values;
+pub(super) mod values;

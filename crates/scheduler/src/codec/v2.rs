@@ -2,6 +2,8 @@
 
 mod backlog;
 
+mod lease;
+
 use antfarm_model::{FeatureLevel, Limits};
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +31,7 @@ enum CommandV2 {
     RemoveForager { forager: u32 },
     Configure(Box<SettingsV2>),
     SetWorkBudget { units: u32 },
+    Lease(lease::LeaseCommandV2),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -39,6 +42,7 @@ impl Frozen<Command> for CommandV2 {
             Command::RemoveForager { forager } => Self::RemoveForager { forager: forager.0 },
             Command::Configure(settings) => Self::Configure(Frozen::freeze(settings)),
             Command::SetWorkBudget { units } => Self::SetWorkBudget { units: *units },
+            Command::Lease(command) => Self::Lease(Frozen::freeze(command)),
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -46,6 +50,7 @@ impl Frozen<Command> for CommandV2 {
     fn thaw(self) -> Command {
         match self {
             Self::V1(older) => older.thaw(),
+            Self::Lease(command) => Command::Lease(command.thaw()),
             Self::RaiseFeatureLevel { level } => Command::RaiseFeatureLevel { level: FeatureLevel(level) },
             Self::SetWorkBudget { units } => Command::SetWorkBudget { units },
             Self::RemoveForager { forager } => Command::RemoveForager { forager: forager.thaw() },
@@ -59,6 +64,7 @@ pub(super) enum RecordV2 {
     FeatureLevel(u16),
     Settings { settings: SettingsV2, lease_horizon: u64 },
     Backlog(backlog::BacklogRecordV2),
+    Lease(lease::LeaseRecordV2),
 }
 
 impl RecordV2 {
@@ -66,6 +72,7 @@ impl RecordV2 {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the conversion to version 1 lists every record")]
     pub(super) fn freeze(record: &Record) -> Option<Self> {
         Some(match record {
+            Record::Lease(record) => Self::Lease(Frozen::freeze(record)),
             Record::FeatureLevel(level) => Self::FeatureLevel(level.0),
             Record::Settings { settings, lease_horizon } => {
                 Self::Settings { settings: Frozen::freeze(settings), lease_horizon: lease_horizon.0 }
@@ -78,6 +85,7 @@ impl RecordV2 {
     pub(super) fn thaw(self) -> Record {
         match self {
             Self::Backlog(record) => Record::Backlog(record.thaw()),
+            Self::Lease(record) => Record::Lease(record.thaw()),
             Self::FeatureLevel(level) => Record::FeatureLevel(FeatureLevel(level)),
             Self::Settings { settings, lease_horizon } => {
                 Record::Settings { settings: settings.thaw(), lease_horizon: lease_horizon.thaw() }

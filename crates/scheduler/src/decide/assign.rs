@@ -266,7 +266,7 @@ impl<'a> Placement<'a> {
                 let no = forager.no;
                 if !forager.may_use(lane.tool) || !self.has(self.wanted, class, no) {
                     Place::Full
-                } else if self.backs_off(no, id) {
+                } else if self.avoids(no, id) {
                     Place::NotThisNode
                 } else if self.holds(no, id) {
                     Place::NotThisOne
@@ -290,7 +290,7 @@ impl<'a> Placement<'a> {
             }
             full_before = false;
             first_with_some.get_or_insert(*no);
-            if self.backs_off(*no, id) {
+            if self.avoids(*no, id) {
                 return false;
             }
             all_back_off = false;
@@ -346,10 +346,11 @@ impl<'a> Placement<'a> {
             && !self.in_flight.touches_forager(no)
     }
 
-    /// Whether the forager would not run the node not long ago.
-    fn backs_off(&self, no: ForagerNo, id: InstanceId) -> bool {
+    /// Whether the forager rejected the node recently, or is too old for it.
+    fn avoids(&self, no: ForagerNo, id: InstanceId) -> bool {
         let standing = self.state.forager(no).map(|forager| &forager.standing);
         standing.is_some_and(|standing| standing.backs_off(id.graph, id.node, self.now.elapsed).is_some())
+            || self.state.is_too_old_for(no, id)
     }
 
     /// Whether another attempt at the instance is open there.

@@ -1,11 +1,12 @@
 //! Who is not heard: suspect at once, lost when its lease is certainly over.
 
-use antfarm_model::Elapsed;
+use antfarm_model::{Elapsed, FeatureLevel, Span};
 
-use super::{Liveness, Now, Policy};
+use super::{Contact, Liveness, Now, Policy};
 use crate::command::Command;
 use crate::forager::Forager;
 use crate::in_flight::InFlight;
+use crate::lease::{LeaseCommand, LeaseTerms};
 use crate::state::State;
 
 /// Heartbeats that may be missing before a forager is suspect whose connection did not break.
@@ -20,27 +21,68 @@ pub(super) fn judge(
 ) -> Vec<Command> {
     state
         .foragers()
-        .filter(|forager| !forager.lost && !in_flight.touches_forager(forager.no))
+        .filter(|forager| !in_flight.touches_forager(forager.no))
         .filter_map(|forager| verdict(state, forager, now.elapsed, liveness, policy))
         .collect()
 }
 
 fn verdict(state: &State, forager: &Forager, now: Elapsed, liveness: &Liveness, policy: &Policy) -> Option<Command> {
     let Forager { no, incarnation, .. } = *forager;
-    let (contact, heard_at) = (liveness.contact(forager), liveness.heard_at(forager));
+    if forager.lost {
+        let up_to = expired_grace(state, forager, now, policy)?;
+        return Some(Command::Lease(LeaseCommand::ExpireGrace { forager: no, incarnation, up_to }));
+    }
+    let heard_at = liveness.heard_at(state, forager);
     if policy.lease().is_over(heard_at, now) && now > state.lease_horizon() {
         return Some(Command::Lose { forager: no, incarnation });
     }
-    let silence = now.since(heard_at);
-    // Of one that this leader never heard, no connection broke: after a failover it may still be opening one.
-    let broken_at = contact.and_then(|contact| contact.broken_at);
-    let broken = broken_at.is_some_and(|broken_at| now.since(broken_at) > policy.heartbeat);
-    let missed = silence.0 > policy.heartbeat.0 * MISSED_HEARTBEATS;
-    match (broken || missed, forager.suspect) {
-        (true, false) => Some(Command::Suspect { forager: no, incarnation }),
-        (false, true) if contact.is_some_and(|contact| contact.broken_at.is_none()) => {
-            Some(Command::Trust { forager: no, incarnation })
-        }
-        (true | false, _) => None,
+    let contact = liveness.contact(forager);
+    if is_missing(contact, heard_at, now, policy) {
+        return (!forager.suspect).then_some(Command::Suspect { forager: no, incarnation });
     }
+    let is_doubted = forager.suspect || state.silent_since(no).is_some();
+    let is_connected = contact.is_some_and(|contact| contact.broken_at.is_none());
+    (is_doubted && is_connected).then_some(Command::Trust { forager: no, incarnation })
+}
+
+/// A forager without a contact has no broken connection: after a failover it may still be opening one.
+fn is_missing(contact: Option<&Contact>, heard_at: Elapsed, now: Elapsed, policy: &Policy) -> bool {
+    let broken_at = contact.and_then(|contact| contact.broken_at);
+    broken_at.is_some_and(|broken_at| now.since(broken_at) > policy.heartbeat)
+        || now.since(heard_at).0 > policy.heartbeat.0.saturating_mul(MISSED_HEARTBEATS)
+}
+
+/// The longest grace that is over among a lost forager's attempts; zero if reports have closed them all.
+fn expired_grace(state: &State, forager: &Forager, now: Elapsed, policy: &Policy) -> Option<Span> {
+    let lost_at = state.in_grace_since(forager.no)?;
+    let graces = forager.attempts().filter_map(|(id, _)| state.disconnect_grace(id.instance));
+    let over = graces.filter(|grace| LeaseTerms { ttl: *grace, ..policy.lease() }.is_over(lost_at, now));
+    over.max().or(forager.is_gone().then_some(Span(0)))
+}
+
+/// Marks the silent foragers that have open attempts, so that a change of leader does not restart the wait. O(foragers).
+///
+/// `is_nearby` returns whether a forager that has not contacted this leadership has a live connection to this queen. It
+/// is a hint: a wrong answer delays either the mark or the forager's next lease.
+pub fn mark_silent(
+    state: &State,
+    in_flight: &InFlight,
+    now: Now,
+    liveness: &Liveness,
+    policy: &Policy,
+    is_nearby: impl Fn(&Forager) -> bool,
+) -> Vec<Command> {
+    if state.feature_level() < FeatureLevel::V2 {
+        return Vec::new();
+    }
+    let busy = state.foragers().filter(|forager| !forager.lost && forager.open_count() > 0);
+    busy.filter(|forager| state.silent_since(forager.no).is_none() && !in_flight.touches_forager(forager.no))
+        .filter_map(|forager| {
+            let (contact, since) = (liveness.contact(forager), liveness.heard_at(state, forager));
+            let is_silent =
+                is_missing(contact, since, now.elapsed, policy) || (contact.is_none() && !is_nearby(forager));
+            let Forager { no, incarnation, .. } = *forager;
+            is_silent.then_some(Command::Lease(LeaseCommand::MarkSilent { forager: no, incarnation, since }))
+        })
+        .collect()
 }

@@ -51,7 +51,10 @@ fn recall_from(
         let (tool, node) = (shape.tool(id.instance.node).tool, shape.node(id.instance.node));
         let may_run = |forager: &Forager| {
             let pinned_here = node.is_some_and(|node| node.pin.is_none_or(|pin| *pin == forager.name));
-            forager.no != keeper.no && pinned_here && forager.may_use(tool)
+            forager.no != keeper.no
+                && pinned_here
+                && forager.may_use(tool)
+                && !state.is_too_old_for(forager.no, id.instance)
         };
         let Some(at) = idle.iter().position(|(forager, _)| may_run(forager)) else { continue };
         idle[at].1 -= 1;

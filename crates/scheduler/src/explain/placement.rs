@@ -31,7 +31,8 @@ impl View<'_> {
             self.state.foragers().filter(|forager| forager.tools.contains(&tool.tool)).collect();
         let (lost, there): (Vec<&Forager>, Vec<&Forager>) = with_tool.into_iter().partition(|forager| forager.lost);
         if there.is_empty() {
-            let lost = lost.into_iter().take(MAX_LISTED).map(|forager| forager.name.clone()).collect();
+            let lost = lost.into_iter().filter(|forager| self.state.forager_state(forager) == ForagerState::Lost);
+            let lost = lost.take(MAX_LISTED).map(|forager| forager.name.clone()).collect();
             return Reason::NoForagerWithTool { tool: name.clone(), lost };
         }
         let obstacles: Vec<(&Forager, Option<Obstacle>)> =
@@ -70,7 +71,8 @@ impl View<'_> {
     fn obstacle(&self, forager: &Forager, tool: ToolNo) -> Option<Obstacle> {
         let now = self.now.elapsed;
         let standing = &forager.standing;
-        match forager.state() {
+        match self.state.forager_state(forager) {
+            ForagerState::Stopped => return Some(Obstacle::Stopped),
             ForagerState::Lost => return Some(Obstacle::Lost),
             ForagerState::Suspect => return Some(Obstacle::Suspect),
             ForagerState::Quarantined => {
@@ -85,6 +87,9 @@ impl View<'_> {
         }
         if self.liveness.contacts.get(&forager.no).is_some_and(|contact| contact.draining) {
             return Some(Obstacle::Draining);
+        }
+        if self.state.is_too_old_for(forager.no, self.id) {
+            return Some(Obstacle::Outdated);
         }
         if let Some(until) = standing.tool_quarantined_until(tool) {
             return Some(Obstacle::ToolQuarantined { left: until.since(now) });

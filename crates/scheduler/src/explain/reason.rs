@@ -148,6 +148,15 @@ pub enum Reason {
     Cancelled(Cause),
     /// It will not run.
     Skipped(Cause),
+    /// Its forager is unreachable, and the attempt may outlive the lease.
+    DisconnectGrace {
+        /// The forager.
+        forager: Name,
+        /// The attempt's disconnect grace.
+        grace: Span,
+        /// Time until the attempt is closed.
+        left: Span,
+    },
 }
 
 /// What made an instance end without its own doing.
@@ -204,6 +213,10 @@ pub enum Obstacle {
     HasAttempt,
     /// All its slots for the class are taken.
     Full,
+    /// It stopped cleanly.
+    Stopped,
+    /// Its protocol level is too low for the instance.
+    Outdated,
 }
 
 impl Reason {
@@ -225,6 +238,7 @@ impl Reason {
             Self::Runs { .. } => "runs",
             Self::BeingCancelled { .. } => "being_cancelled",
             Self::ForagerSilent { .. } => "forager_silent",
+            Self::DisconnectGrace { .. } => "disconnect_grace",
             Self::NeedsDecision { .. } => "needs_decision",
             Self::Succeeded { .. } => "succeeded",
             Self::Failed { .. } => "failed",
@@ -253,6 +267,7 @@ impl Reason {
             | Self::Runs { .. }
             | Self::BeingCancelled { .. }
             | Self::ForagerSilent { .. }
+            | Self::DisconnectGrace { .. }
             | Self::NeedsDecision { .. }
             | Self::Succeeded { .. }
             | Self::Failed { .. }
@@ -278,6 +293,8 @@ impl Obstacle {
             Self::BacksOff { .. } => "backs_off",
             Self::HasAttempt => "has_attempt",
             Self::Full => "full",
+            Self::Stopped => "stopped",
+            Self::Outdated => "outdated",
         }
     }
 
@@ -288,6 +305,8 @@ impl Obstacle {
             Self::Unknown
             | Self::LacksTool
             | Self::Lost
+            | Self::Stopped
+            | Self::Outdated
             | Self::Suspect
             | Self::NotConnected
             | Self::Draining

@@ -56,6 +56,9 @@ impl fmt::Display for Reason {
             Self::BeingCancelled { forager, fence, why } => {
                 write!(f, "the forager {forager} was told to end it (fence {fence}), because {}", cancelled(*why))
             }
+            Self::DisconnectGrace { forager, grace, .. } => {
+                write!(f, "its forager {forager} is unreachable, and its tool has a disconnect_grace of {grace}")
+            }
             Self::ForagerSilent { forager, .. } => write!(f, "its forager {forager} is not heard"),
             Self::NeedsDecision { why, fence, forager, .. } => {
                 let at = forager.as_ref().map(|forager| format!(" at the forager {forager}")).unwrap_or_default();
@@ -111,6 +114,9 @@ impl Explanation {
             }
             Reason::Runs { left, .. } => format!("it ends, or is cancelled by its time-out in {}", Rough(*left)),
             Reason::BeingCancelled { .. } => "the forager reports that nothing of it runs any more, or is lost".into(),
+            Reason::DisconnectGrace { left, .. } => {
+                format!("it continues if the forager returns; otherwise it is reissued in {}", Rough(*left))
+            }
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => {
                 let assume = if *proven { "" } else { " (retry also needs --assume-ended)" };
@@ -184,6 +190,8 @@ impl fmt::Display for Obstacle {
             Self::Unknown => f.write_str("has never registered, or is long forgotten"),
             Self::LacksTool => f.write_str("does not have the tool"),
             Self::Lost => f.write_str("is lost"),
+            Self::Stopped => f.write_str("has stopped"),
+            Self::Outdated => f.write_str("is too old for tools with a disconnect_grace"),
             Self::Suspect => f.write_str("is not heard"),
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),
@@ -207,6 +215,8 @@ impl Obstacle {
         match self {
             Self::Unknown => format!("start a forager that is called {forager}"),
             Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),
+            Self::Stopped => format!("start {forager}"),
+            Self::Outdated => format!("stop {forager} and start it with the current version"),
             Self::Lost | Self::Suspect | Self::NotConnected => {
                 format!("start {forager}, or mend its way to the queens")
             }

@@ -24,6 +24,7 @@ mod leases;
 mod members;
 mod memory;
 mod not_before;
+mod outages;
 mod prefetch;
 mod quarantine;
 mod ranges;

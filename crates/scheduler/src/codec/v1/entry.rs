@@ -35,7 +35,8 @@ frozen! {
         Return { forager: u32, attempts: AttemptsV1 },
         End { forager: u32, attempts: AttemptsV1, outcome: AttemptOutcomeV1 },
     }
-    except Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
+    except Command::Lease(_)
+        | Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
         | Command::SetWorkBudget { .. }
 }
 

@@ -45,7 +45,7 @@ frozen! {
         End,
         RemovedMembers(members: Vec<u64>),
     }
-    except Record::FeatureLevel(_) | Record::Settings { .. }
+    except Record::FeatureLevel(_) | Record::Lease(_) | Record::Settings { .. }
         | Record::Backlog(_)
 }
 

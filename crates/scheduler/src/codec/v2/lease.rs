@@ -1,0 +1,31 @@
+//! The stored forms of lease commands and records.
+
+use antfarm_model::{FeatureLevel, Name};
+
+use crate::codec::frozen::{Frozen, frozen, unwrapped};
+use crate::codec::v1::values::{AttemptIdV1, ManifestV1};
+use crate::lease::{Absence, LeaseCommand, LeaseRecord};
+
+unwrapped!(u16: FeatureLevel);
+
+frozen! {
+    enum LeaseCommandV2 for LeaseCommand {
+        PutToolWithGrace { manifest: ManifestV1, grace: u64 },
+        SetLevel { forager: u32, incarnation: u64, level: u16 },
+        MarkSilent { forager: u32, incarnation: u64, since: u64 },
+        ExpireGrace { forager: u32, incarnation: u64, up_to: u64 },
+        Interrupt { forager: u32, attempt: AttemptIdV1 },
+        Leave { name: Name, process: u64, unconfirmed: Vec<AttemptIdV1> },
+    }
+}
+
+frozen! {
+    enum LeaseRecordV2 for LeaseRecord {
+        ToolGrace { tool: u32, grace: u64 },
+        GraphGraces { graph: u64, graces: Vec<(u32, u64)> },
+        Level { forager: u32, level: u16 },
+        Absence { forager: u32, absence: AbsenceV2 },
+    }
+}
+
+frozen! { enum AbsenceV2 for Absence { Silent { since: u64 }, InGrace { lost_at: u64 }, Stopped } }

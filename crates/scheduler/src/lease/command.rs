@@ -1,0 +1,73 @@
+//! The commands that extend leases and registrations at feature level 2.
+
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, Incarnation, Manifest, Name, Span};
+use serde::{Deserialize, Serialize};
+
+use crate::instances::AttemptId;
+use crate::state::State;
+
+/// A command about a forager's lease or registration. `DESIGN.md` states what the proposer must ensure.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum LeaseCommand {
+    /// Like `PutTool`, for a tool whose guarded attempts may outlive their lease.
+    PutToolWithGrace {
+        /// The rest of the manifest.
+        manifest: Manifest,
+        /// By how much they may outlive it.
+        grace: Span,
+    },
+    /// Records the protocol level of a registration, which starts at 1.
+    SetLevel {
+        /// The forager.
+        forager: ForagerNo,
+        /// The registration.
+        incarnation: Incarnation,
+        /// The negotiated level.
+        level: FeatureLevel,
+    },
+    /// Forbids new leases until `Trust`, so that later leaders can continue the wait for the last one.
+    MarkSilent {
+        /// The forager.
+        forager: ForagerNo,
+        /// The incarnation that is silent.
+        incarnation: Incarnation,
+        /// No lease counts from a later time.
+        since: Elapsed,
+    },
+    /// Closes the attempts of a lost forager whose disconnect grace is over.
+    ExpireGrace {
+        /// The forager.
+        forager: ForagerNo,
+        /// The incarnation that was lost.
+        incarnation: Incarnation,
+        /// The longest grace that is over.
+        up_to: Span,
+    },
+    /// Closes an attempt that its forager stopped because the lease expired. It does not count as poison.
+    Interrupt {
+        /// The forager.
+        forager: ForagerNo,
+        /// The attempt.
+        attempt: AttemptId,
+    },
+    /// A forager has stopped cleanly: it runs nothing and gives up its lease.
+    Leave {
+        /// Its name.
+        name: Name,
+        /// The number of the process that stopped.
+        process: u64,
+        /// Attempts whose results it has not seen confirmed.
+        unconfirmed: Vec<AttemptId>,
+    },
+}
+
+impl LeaseCommand {
+    /// The forager that gets no work while this command is in flight.
+    pub(crate) fn blocked_forager(&self, state: &State) -> Option<ForagerNo> {
+        match self {
+            Self::MarkSilent { forager, .. } | Self::ExpireGrace { forager, .. } => Some(*forager),
+            Self::Leave { name, .. } => state.forager_named(name.as_str()).map(|forager| forager.no),
+            Self::PutToolWithGrace { .. } | Self::SetLevel { .. } | Self::Interrupt { .. } => None,
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The replicated state behind [`LeaseCommand`](super::LeaseCommand). It is empty at feature level 1.
+
+use std::collections::BTreeMap;
+
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, Span, ToolNo};
+
+use crate::forager::{Forager, ForagerState};
+use crate::instances::InstanceId;
+use crate::memory::of_map;
+use crate::shape::Shape;
+use crate::state::State;
+
+/// Default values are left out of all maps.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub(crate) struct Leases {
+    /// The disconnect grace in each manifest.
+    pub(crate) tool_graces: BTreeMap<ToolNo, Span>,
+    /// The graces as they were when each graph was submitted.
+    pub(crate) graph_graces: BTreeMap<GraphNo, BTreeMap<ToolNo, Span>>,
+    pub(crate) levels: BTreeMap<ForagerNo, FeatureLevel>,
+    pub(crate) absences: BTreeMap<ForagerNo, Absence>,
+}
+
+/// Why a forager gets no lease.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Absence {
+    Silent {
+        since: Elapsed,
+    },
+    /// It was lost, and still has attempts within their disconnect grace.
+    InGrace {
+        lost_at: Elapsed,
+    },
+    Stopped,
+}
+
+/// One entry of [`Leases`] in a snapshot.
+#[derive(Debug)]
+pub(crate) enum LeaseRecord {
+    ToolGrace { tool: ToolNo, grace: Span },
+    GraphGraces { graph: GraphNo, graces: BTreeMap<ToolNo, Span> },
+    Level { forager: ForagerNo, level: FeatureLevel },
+    Absence { forager: ForagerNo, absence: Absence },
+}
+
+impl Leases {
+    /// Fixes the graces of a new graph.
+    pub(crate) fn add_graph(&mut self, graph: GraphNo, shape: &Shape) {
+        for used in shape.tools() {
+            if let Some(grace) = self.tool_graces.get(&used.tool) {
+                self.graph_graces.entry(graph).or_default().insert(used.tool, *grace);
+            }
+        }
+    }
+
+    pub(crate) fn end_registration(&mut self, forager: ForagerNo) {
+        self.levels.remove(&forager);
+        self.absences.remove(&forager);
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = LeaseRecord> + Send + '_ {
+        let tools = self.tool_graces.iter().map(|(&tool, &grace)| LeaseRecord::ToolGrace { tool, grace });
+        let graphs =
+            self.graph_graces.iter().map(|(&graph, graces)| LeaseRecord::GraphGraces { graph, graces: graces.clone() });
+        let levels = self.levels.iter().map(|(&forager, &level)| LeaseRecord::Level { forager, level });
+        let absences = self.absences.iter().map(|(&forager, &absence)| LeaseRecord::Absence { forager, absence });
+        tools.chain(graphs).chain(levels).chain(absences)
+    }
+
+    pub(crate) fn load(&mut self, record: LeaseRecord) {
+        match record {
+            LeaseRecord::ToolGrace { tool, grace } => drop(self.tool_graces.insert(tool, grace)),
+            LeaseRecord::GraphGraces { graph, graces } => drop(self.graph_graces.insert(graph, graces)),
+            LeaseRecord::Level { forager, level } => drop(self.levels.insert(forager, level)),
+            LeaseRecord::Absence { forager, absence } => drop(self.absences.insert(forager, absence)),
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        let graphs = of_map(&self.graph_graces) + self.graph_graces.values().map(of_map).sum::<usize>();
+        graphs + of_map(&self.tool_graces) + of_map(&self.levels) + of_map(&self.absences)
+    }
+}
+
+impl State {
+    /// The disconnect grace in a tool's manifest.
+    pub fn tool_grace(&self, name: &str) -> Option<Span> {
+        self.core.leases.tool_graces.get(self.index.tools.get(name)?).copied()
+    }
+
+    /// How long attempts at an instance may outlive their lease.
+    pub fn disconnect_grace(&self, id: InstanceId) -> Option<Span> {
+        let graces = self.core.leases.graph_graces.get(&id.graph)?;
+        graces.get(&self.graph(id.graph)?.shape().tool(id.node).tool).copied()
+    }
+
+    /// The recorded protocol level of a forager.
+    pub fn forager_level(&self, forager: ForagerNo) -> FeatureLevel {
+        self.core.leases.levels.get(&forager).copied().unwrap_or(FeatureLevel::V1)
+    }
+
+    /// Whether an instance needs a higher protocol level than the forager has.
+    pub(crate) fn is_too_old_for(&self, forager: ForagerNo, id: InstanceId) -> bool {
+        self.disconnect_grace(id).is_some() && self.forager_level(forager) < FeatureLevel::V2
+    }
+
+    /// Since when a forager is marked silent. It must get no lease while it is.
+    pub fn silent_since(&self, forager: ForagerNo) -> Option<Elapsed> {
+        if let Absence::Silent { since } = self.core.leases.absences.get(&forager)? { Some(*since) } else { None }
+    }
+
+    /// When a forager was lost, if it still has attempts within their disconnect grace.
+    pub fn in_grace_since(&self, forager: ForagerNo) -> Option<Elapsed> {
+        if let Absence::InGrace { lost_at } = self.core.leases.absences.get(&forager)? { Some(*lost_at) } else { None }
+    }
+
+    /// Whether a wait is running that the next leader would continue. O(foragers).
+    pub fn awaits_lease_end(&self) -> bool {
+        self.core.leases.absences.values().any(|absence| *absence != Absence::Stopped)
+    }
+
+    /// Like [`Forager::state`], but distinguishes a clean stop from a loss.
+    pub fn forager_state(&self, forager: &Forager) -> ForagerState {
+        let stopped = self.core.leases.absences.get(&forager.no) == Some(&Absence::Stopped);
+        if stopped { ForagerState::Stopped } else { forager.state() }
+    }
+
+    pub(crate) fn check_leases(&self) {
+        let Leases { tool_graces, graph_graces, levels, absences } = &self.core.leases;
+        assert!(tool_graces.keys().all(|tool| self.core.tools.contains_key(tool)), "a grace of an unknown tool");
+        assert!(graph_graces.keys().all(|graph| self.graph(*graph).is_some()), "a grace of an unknown graph");
+        assert!(
+            levels.keys().chain(absences.keys()).all(|no| self.forager(*no).is_some()),
+            "a record of an unknown forager"
+        );
+        for forager in self.foragers().filter(|forager| forager.lost) {
+            for (id, _) in forager.attempts() {
+                let in_grace = self.in_grace_since(forager.no).and(self.disconnect_grace(id.instance));
+                assert!(in_grace.is_some(), "forager {}: lost, but {id} is open without a grace", forager.name);
+            }
+        }
+    }
+}

@@ -82,9 +82,9 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ListForagers => op.page_by_state::<String>().json::<views::ForagerPage>(),
         O::ShowForager => op.query::<CommonQuery>().json::<views::ForagerView>(),
         O::DrainForager | O::UndrainForager => op.json::<views::ForagerView>(),
-        O::ListTools => op.page().json::<views::ToolPage>(),
-        O::ShowTool => op.query::<CommonQuery>().json::<views::Tool>(),
-        O::PutTool => op.body_as(JSON, &manifest_body()).json::<views::Tool>(),
+        O::ListTools => op.page().json::<views::ToolDefinitionPage>(),
+        O::ShowTool => op.query::<CommonQuery>().json::<views::ToolDefinition>(),
+        O::PutTool => op.body_as(JSON, &manifest_body()).json::<views::ToolDefinition>(),
     };
 }
 
@@ -107,7 +107,7 @@ fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
 
 /// In a request, a manifest may omit its name and must not have unknown fields.
 fn manifest_body() -> Value {
-    let mut schema = json!(<views::Tool as utoipa::PartialSchema>::schema());
+    let mut schema = json!(<views::ToolDefinition as utoipa::PartialSchema>::schema());
     schema["required"].as_array_mut().expect("a manifest has required fields").retain(|field| field != "name");
     schema["additionalProperties"] = false.into();
     schema

@@ -1,12 +1,14 @@
 //! A tool as a tools file defines it.
 
-use antfarm_model::Manifest;
+use antfarm_model::{Manifest, Span};
 
 /// A tool: what the cluster must know of it, and what a forager runs for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tool {
     /// What nodes call it, what it costs, what its repetition does.
     pub manifest: Manifest,
+    /// By how much a guarded attempt may outlive its lease.
+    pub disconnect_grace: Option<Span>,
     /// The program and its arguments; none, if the file only describes the tool.
     pub command: Option<Vec<String>>,
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 pub(crate) use antfarm_cli_support::Tool;
-use antfarm_model::document::{BackoffDocument, ManifestDocument};
-use antfarm_model::{CostClass, EffectClass, Manifest, Name};
+use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace};
+use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name};
 use serde::Deserialize;
 
 use crate::exit::Stop;
@@ -35,6 +35,7 @@ struct ToolDocument {
     effects: EffectClass,
     timeout: Option<String>,
     retries: Option<u32>,
+    disconnect_grace: Option<String>,
     #[serde(default)]
     backoff: BackoffDocument,
 }
@@ -64,19 +65,27 @@ fn beside(folder: &Path, program: &str) -> Result<String, String> {
 }
 
 /// Reads a file with one manifest, or one with `[tools.NAME]` tables.
-pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Manifest>> {
+pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
-    let table: toml::Table = text.parse().map_err(|error: toml::de::Error| faulty(&name, &[error.to_string()]))?;
+    let mut table: toml::Table = text.parse().map_err(|error: toml::de::Error| faulty(&name, &[error.to_string()]))?;
     if table.contains_key("tools") {
-        let tools = parse(&text).map_err(|faults| faulty(&name, &faults))?;
-        return Ok(tools.into_iter().map(|tool| tool.manifest).collect());
+        return parse(&text).map_err(|faults| faulty(&name, &faults));
     }
-    let document: ManifestDocument = toml::from_str(&text).map_err(|error| faulty(&name, &[error.to_string()]))?;
-    let manifest = Manifest::try_from(document).map_err(|faults| {
-        let faults: Vec<String> = faults.iter().map(ToString::to_string).collect();
-        faulty(&name, &faults)
-    })?;
-    Ok(vec![manifest])
+    let grace = table.remove("disconnect_grace").map(toml::Value::try_into::<String>).transpose();
+    let grace = grace.map_err(|error| faulty(&name, &[format!("disconnect_grace: {error}")]))?;
+    // Only errors from the text have line numbers.
+    let document = if grace.is_some() { table.try_into() } else { toml::from_str(&text) };
+    let document: ManifestDocument = document.map_err(|error| faulty(&name, &[error.to_string()]))?;
+    let tool = convert(document, grace.as_deref())
+        .map_err(|faults| faulty(&name, &faults.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
+    Ok(vec![tool])
+}
+
+fn convert(document: ManifestDocument, grace: Option<&str>) -> Result<Tool, Vec<Fault>> {
+    match (disconnect_grace(grace, document.effects), Manifest::try_from(document)) {
+        (Ok(disconnect_grace), Ok(manifest)) => Ok(Tool { manifest, disconnect_grace, command: None }),
+        (grace, manifest) => Err(manifest.err().into_iter().flatten().chain(grace.err()).collect()),
+    }
 }
 
 pub(crate) fn parse(text: &str) -> Result<Vec<Tool>, Vec<String>> {
@@ -104,8 +113,8 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     document.backoff = tool.backoff;
     document.timeout = tool.timeout.unwrap_or(document.timeout);
     document.retries = tool.retries.unwrap_or(document.retries);
-    match Manifest::try_from(document) {
-        Ok(manifest) if faults.is_empty() => Ok(Tool { manifest, command: tool.command }),
+    match convert(document, tool.disconnect_grace.as_deref()) {
+        Ok(checked) if faults.is_empty() => Ok(Tool { command: tool.command, ..checked }),
         Ok(_) => Err(faults),
         Err(more) => {
             faults.extend(more.iter().map(|fault| format!("tools.{name}.{}: {}", fault.path, fault.message)));
@@ -149,6 +158,22 @@ mod tests {
         assert_eq!((ask.manifest.effects, ask.manifest.timeout.0), (EffectClass::Guarded, 120_000));
         assert_eq!(count.command.as_deref(), Some(&["wc".to_owned(), "-w".to_owned()][..]));
         assert_eq!((count.manifest.retries, count.manifest.backoff.max.0), (5, 10_000));
+    }
+
+    #[test]
+    fn both_file_forms_accept_a_disconnect_grace_for_guarded_tools() {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        for head in ["[tools.a]", "name = 'a'"] {
+            let grace = |rest: &str| {
+                std::fs::write(&file, format!("{head}\ncost_class = 'cpu'\ndisconnect_grace = {rest}"))
+                    .expect("a file");
+                read_manifests(file.path()).map(|tools| tools[0].disconnect_grace.map(|grace| grace.0))
+            };
+            assert_eq!((grace("'5m'").ok(), grace("'0s'").ok()), (Some(Some(300_000)), Some(None)));
+            for invalid in ["5", "'soon'", "'25h'", "'5m'\neffects = 'pure'"] {
+                assert!(grace(invalid).expect_err(invalid).to_string().contains("disconnect_grace"));
+            }
+        }
     }
 
     #[test]

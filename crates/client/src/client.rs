@@ -23,7 +23,8 @@ use crate::search::Search;
 use crate::transport::{Ask, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView,
-    GraphPage, GraphView, LeaderView, NodePage, NodeView, ResultPage, ToolPage, ToolView, Transferred, Upgraded,
+    GraphPage, GraphView, LeaderView, NodePage, NodeView, ResultPage, ToolDefinition, ToolDefinitionPage, ToolPage,
+    ToolView, Transferred, Upgraded,
 };
 
 const JSON: &str = "application/json";
@@ -233,6 +234,22 @@ impl Client {
             .await?
             .json()
             .map(|ToolView(manifest)| manifest)
+    }
+
+    /// Like [`tools`](Self::tools), with all fields of each manifest.
+    pub async fn tool_definitions(&self, page: &Page) -> Result<ToolDefinitionPage, ClientError> {
+        self.read(paged(page, Operation::ListTools.path())).await
+    }
+
+    /// Like [`tool`](Self::tool), with all fields of the manifest.
+    pub async fn tool_definition(&self, name: &str) -> Result<ToolDefinition, ClientError> {
+        self.read(path(Operation::ShowTool, &[name])).await
+    }
+
+    /// Like [`put_tool`](Self::put_tool), with all fields of the manifest.
+    pub async fn define_tool(&self, tool: &ToolDefinition) -> Result<ToolDefinition, ClientError> {
+        let address = path(Operation::PutTool, &[&tool.manifest.name]);
+        self.ask(&Ask::change(Method::PUT, address).with_body(encode(tool), JSON)).await?.json()
     }
 
     /// Withdraws a manifest.

@@ -4,7 +4,7 @@
 //! definitions that ignore them; the compiler checks that those list exactly the document's fields.
 
 use antfarm_model::document::{BackoffDocument, ManifestDocument};
-use antfarm_model::{CostClass, EffectClass, Manifest};
+use antfarm_model::{CostClass, EffectClass, Manifest, Span};
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A manifest read from a response.
@@ -13,12 +13,63 @@ pub struct ToolView(#[serde(with = "Tool")] pub ManifestDocument);
 
 /// One page of tools.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ToolPage {
     /// The tools on this page.
     #[serde(deserialize_with = "manifests")]
-    #[cfg_attr(test, schema(value_type = Vec<Tool>))]
     pub tools: Vec<ManifestDocument>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}
+
+/// A tool's manifest, including the fields that need feature level 2.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ToolDefinition {
+    /// The fields of every level.
+    #[serde(flatten, deserialize_with = "Tool::deserialize")]
+    pub manifest: ManifestDocument,
+    /// By how much a guarded attempt may outlive its lease, such as `5m`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disconnect_grace: Option<String>,
+}
+
+impl ToolDefinition {
+    /// The document for a manifest and its disconnect grace.
+    pub fn new(manifest: &Manifest, disconnect_grace: Option<Span>) -> Self {
+        Self { manifest: manifest.into(), disconnect_grace: disconnect_grace.map(|grace| grace.to_string()) }
+    }
+}
+
+/// One flat object, because a request body must be able to forbid additional properties.
+#[cfg(test)]
+impl utoipa::PartialSchema for ToolDefinition {
+    fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
+        use utoipa::openapi::{Object, RefOr, Schema, Type};
+        let RefOr::T(Schema::Object(mut tool)) = Tool::schema() else { unreachable!("a struct is an object") };
+        let description = "By how much a guarded attempt may outlive its lease, such as `5m`. Needs feature level 2.";
+        let grace = Object::builder().schema_type(Type::String).description(Some(description));
+        tool.properties.insert("disconnect_grace".into(), grace.into());
+        tool.into()
+    }
+}
+
+#[cfg(test)]
+impl utoipa::ToSchema for ToolDefinition {
+    fn name() -> std::borrow::Cow<'static, str> {
+        Tool::name()
+    }
+
+    fn schemas(schemas: &mut Vec<(String, utoipa::openapi::RefOr<utoipa::openapi::Schema>)>) {
+        Tool::schemas(schemas);
+    }
+}
+
+/// One page of tools.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ToolPage))]
+pub struct ToolDefinitionPage {
+    /// The tools on this page.
+    pub tools: Vec<ToolDefinition>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }

@@ -70,7 +70,7 @@ impl Pattern {
         }
         let name = Name::new(PROGRAM).context("it has the form of a name")?;
         let manifest = Manifest { effects: EffectClass::Pure, ..Manifest::new(name, CostClass::Cpu) };
-        Ok(vec![Tool { manifest, command: Some(vec!["/bin/true".to_owned()]) }])
+        Ok(vec![Tool { manifest, disconnect_grace: None, command: Some(vec!["/bin/true".to_owned()]) }])
     }
 
     /// Graphs with about so many nodes in all: a chain is never cut, and no graph is empty.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use antfarm_client::api::ForagerState;
+use antfarm_client::views::ToolDefinition;
 use antfarm_client::{Client, Page};
 use antfarm_model::document::ManifestDocument;
 use clap::{Args, Subcommand};
@@ -78,7 +79,7 @@ impl Tool {
         connection::with(global, async |client| match &self.command {
             Command::List(List {}) => list(&client, console).await,
             Command::Show(show) => {
-                let tool = client.tool(&show.name).await?;
+                let tool = client.tool_definition(&show.name).await?;
                 console.result(&tool, || summary(&tool))?;
                 Ok(Exit::Done)
             }
@@ -96,7 +97,7 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
     let mut tools = Vec::new();
     let mut page = Page::default();
     loop {
-        let shown = client.tools(&page).await?;
+        let shown = client.tool_definitions(&page).await?;
         tools.extend(shown.tools);
         page.after = shown.next;
         if page.after.is_none() {
@@ -111,7 +112,7 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
         )
     });
     let mut table = Table::new(&["tool", "class", "effects", "timeout", "retries", "foragers"]);
-    for tool in &tools {
+    for ToolDefinition { manifest: tool, .. } in &tools {
         table.row([
             tool.name.clone(),
             tool.cost_class.to_string(),
@@ -125,9 +126,9 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-fn summary(tool: &ManifestDocument) -> String {
+fn summary(ToolDefinition { manifest: tool, disconnect_grace, .. }: &ToolDefinition) -> String {
     let backoff = &tool.backoff;
-    table::fields(&[
+    let mut fields = vec![
         ("tool", tool.name.clone()),
         ("cost class", tool.cost_class.to_string()),
         ("effects", tool.effects.to_string()),
@@ -137,21 +138,23 @@ fn summary(tool: &ManifestDocument) -> String {
             "back-off",
             format!("from {} to {}, each {} % of the last", backoff.initial, backoff.max, backoff.factor_percent),
         ),
-    ])
+    ];
+    fields.extend(disconnect_grace.clone().map(|grace| ("disconnect grace", grace)));
+    table::fields(&fields)
 }
 
 impl Apply {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let manifests = tools_file::read_manifests(&self.file)?;
         let mut applied = Vec::new();
-        for manifest in &manifests {
-            applied.push(client.put_tool(&ManifestDocument::from(manifest)).await?);
+        for tool in &manifests {
+            applied.push(client.define_tool(&ToolDefinition::new(&tool.manifest, tool.disconnect_grace)).await?);
         }
-        let lines = || table::lines(applied.iter().map(|tool| format!("{} declared", tool.name)));
+        let lines = || table::lines(applied.iter().map(|tool| format!("{} declared", tool.manifest.name)));
         console.result(&json!({"tools": applied}), lines)?;
         let foragers = forager::all(client).await?;
         let is_nowhere = |tool: &&ManifestDocument| !foragers.iter().any(|forager| forager.tools.contains(&tool.name));
-        let nowhere = applied.iter().filter(is_nowhere).map(|tool| {
+        let nowhere = applied.iter().map(|tool| &tool.manifest).filter(is_nowhere).map(|tool| {
             let name = &tool.name;
             format!(
                 "  no forager has {name} yet: add [tools.{name}] to a forager's configuration, or start one that has it"

@@ -1,10 +1,10 @@
 //! Tools: their manifests.
 
 use antfarm_api::requests::{NoQuery, Page};
-use antfarm_api::views::ToolPage;
-use antfarm_model::document::ManifestDocument;
+use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
+use antfarm_model::document::{ManifestDocument, disconnect_grace};
 use antfarm_model::{Fault, Manifest};
-use antfarm_scheduler::Command;
+use antfarm_scheduler::{Command, LeaseCommand, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -17,7 +17,10 @@ use super::nodes::path_name;
 use super::problem::Problem;
 
 /// By name; `after` is one.
-pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<ToolPage>, Problem> {
+pub(super) async fn list(
+    State(api): State<Api>,
+    Asked(page): Asked<Page>,
+) -> Result<Json<ToolDefinitionPage>, Problem> {
     let limit = page_limit(&page)?;
     if page.state.is_some() {
         return Err(Problem::bad_request("tools have no state to ask for"));
@@ -27,17 +30,17 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
         let mut manifests = state.manifests().filter(later);
         let shown: Vec<&Manifest> = manifests.by_ref().take(limit).collect();
         let next = manifests.next().and(shown.last()).map(|last| last.name.to_string());
-        (shown.into_iter().map(ManifestDocument::from).collect(), next)
+        (shown.into_iter().map(|manifest| definition(state, manifest)).collect(), next)
     });
-    Ok(Json(ToolPage { tools, next }))
+    Ok(Json(ToolDefinitionPage { tools, next }))
 }
 
 pub(super) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
     _: Asked<NoQuery>,
-) -> Result<Json<ManifestDocument>, Problem> {
-    let manifest = api.shared.replica.read(|state| state.manifest(&name).map(ManifestDocument::from));
+) -> Result<Json<ToolDefinition>, Problem> {
+    let manifest = api.shared.replica.read(|state| state.manifest(&name).map(|manifest| definition(state, manifest)));
     manifest.map(Json).ok_or_else(|| {
         Problem::not_found(format!(
             "there is no tool {name:?} with a manifest: `antfarm tool list` shows those that are there"
@@ -51,10 +54,18 @@ pub(super) async fn put(
     Path(name): Path<String>,
     _: Asked<NoQuery>,
     body: Bytes,
-) -> Result<Json<ManifestDocument>, Problem> {
-    let manifest = manifest(&name, json(&body)?)?;
-    let answer = ManifestDocument::from(&manifest);
-    api.propose(Command::PutTool(manifest)).await?;
+) -> Result<Json<ToolDefinition>, Problem> {
+    let mut body: Map<String, Value> = json(&body)?;
+    let grace =
+        body.remove("disconnect_grace").map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+    let manifest = manifest(&name, body)?;
+    let grace = disconnect_grace(grace.as_deref(), manifest.effects).map_err(|fault| Problem::invalid(vec![fault]))?;
+    let answer = ToolDefinition::new(&manifest, grace);
+    let command = match grace {
+        Some(grace) => Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }),
+        None => Command::PutTool(manifest),
+    };
+    api.propose(command).await?;
     Ok(Json(answer))
 }
 
@@ -66,6 +77,10 @@ pub(super) async fn delete(
 ) -> Result<StatusCode, Problem> {
     api.propose(Command::DeleteTool { name: path_name(&name)? }).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+fn definition(state: &Scheduler, manifest: &Manifest) -> ToolDefinition {
+    ToolDefinition::new(manifest, state.tool_grace(manifest.name.as_str()))
 }
 
 pub(super) fn manifest(name: &str, mut body: Map<String, Value>) -> Result<Manifest, Problem> {

@@ -1,5 +1,6 @@
 //! `antfarm forager list`: the foragers of a cluster.
 
+use antfarm_client::api::ForagerState;
 use antfarm_client::views::ForagerView;
 use antfarm_client::{Client, Page};
 use clap::Args;
@@ -14,11 +15,19 @@ use crate::table::{Table, shortened};
 /// Each with its state, its slots and its tools. This is also the order in which they are given work.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-list.txt"))]
-pub(super) struct List {}
+pub(super) struct List {
+    /// Hide foragers that have stopped or are lost
+    #[arg(long)]
+    active: bool,
+}
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let foragers = all(client).await?;
+        let mut foragers = all(client).await?;
+        let none_registered = foragers.is_empty();
+        if self.active {
+            foragers.retain(|forager| !matches!(forager.state(), ForagerState::Lost | ForagerState::Stopped));
+        }
         let mut table = Table::new(&["forager", "state", "slots", "free", "running", "heard", "tools"]);
         for forager in &foragers {
             let open = &forager.open_attempts;
@@ -33,7 +42,7 @@ impl List {
             ]);
         }
         console.result(&json!({"foragers": foragers}), || table.render())?;
-        if foragers.is_empty() {
+        if none_registered {
             console.say("no forager has registered yet; start one with `antfarm forager run`");
         }
         Ok(Exit::Done)

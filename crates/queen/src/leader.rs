@@ -12,6 +12,9 @@
 //!          ├── registration   hellos that wait for a log entry
 //!          ├── sessions       which session belongs to which incarnation
 //!          ├── liveness       when each forager was last seen
+//!          ├── lease          which sessions may renew their leases
+//!          ├── levels         records each forager's protocol level
+//!          ├── outages        recognizes attempts that an outage interrupted
 //!          ├── results        reported starts and results that are not committed yet
 //!          ├── dispatch       what each forager holds; sends assignments and cancellations
 //!          └── outbox         messages that wait for the next dispatch
@@ -30,7 +33,9 @@ mod dispatch;
 mod foragers;
 mod leadership;
 mod lease;
+mod levels;
 mod liveness;
+mod outages;
 mod outbox;
 mod planner;
 mod proposals;

@@ -218,13 +218,14 @@ fn state_gauges(page: &mut Page, state: &State, status: &ReplicaStatus) {
         ForagerState::Suspect,
         ForagerState::Lost,
         ForagerState::Quarantined,
+        ForagerState::Stopped,
     ];
-    let mut foragers = [0_u64; 5];
+    let mut foragers = states.map(|_| 0_u64);
     for forager in state.foragers() {
         for (sum, attempts) in open.iter_mut().zip(&forager.open) {
             *sum += attempts.len() as u64;
         }
-        if let Some(position) = states.iter().position(|state| *state == forager.state()) {
+        if let Some(position) = states.iter().position(|listed| *listed == state.forager_state(forager)) {
             foragers[position] += 1;
         }
         if !forager.lost {

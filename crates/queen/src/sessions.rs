@@ -1,19 +1,24 @@
 //! Forager sessions: one WebSocket each, on leaders and followers alike.
 //!
-//! A session only carries messages. The leader task receives from all sessions through one bounded channel, and replies
-//! through one bounded channel per session.
+//! The leader task receives from all sessions through one bounded channel, and replies through one bounded channel per
+//! session. Only lease renewals bypass it.
 
+mod presence;
+mod renewal;
 mod socket;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use antfarm_model::ForagerNo;
+use antfarm_model::{FeatureLevel, ForagerNo};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{ForagerMessage, QueenMessage};
+use antfarm_protocol::{Extension, ForagerMessage, Goodbye, QueenMessage};
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
+use presence::Presence;
+pub(crate) use renewal::Permit;
+use renewal::Renewals;
 pub(crate) use socket::upgrade;
 
 /// Most events queued for the leader task. Sessions stop reading while the queue is full.
@@ -32,7 +37,9 @@ pub(crate) struct SessionId(u64);
 /// An input of the leader task.
 pub(crate) enum SessionEvent {
     /// A forager connected.
-    Opened(SessionId, SessionSender),
+    Opened(SessionId, SessionSender, FeatureLevel),
+    /// The forager has stopped cleanly.
+    Goodbye(SessionId, Goodbye),
     /// Messages arrived. The permit holds their share of the size limit until they are handled.
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
     /// The connection is gone.
@@ -41,14 +48,21 @@ pub(crate) enum SessionEvent {
     LogRequested(ForagerNo, AttemptId, oneshot::Sender<Option<Arc<str>>>),
 }
 
+/// Messages for one session. The extensions are sent first.
+#[derive(Debug, Default)]
+pub(crate) struct Batch {
+    pub(crate) extensions: Vec<Extension>,
+    pub(crate) messages: Vec<QueenMessage>,
+}
+
 /// Where messages to one session go. Dropping it closes the session.
 #[derive(Debug, Clone)]
-pub(crate) struct SessionSender(mpsc::Sender<Vec<QueenMessage>>);
+pub(crate) struct SessionSender(mpsc::Sender<Batch>);
 
 impl SessionSender {
     /// Queues messages. Returns false if the session's channel is full or closed.
-    pub(crate) fn send(&self, messages: Vec<QueenMessage>) -> bool {
-        messages.is_empty() || self.0.try_send(messages).is_ok()
+    pub(crate) fn send(&self, batch: Batch) -> bool {
+        (batch.messages.is_empty() && batch.extensions.is_empty()) || self.0.try_send(batch).is_ok()
     }
 }
 
@@ -64,13 +78,15 @@ pub(crate) enum ForagerLog {
 }
 
 /// A cheap handle to all sessions.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) struct Sessions {
+    pub(crate) renewals: Arc<Renewals>,
+    pub(crate) presence: Arc<Presence>,
     events: mpsc::Sender<SessionEvent>,
     free_kib: Arc<Semaphore>,
     next: Arc<std::sync::atomic::AtomicU64>,
     /// The channels of the open sessions, for reporting their lengths.
-    senders: Arc<Mutex<Vec<mpsc::WeakSender<Vec<QueenMessage>>>>>,
+    senders: Arc<Mutex<Vec<mpsc::WeakSender<Batch>>>>,
 }
 
 impl Sessions {
@@ -78,7 +94,8 @@ impl Sessions {
     pub(crate) fn new() -> (Self, mpsc::Receiver<SessionEvent>) {
         let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
         let free_kib = Arc::new(Semaphore::new(MAX_QUEUED_KIB));
-        (Self { events, free_kib, next: Arc::default(), senders: Arc::default() }, receiver)
+        let (renewals, presence) = Default::default();
+        (Self { renewals, presence, events, free_kib, next: Arc::default(), senders: Arc::default() }, receiver)
     }
 
     /// The lengths of the incoming queue and of the longest outgoing one.
@@ -113,7 +130,7 @@ impl Sessions {
         self.events.send(SessionEvent::Received(id, messages, share)).await.is_ok()
     }
 
-    fn open(&self) -> (SessionId, SessionSender, mpsc::Receiver<Vec<QueenMessage>>) {
+    fn open(&self) -> (SessionId, SessionSender, mpsc::Receiver<Batch>) {
         let id = SessionId(self.next.fetch_add(1, std::sync::atomic::Ordering::Relaxed));
         let bound = if planted(Bug::UnboundedOutbox) { Semaphore::MAX_PERMITS } else { MAX_UNSENT };
         let (sender, receiver) = mpsc::channel(bound);

@@ -1,15 +1,17 @@
 //! The replicated state for its readers: a lock for short reads, and the outcomes in order.
 
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use antfarm_model::{LogIndex, MemberId};
 use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, State};
 use tokio::sync::{broadcast, watch};
 
+use crate::state_lock::StateLock;
+
 /// The state, and everybody who is told when it changes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Feed {
-    state: Arc<RwLock<State>>,
+    state: Arc<StateLock<State>>,
     applied: watch::Sender<LogIndex>,
     /// Nothing when the replica has stopped.
     outcomes: Arc<Mutex<Option<broadcast::Sender<Item>>>>,
@@ -57,11 +59,11 @@ impl Feed {
     pub(crate) fn new(state: State, outcomes_kept: usize) -> Self {
         let applied = watch::Sender::new(state.applied().index);
         let (outcomes, _) = broadcast::channel(outcomes_kept);
-        Self { state: Arc::new(RwLock::new(state)), applied, outcomes: Arc::new(Mutex::new(Some(outcomes))) }
+        Self { state: Arc::new(StateLock::new(state)), applied, outcomes: Arc::new(Mutex::new(Some(outcomes))) }
     }
 
     pub(crate) fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
-        f(&self.state.read().unwrap_or_else(PoisonError::into_inner))
+        f(&self.state.read())
     }
 
     /// Applies an entry, with what was read for it, and tells everybody. What it discarded is for the caller to free.
@@ -111,7 +113,7 @@ impl Feed {
     }
 
     fn write<T>(&self, f: impl FnOnce(&mut State) -> T) -> T {
-        f(&mut self.state.write().unwrap_or_else(PoisonError::into_inner))
+        self.state.write(f)
     }
 
     /// Nobody listening is not an error.

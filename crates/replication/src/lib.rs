@@ -32,6 +32,7 @@ mod runtime;
 mod simulated_runtime;
 mod snapshot;
 mod start;
+mod state_lock;
 mod state_machine;
 mod status;
 mod succession;

@@ -27,8 +27,9 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
             None => Box::new(state.foragers()),
         };
-        let wanted =
-            |forager: &&Forager| page.state.as_deref().is_none_or(|wanted| wanted == forager.state().to_api().as_str());
+        let wanted = |forager: &&Forager| {
+            page.state.as_deref().is_none_or(|wanted| wanted == state.forager_state(forager).to_api().as_str())
+        };
         let mut foragers = all.filter(wanted);
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
@@ -124,10 +125,10 @@ fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>)
     let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
     ForagerView {
         name: forager.name.to_string(),
-        state: forager.state().to_api().into(),
+        state: state.forager_state(forager).to_api().into(),
         incarnation: forager.incarnation.0,
         slots: forager.slots,
-        free_slots: forager.slots.saturating_sub(forager.open_count()),
+        free_slots: if forager.lost { 0 } else { forager.slots.saturating_sub(forager.open_count()) },
         class_slots: ByClass::new(|class| forager.class_slots[class.index()]),
         prefetch: forager.prefetch,
         open_attempts: ByClass::new(|class| forager.open[class.index()].len() as u64),

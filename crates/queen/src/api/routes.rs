@@ -101,8 +101,12 @@ async fn openapi() -> impl IntoResponse {
 }
 
 /// The forager protocol.
-async fn forager(State(api): State<Api>, upgrade: axum::extract::WebSocketUpgrade) -> Response {
-    crate::sessions::upgrade(api.shared, upgrade)
+async fn forager(
+    State(api): State<Api>,
+    headers: axum::http::HeaderMap,
+    upgrade: axum::extract::WebSocketUpgrade,
+) -> Response {
+    crate::sessions::upgrade(api.shared, &headers, upgrade)
 }
 
 /// Makes every error a problem document, and adds the index header.

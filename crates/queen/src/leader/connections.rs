@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_protocol::{AttemptRef, Log, LogRequest, MAX_ATTEMPTS, QueenMessage};
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{AttemptRef, Extension, Log, LogRequest, MAX_ATTEMPTS, QueenMessage};
 use tokio::sync::oneshot;
 
-use crate::sessions::{SessionId, SessionSender};
+use crate::sessions::{Batch, SessionId, SessionSender};
 
 /// Most unanswered log requests per connection.
 const MAX_LOG_REQUESTS: usize = 64;
@@ -20,8 +21,16 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) fn open(&mut self, id: SessionId, sender: SessionSender) {
-        let connection = Connection { id, sender, unsent: Vec::new(), log_requests: BTreeMap::new(), next_request: 0 };
+    pub(super) fn open(&mut self, id: SessionId, sender: SessionSender, level: FeatureLevel) {
+        let connection = Connection {
+            id,
+            sender,
+            level,
+            extensions: Vec::new(),
+            unsent: Vec::new(),
+            log_requests: BTreeMap::new(),
+            next_request: 0,
+        };
         self.all.insert(id, connection);
     }
 
@@ -53,6 +62,7 @@ impl Connections {
     /// Drops all queued messages except log requests, which need no authority and have a client waiting.
     pub(super) fn discard_unsent(&mut self) {
         for connection in self.all.values_mut() {
+            connection.extensions.clear();
             connection.unsent.retain(|message| matches!(message, QueenMessage::LogRequest(_)));
         }
     }
@@ -61,6 +71,8 @@ impl Connections {
 pub(super) struct Connection {
     id: SessionId,
     sender: SessionSender,
+    level: FeatureLevel,
+    extensions: Vec<Extension>,
     unsent: Vec<QueenMessage>,
     log_requests: BTreeMap<u64, oneshot::Sender<Option<Arc<str>>>>,
     next_request: u64,
@@ -69,6 +81,17 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn id(&self) -> SessionId {
         self.id
+    }
+
+    pub(super) fn level(&self) -> FeatureLevel {
+        self.level
+    }
+
+    /// Queues an extension ahead of all unsent messages, if the session's level allows it.
+    pub(super) fn offer(&mut self, extension: Extension) {
+        if extension.level() <= self.level {
+            self.extensions.push(extension);
+        }
     }
 
     /// Queues a message. Consecutive confirmations are merged.
@@ -103,6 +126,9 @@ impl Connection {
     }
 
     fn send(&mut self) -> bool {
-        self.sender.send(std::mem::take(&mut self.unsent))
+        self.sender.send(Batch {
+            extensions: std::mem::take(&mut self.extensions),
+            messages: std::mem::take(&mut self.unsent),
+        })
     }
 }

@@ -13,6 +13,9 @@ use crate::shared::Shared;
 /// Timeout for the barrier entry of a second leadership in the same epoch.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The low bits of an epoch hold the Raft term; the rest hold the generation.
+const TERM_BITS: u32 = 48;
+
 /// Every part of a leadership reads this; none changes it.
 #[derive(Clone)]
 pub(super) struct Context {
@@ -68,6 +71,10 @@ impl Context {
             settings,
             clock: Clock::new(shared.env.clone(), wall.max(time), elapsed),
         })
+    }
+
+    pub(super) fn term(&self) -> u64 {
+        self.epoch.0 & ((1 << TERM_BITS) - 1)
     }
 
     /// Reads the applied state. No entry is applied while `f` runs.

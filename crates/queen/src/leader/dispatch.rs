@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
-use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Hello};
+use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Extension, Grace, Hello};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Forager, InFlight, State};
 
 use super::assignment::AssignmentBuilder;
@@ -56,6 +56,11 @@ impl Dispatcher {
         if let Some(held) = self.held_mut(forager, attempt) {
             held.ended = true;
         }
+    }
+
+    /// Whether the forager still runs attempts that the state has closed, as it does when it returns after a loss.
+    pub(super) fn runs_closed_attempts(&self, state: &State, forager: ForagerNo) -> bool {
+        self.held.get(&forager).into_iter().flatten().any(|(id, held)| !held.ended && state.holder(id).is_none())
     }
 
     /// Forgets attempts whose results are confirmed.
@@ -188,6 +193,9 @@ impl Pass<'_> {
             }
             match self.builder.build(forager.incarnation, id) {
                 Ok(Some(assign)) => {
+                    if let Some(grace) = self.state.disconnect_grace(id.instance) {
+                        connection.offer(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
+                    }
                     connection.queue(assign);
                     self.assigned.push(id);
                     attempts.insert(id, Held::sent(self.now));

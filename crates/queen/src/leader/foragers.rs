@@ -5,22 +5,27 @@ use std::time::Duration;
 
 use antfarm_model::{Elapsed, ForagerNo, Incarnation};
 use antfarm_protocol::{
-    Accept, AttemptRef, Cancel, CancelReason, Cancelled, Confirmed, ForagerMessage, Heartbeat, HeartbeatAck, Hello,
-    MAX_ATTEMPTS, Recall, Reject, Returned, TaskResult, Welcome,
+    Accept, AttemptRef, Cancel, CancelReason, Cancelled, ClusterLimits, Confirmed, Extension, ForagerMessage, Goodbye,
+    Heartbeat, HeartbeatAck, Hello, MAX_ATTEMPTS, Outcome, Recall, Reject, Returned, TaskResult, Welcome,
 };
-use antfarm_scheduler::{AttemptOutcome, Command, Event, InFlight, Liveness, Refusal, RejectReason, Reply, recalls};
+use antfarm_scheduler::{
+    AttemptOutcome, Command, Event, InFlight, LeaseCommand, Liveness, Refusal, RejectReason, Reply, recalls,
+};
 
 use super::assign_latency::AssignLatency;
 use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::dispatch::Dispatcher;
+use super::lease::Leases;
+use super::levels::Levels;
 use super::liveness::LivenessTracker;
+use super::outages::Outages;
 use super::outbox::Outbox;
-use super::proposals::Proposals;
+use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
 use super::results::{Confirm, ResultTracker, enforce_size_limit};
 use super::sessions::{ActiveSessions, Session};
-use super::{convert, lease, welcome};
+use super::{convert, welcome};
 use crate::config::Size;
 use crate::sessions::SessionId;
 
@@ -30,6 +35,9 @@ pub(super) struct Foragers {
     registrations: Registrations,
     sessions: ActiveSessions,
     liveness: LivenessTracker,
+    leases: Leases,
+    levels: Levels,
+    outages: Outages,
     results: ResultTracker,
     dispatcher: Dispatcher,
     assign_latency: AssignLatency,
@@ -42,6 +50,9 @@ impl Foragers {
             registrations: Registrations::default(),
             sessions: ActiveSessions::default(),
             liveness: LivenessTracker::new(&context),
+            leases: Leases::new(context.clone()),
+            levels: Levels::default(),
+            outages: Outages::default(),
             results: ResultTracker::default(),
             dispatcher: Dispatcher::default(),
             assign_latency: AssignLatency::default(),
@@ -64,6 +75,9 @@ impl Foragers {
 
     /// Returns whether the forager resumed its incarnation, and so can take work at once.
     pub(super) fn on_hello(&mut self, connection: &mut Connection, hello: Hello, proposals: &mut Proposals) -> bool {
+        let most = u32::try_from(Command::MAX_RESULT_BYTES).unwrap_or(u32::MAX);
+        let result_bytes = self.context.settings.limits.result_bytes.min(most);
+        connection.offer(Extension::Limits(ClusterLimits { epoch: self.context.epoch, result_bytes }));
         match admit(&self.context, &self.sessions, connection.id(), &hello) {
             Admission::Resume(session) => {
                 self.adopt(session, &hello);
@@ -107,12 +121,16 @@ impl Foragers {
     /// state does not know and sends those that the forager lacks.
     fn adopt(&mut self, session: Session, hello: &Hello) {
         let Session { id, forager, incarnation } = session;
-        self.detach(forager);
-        if let Some(previous) = self.sessions.by_id(id) {
-            self.detach(previous.forager);
+        if self.sessions.by_id(id) != Some(session) {
+            self.detach(forager);
+            if let Some(previous) = self.sessions.by_id(id) {
+                self.detach(previous.forager);
+            }
+            self.sessions.insert(session);
+            self.levels.check_later(forager);
+            self.outages.connected(&self.context, forager, hello.incarnation.is_some());
         }
         let now = self.now();
-        self.sessions.insert(session);
         self.dispatcher.attach(forager, hello, now);
         self.liveness.connected(session, hello.draining, now);
         self.outbox.push(id, self.welcome(Some(incarnation)));
@@ -133,7 +151,11 @@ impl Foragers {
 
     /// Deactivates a forager's session. The connection stays open, and its next heartbeat is answered with a welcome.
     fn detach(&mut self, forager: ForagerNo) {
+        if let Some(session) = self.sessions.of(forager) {
+            self.context.shared.sessions.renewals.revoke(session.id);
+        }
         self.sessions.remove(forager);
+        self.outages.disconnected(forager);
         self.dispatcher.detach(forager);
     }
 
@@ -145,18 +167,58 @@ impl Foragers {
         }
     }
 
-    pub(super) fn on_heartbeat(&mut self, connection: &mut Connection, heartbeat: &Heartbeat, in_flight: &InFlight) {
-        let session = self.sessions.by_id(connection.id());
-        let lease = session.and_then(|session| {
-            self.liveness.seen(session.forager, self.now());
-            lease::grant(&self.context, in_flight, session).map(|length| (session.incarnation, length.0))
-        });
-        let (incarnation, lease_ms) = lease.unzip();
+    /// Handles a heartbeat that its session could not answer. Returns whether the lease waits for a sweep to clear the
+    /// forager's silence mark.
+    pub(super) fn on_heartbeat(
+        &mut self,
+        connection: &mut Connection,
+        heartbeat: &Heartbeat,
+        in_flight: &InFlight,
+    ) -> bool {
         let (epoch, sequence) = (Some(self.context.epoch), heartbeat.sequence);
-        connection.queue(HeartbeatAck { epoch, incarnation, sequence, lease_ms });
-        if session.is_none() && self.registrations.pending(connection.id()).is_none() {
-            connection.queue(self.welcome(None));
+        let no_lease = HeartbeatAck { epoch, incarnation: None, sequence, lease_ms: None };
+        let Some(session) = self.sessions.by_id(connection.id()) else {
+            connection.queue(no_lease);
+            if self.registrations.pending(connection.id()).is_none() {
+                connection.queue(self.welcome(None));
+            }
+            return false;
+        };
+        self.liveness.seen(session.forager, self.now());
+        connection.queue(self.leases.grant(session, heartbeat, in_flight).unwrap_or(no_lease));
+        self.context.read(|state| state.silent_since(session.forager).is_some())
+    }
+
+    /// Accounts for the leases that sessions have renewed.
+    pub(super) fn take_renewals(&mut self) {
+        for (forager, (at, ack)) in self.context.shared.sessions.renewals.take() {
+            self.liveness.seen(forager, at);
+            self.outages.granted(forager, at, ack.lease_ms.unwrap_or(0));
         }
+    }
+
+    pub(super) fn record_levels(&mut self, connections: &mut Connections, proposals: &mut Proposals) {
+        self.levels.record(&self.context, &self.sessions, connections, proposals);
+    }
+
+    /// At feature level 1 a clean stop cannot be recorded, and the lease simply expires.
+    pub(super) fn on_goodbye(
+        &mut self,
+        id: SessionId,
+        Goodbye { name, process, ended }: Goodbye,
+        proposals: &mut Proposals,
+    ) {
+        if self.sessions.by_id(id).is_none() && self.registrations.pending(id).is_none() {
+            return;
+        }
+        self.context.read(|state| {
+            let unconfirmed =
+                ended.into_iter().map(convert::attempt_id).filter(|id| state.holder(id).is_some()).collect();
+            let command = Command::Lease(LeaseCommand::Leave { name, process, unconfirmed });
+            if state.permits(&command).is_ok() {
+                proposals.queue(Item { commands: vec![command], origin: Origin::Internal });
+            }
+        });
     }
 
     /// Handles a message about attempts.
@@ -176,12 +238,14 @@ impl Foragers {
                 }
             }
             ForagerMessage::Reject(Reject { attempt, reason }) => {
-                let reason = convert::reject_reason(reason);
-                if reason == RejectReason::Draining {
-                    self.liveness.draining(forager);
-                }
-                let attempts = convert::attempt_id(attempt).into();
-                self.on_result(session, attempt, Command::Reject { forager, attempts, reason }, proposals);
+                let command = self.on_reject(forager, attempt, convert::reject_reason(reason));
+                self.on_result(session, attempt, command, proposals);
+            }
+            ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Interrupted })
+                if self.outages.explain(&self.context, forager, convert::attempt_id(attempt)) =>
+            {
+                let command = LeaseCommand::Interrupt { forager, attempt: convert::attempt_id(attempt) };
+                self.on_result(session, attempt, Command::Lease(command), proposals);
             }
             ForagerMessage::Result(TaskResult { attempt, outcome }) => {
                 let attempts = convert::attempt_id(attempt).into();
@@ -204,7 +268,25 @@ impl Foragers {
         }
     }
 
+    /// A forager is not to blame for slots that closed attempts still occupy, so that rejection counts as a return.
+    fn on_reject(&mut self, forager: ForagerNo, attempt: AttemptRef, reason: RejectReason) -> Command {
+        let attempts = convert::attempt_id(attempt).into();
+        if reason == RejectReason::Draining {
+            self.liveness.draining(forager);
+        }
+        if reason == RejectReason::NoSlot
+            && self.context.read(|state| self.dispatcher.runs_closed_attempts(state, forager))
+        {
+            self.liveness.pause(forager, self.now().plus(self.context.settings.policy.lease_ttl));
+            return Command::Return { forager, attempts };
+        }
+        Command::Reject { forager, attempts, reason }
+    }
+
     fn on_result(&mut self, session: Session, attempt: AttemptRef, command: Command, proposals: &mut Proposals) {
+        if matches!(command, Command::End { .. }) {
+            self.liveness.resume(session.forager);
+        }
         self.dispatcher.ended(session.forager, convert::attempt_id(attempt));
         if self.results.record_result(&self.context, session, attempt, command, proposals) == Confirm::Now {
             self.confirm(session.id, &[attempt]);
@@ -245,10 +327,13 @@ impl Foragers {
     }
 
     pub(super) fn allow_for_stall(&mut self) {
+        self.take_renewals();
         self.liveness.allow_for_stall(&self.context);
     }
 
     pub(super) fn tick(&mut self) {
+        self.take_renewals();
+        self.liveness.resume_due(self.now());
         self.dispatcher.schedule_resends(&self.context);
         self.recall_prefetched();
         self.detach_lost();
@@ -282,6 +367,10 @@ impl Foragers {
 
     /// Flushes the outbox first, so that a forager receives its welcome before any assignment.
     pub(super) fn dispatch(&mut self, connections: &mut Connections, in_flight: &InFlight, proposals: &mut Proposals) {
+        // A welcome prompts an immediate heartbeat, so the lease does not wait for the next interval.
+        for session in self.leases.take_eligible(&self.sessions, in_flight) {
+            self.outbox.push(session.id, self.welcome(Some(session.incarnation)));
+        }
         self.outbox.flush(connections);
         let assigned = self.dispatcher.dispatch(&self.context, &self.sessions, in_flight, connections, proposals);
         self.assign_latency.on_sent(&self.context, &assigned);

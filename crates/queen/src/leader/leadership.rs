@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
-use antfarm_protocol::{ForagerMessage, Heartbeat, Hello, Refused};
+use antfarm_protocol::{ForagerMessage, Goodbye, Heartbeat, Hello, Refused};
 use antfarm_replication::{NotLeading, ProposeError};
 use antfarm_scheduler::{Command, Entry, Outcome, Refusal, Settings};
 
@@ -21,9 +21,6 @@ const MAX_QUEUED: usize = 8_192;
 
 /// A leader steps down once its machine has been suspended for longer than this.
 const MAX_SUSPENSION: Duration = Duration::from_millis(500);
-
-/// The low bits of an epoch hold the Raft term; the rest hold the generation.
-const TERM_BITS: u32 = 48;
 
 /// Built when a quorum confirms this queen as leader, and dropped when it steps down.
 pub(super) struct Leadership {
@@ -71,7 +68,7 @@ impl Leadership {
     }
 
     pub(super) fn term(&self) -> u64 {
-        self.epoch().0 & ((1 << TERM_BITS) - 1)
+        self.context.term()
     }
 
     pub(super) fn session_of(&self, forager: ForagerNo) -> Option<SessionId> {
@@ -115,6 +112,10 @@ impl Leadership {
         self.foragers.on_session_closed(id);
     }
 
+    pub(super) fn on_goodbye(&mut self, id: SessionId, goodbye: Goodbye) {
+        self.foragers.on_goodbye(id, goodbye, &mut self.proposals);
+    }
+
     pub(super) fn on_message(&mut self, connection: &mut Connection, message: ForagerMessage) {
         match message {
             ForagerMessage::Hello(Hello { epoch_seen, .. })
@@ -129,7 +130,9 @@ impl Leadership {
                 }
             }
             ForagerMessage::Heartbeat(heartbeat) => {
-                self.foragers.on_heartbeat(connection, &heartbeat, self.planner.in_flight());
+                if self.foragers.on_heartbeat(connection, &heartbeat, self.planner.in_flight()) {
+                    self.planner.request_sweep();
+                }
             }
             report @ (ForagerMessage::Accept(_)
             | ForagerMessage::Reject(_)
@@ -243,10 +246,12 @@ impl Leadership {
         if self.quorum_check.is_pending() {
             return Ok(());
         }
+        self.foragers.record_levels(connections, &mut self.proposals);
         while self.proposals.has_room() {
+            self.foragers.take_renewals();
             let number = self.proposals.next_number();
             let mut items = self.proposals.take(self.context.settings.limits.entry_bytes as usize / 2);
-            self.planner.plan(&self.context, self.foragers.liveness(), number, &mut items);
+            self.planner.plan(&self.context, self.foragers.liveness(), self.foragers.sessions(), number, &mut items);
             if items.is_empty() && !self.needs_clock_entry() {
                 break;
             }

@@ -1,26 +1,97 @@
-//! Grants leases. The scheduler's `DESIGN.md` explains why no two leases overlap.
+//! Decides which sessions may renew their leases. The scheduler's `DESIGN.md` explains why no two leases overlap.
 
-use antfarm_model::Span;
-use antfarm_scheduler::InFlight;
+use std::collections::BTreeSet;
+
+use antfarm_model::ForagerNo;
+use antfarm_protocol::{Heartbeat, HeartbeatAck};
+use antfarm_scheduler::{Command, InFlight, LeaseCommand};
 
 use super::context::Context;
-use super::sessions::Session;
+use super::sessions::{ActiveSessions, Session};
+use crate::sessions::Permit;
 
-/// The length of the lease that answers a heartbeat now. Only the forager's current incarnation gets one, and not while
-/// its loss or a new registration is in flight.
-pub(super) fn grant(context: &Context, in_flight: &InFlight, session: Session) -> Option<Span> {
-    let Session { forager, incarnation, .. } = session;
-    let is_current = context
-        .read(|state| state.forager(forager).is_some_and(|record| !record.lost && record.incarnation == incarnation));
-    if !is_current || in_flight.touches_forager(forager) {
-        return None;
+/// Dropping this revokes all permits.
+pub(super) struct Leases {
+    context: Context,
+    /// Foragers that were denied a lease because of a silence mark or a command in flight.
+    denied: BTreeSet<ForagerNo>,
+}
+
+impl Leases {
+    pub(super) fn new(context: Context) -> Self {
+        Self { context, denied: BTreeSet::new() }
     }
-    // Read the clock before the age, so that a delay between the two shortens the lease.
-    let now = context.clock.boot_time();
-    let age = context.shared.replica.quorum_acked()?;
-    let quorum_asked_at = now.checked_sub(age + context.clock.suspended())?;
-    let length = context.settings.policy.lease().grant(now, quorum_asked_at)?;
-    let (epoch, forager, incarnation, lease_ms) = (context.epoch.0, forager.0, incarnation.0, length.0);
-    tracing::debug!(epoch, forager, incarnation, lease_ms, "lease granted");
-    Some(length)
+
+    /// Grants a lease, and permits the session to renew it from now on.
+    pub(super) fn grant(
+        &mut self,
+        session: Session,
+        heartbeat: &Heartbeat,
+        in_flight: &InFlight,
+    ) -> Option<HeartbeatAck> {
+        if !is_eligible(&self.context, session, in_flight) {
+            self.denied.insert(session.forager);
+            return None;
+        }
+        let renewals = &self.context.shared.sessions.renewals;
+        renewals.permit(session.id, session.forager, permit(self.context.clone(), session));
+        renewals.renew(session.id, heartbeat)
+    }
+
+    /// Takes the sessions that were denied a lease and could have one now.
+    pub(super) fn take_eligible(&mut self, sessions: &ActiveSessions, in_flight: &InFlight) -> Vec<Session> {
+        let denied = self.denied.iter().filter_map(|forager| sessions.of(*forager));
+        let (eligible, waiting): (Vec<_>, _) =
+            denied.partition(|session| is_eligible(&self.context, *session, in_flight));
+        self.denied = waiting.iter().map(|session| session.forager).collect();
+        eligible
+    }
+}
+
+impl Drop for Leases {
+    fn drop(&mut self) {
+        self.context.shared.sessions.renewals.clear();
+    }
+}
+
+/// Stops the renewals that `command` rules out. Returns false if a renewal has made the command unsafe to propose.
+pub(super) fn revoke_for(context: &Context, sessions: &ActiveSessions, command: &Command) -> bool {
+    let renewals = &context.shared.sessions.renewals;
+    if let Command::Lose { forager, .. } | Command::Lease(LeaseCommand::MarkSilent { forager, .. }) = command {
+        return renewals.revoke_if_silent(*forager, sessions.of(*forager).map(|session| session.id));
+    }
+    if let Command::Register(registration) = command
+        && let Some(session) = context.read(|state| sessions.of(state.forager_named(registration.name.as_str())?.no))
+    {
+        renewals.revoke(session.id);
+    }
+    true
+}
+
+fn is_eligible(context: &Context, Session { forager, incarnation, .. }: Session, in_flight: &InFlight) -> bool {
+    !in_flight.touches_forager(forager)
+        && context.read(|state| {
+            let is_current =
+                state.forager(forager).is_some_and(|record| !record.lost && record.incarnation == incarnation);
+            is_current && state.silent_since(forager).is_none()
+        })
+}
+
+/// The permit runs on the session's task and must not read the state.
+fn permit(context: Context, Session { forager, incarnation, .. }: Session) -> Permit {
+    Box::new(move |heartbeat| {
+        let (epoch, clock, replica) = (context.epoch, &context.clock, &context.shared.replica);
+        // Read the clock before the age, so that a delay between the two shortens the lease.
+        let now = clock.boot_time();
+        let age = replica.quorum_acked()?;
+        // The leader task may not have noticed yet that its term is over. Terms only rise, so this check follows the age.
+        if replica.status().term != context.term() || replica.has_failed() || heartbeat.epoch_seen > epoch {
+            return None;
+        }
+        let quorum_asked_at = now.checked_sub(age + clock.suspended())?;
+        let lease_ms = context.settings.policy.lease().grant(now, quorum_asked_at)?.0;
+        tracing::debug!(epoch = epoch.0, forager = forager.0, incarnation = incarnation.0, lease_ms, "lease granted");
+        let (epoch, incarnation, lease_ms) = (Some(epoch), Some(incarnation), Some(lease_ms));
+        Some((clock.now().elapsed, HeartbeatAck { epoch, incarnation, sequence: heartbeat.sequence, lease_ms }))
+    })
 }

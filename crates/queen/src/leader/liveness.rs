@@ -13,6 +13,8 @@ use super::sessions::Session;
 
 pub(super) struct LivenessTracker {
     liveness: Liveness,
+    /// Foragers that are treated as draining until this time, because closed attempts fill their slots.
+    paused: BTreeMap<ForagerNo, Elapsed>,
     /// Boot time of the leader task's previous iteration.
     last_iteration: Duration,
 }
@@ -26,7 +28,7 @@ impl LivenessTracker {
         {
             liveness.clone_from(former);
         }
-        Self { liveness, last_iteration: context.clock.boot_time() }
+        Self { liveness, paused: BTreeMap::new(), last_iteration: context.clock.boot_time() }
     }
 
     pub(super) fn current(&self) -> &Liveness {
@@ -42,6 +44,7 @@ impl LivenessTracker {
     pub(super) fn connected(&mut self, session: Session, draining: bool, now: Elapsed) {
         let contact = Contact { incarnation: session.incarnation, heard_at: now, broken_at: None, draining };
         self.liveness.contacts.insert(session.forager, contact);
+        self.paused.remove(&session.forager);
     }
 
     pub(super) fn disconnected(&mut self, forager: ForagerNo, now: Elapsed) {
@@ -52,11 +55,35 @@ impl LivenessTracker {
 
     pub(super) fn seen(&mut self, forager: ForagerNo, now: Elapsed) {
         if let Some(contact) = self.liveness.contacts.get_mut(&forager) {
-            contact.heard_at = now;
+            contact.heard_at = contact.heard_at.max(now);
+        }
+    }
+
+    /// Assigns nothing to the forager until `until`, or until it is resumed.
+    pub(super) fn pause(&mut self, forager: ForagerNo, until: Elapsed) {
+        if let Some(contact) = self.liveness.contacts.get_mut(&forager).filter(|contact| !contact.draining) {
+            contact.draining = true;
+            self.paused.insert(forager, until);
+        }
+    }
+
+    pub(super) fn resume(&mut self, forager: ForagerNo) {
+        if self.paused.remove(&forager).is_some()
+            && let Some(contact) = self.liveness.contacts.get_mut(&forager)
+        {
+            contact.draining = false;
+        }
+    }
+
+    pub(super) fn resume_due(&mut self, now: Elapsed) {
+        let due: Vec<_> = self.paused.iter().filter(|(_, until)| **until <= now).map(|(forager, _)| *forager).collect();
+        for forager in due {
+            self.resume(forager);
         }
     }
 
     pub(super) fn draining(&mut self, forager: ForagerNo) {
+        self.paused.remove(&forager);
         if let Some(contact) = self.liveness.contacts.get_mut(&forager) {
             contact.draining = true;
         }

@@ -1,9 +1,13 @@
 //! Adds the scheduler's decisions to each proposal.
 
-use antfarm_scheduler::{Budget, Command, InFlight, Liveness, decide, foresee};
+use std::cell::LazyCell;
+
+use antfarm_scheduler::{Budget, Command, Forager, InFlight, Liveness, Now, State, decide, foresee, mark_silent};
 
 use super::context::Context;
+use super::lease::revoke_for;
 use super::proposals::{Item, Origin};
+use super::sessions::ActiveSessions;
 
 pub(super) struct Planner {
     /// The effects of proposals that are not applied yet, so that nothing is decided twice.
@@ -33,12 +37,21 @@ impl Planner {
     }
 
     /// Appends decisions to the items of proposal `number`. All of them count as in flight until it is settled.
-    pub(super) fn plan(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &mut Vec<Item>) {
+    pub(super) fn plan(
+        &mut self,
+        context: &Context,
+        liveness: &Liveness,
+        sessions: &ActiveSessions,
+        number: u64,
+        items: &mut Vec<Item>,
+    ) {
         // Queued items come first, so that a slot that one of them frees can be reused in the same entry.
-        for item in &*items {
+        for item in &mut *items {
+            item.commands.retain(|command| revoke_for(context, sessions, command));
             self.add_in_flight(context, number, item);
         }
-        if let Some(decided) = self.decide(context, liveness) {
+        if let Some(mut decided) = self.decide(context, liveness) {
+            decided.commands.retain(|command| revoke_for(context, sessions, command));
             self.add_in_flight(context, number, &decided);
             items.push(decided);
         }
@@ -63,7 +76,18 @@ impl Planner {
         let instances = if context.shared.capacity.hold().is_some() { 0 } else { Budget::default().instances };
         let budget = Budget { instances, sweep: std::mem::take(&mut self.sweep) };
         let (now, policy) = (context.clock.now(), context.settings.policy);
-        decision(context.read(|state| decide(state, &self.in_flight, now, liveness, &policy, budget)))
+        context.read(|state| {
+            let mut commands = decide(state, &self.in_flight, now, liveness, &policy, budget);
+            if !budget.sweep {
+                return decision(commands);
+            }
+            let since = context.clock.monotonic().saturating_sub(policy.heartbeat.to_std() * 3 / 2);
+            let present = LazyCell::new(|| context.shared.sessions.presence.seen_since(since));
+            let is_nearby = |forager: &Forager| present.contains(&(forager.name.clone(), forager.process));
+            commands.extend(mark_silent(state, &self.in_flight, now, liveness, &policy, is_nearby));
+            (!commands.is_empty() || must_save_wait(context, state, now))
+                .then_some(Item { commands, origin: Origin::Planner })
+        })
     }
 
     /// Assigns the instances that `items` will make ready, which saves a commit per level of a graph.
@@ -83,4 +107,11 @@ impl Planner {
 
 fn decision(commands: Vec<Command>) -> Option<Item> {
     (!commands.is_empty()).then_some(Item { commands, origin: Origin::Planner })
+}
+
+/// Whether to commit the clock even without commands. The next leader repeats the part of a wait that is not committed,
+/// so that part is kept below an eighth of this leadership, and of a lease.
+fn must_save_wait(context: &Context, state: &State, now: Now) -> bool {
+    let period = now.elapsed.since(context.clock.started_at()).min(context.settings.policy.lease_ttl);
+    now.elapsed.since(state.elapsed()).0 > period.0 / 8 && state.awaits_lease_end()
 }

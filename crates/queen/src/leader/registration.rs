@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use antfarm_model::Incarnation;
 use antfarm_protocol::{ForagerMessage, Hello, Refused};
-use antfarm_scheduler::{Command, Refusal, Registration};
+use antfarm_scheduler::{AttemptId, Command, Ending, Refusal, Registration};
 
 use super::context::Context;
 use super::convert;
@@ -88,10 +88,14 @@ impl PendingRegistration {
 fn command(context: &Context, hello: &Hello) -> Command {
     let held = hello.running.iter().chain(&hello.unstarted).chain(&hello.ended);
     let held = held.map(|attempt| convert::attempt_id(*attempt));
-    // Only open attempts can be taken over. Leaving out the rest bounds the size of the entry.
+    // Open attempts can be taken over, and lost ones refunded. Leaving out the rest bounds the size of the entry.
     let known = context.read(|state| {
         let Some(former) = state.forager_named(hello.name.as_str()) else { return Vec::new() };
-        held.filter(|id| state.holder(id) == Some(former.no)).collect()
+        let was_lost = |id: &AttemptId| {
+            let mut closed = state.instance(id.instance).into_iter().flat_map(|(_, instance)| &instance.closed);
+            closed.any(|closed| (closed.fence, closed.forager, closed.ending) == (id.fence, former.no, Ending::Lost))
+        };
+        held.filter(|id| state.holder(id) == Some(former.no) || was_lost(id)).collect()
     });
     Command::Register(Registration {
         known,

@@ -14,7 +14,7 @@ pub(super) struct ActiveSessions {
 }
 
 /// A session belongs to one incarnation and never carries messages for another.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Session {
     pub(super) id: SessionId,
     pub(super) forager: ForagerNo,

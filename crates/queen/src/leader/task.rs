@@ -277,7 +277,12 @@ impl Task {
 
     fn on_session_event(&mut self, event: SessionEvent) {
         match event {
-            SessionEvent::Opened(id, sender) => self.connections.open(id, sender),
+            SessionEvent::Opened(id, sender, level) => self.connections.open(id, sender, level),
+            SessionEvent::Goodbye(id, goodbye) => {
+                if let Some(leadership) = &mut self.leadership {
+                    leadership.on_goodbye(id, goodbye);
+                }
+            }
             SessionEvent::Closed(id) => self.close(id),
             SessionEvent::Received(id, messages, _permit) => {
                 for message in messages {

@@ -2,17 +2,21 @@
 
 use std::time::Duration;
 
-use antfarm_protocol::{Codec, ForagerMessage, Frame, QueenMessage};
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{
+    Codec, Extension, ForagerMessage, Frame, QueenMessage, headers, negotiate_level, transfer_time,
+};
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
+use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::sync::mpsc;
 
-use super::{SessionEvent, SessionId};
+use super::{Batch, SessionEvent, SessionId};
 use crate::shared::Shared;
 
-/// Bounds a write to a peer that does not read.
+/// Bounds a write to a peer that does not read. The transfer time of the frame is added.
 const WRITE_TIME: Duration = Duration::from_secs(5);
 
 /// A forager that says nothing at all for so many heartbeats is gone, whatever its connection looks like.
@@ -25,7 +29,7 @@ const READ_BUFFER_BYTES: usize = 16 << 10;
 const MAX_BATCHES: usize = 64;
 
 /// Turns an HTTP connection into a session.
-pub(crate) fn upgrade(shared: Shared, upgrade: WebSocketUpgrade) -> Response {
+pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, upgrade: WebSocketUpgrade) -> Response {
     let bytes = shared.config.limits.limits().frame_bytes as usize;
     let upgrade = upgrade.read_buffer_size(READ_BUFFER_BYTES).max_message_size(bytes).max_frame_size(bytes);
     let upgrade = upgrade.protocols(Codec::ALL.map(Codec::subprotocol));
@@ -34,27 +38,49 @@ pub(crate) fn upgrade(shared: Shared, upgrade: WebSocketUpgrade) -> Response {
         .and_then(|chosen| chosen.to_str().ok())
         .and_then(Codec::choose)
         .unwrap_or(Codec::Json);
+    let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
+    let format = Format { codec, bytes, level: negotiate_level(shared.replica.max_level(), offer) };
     // The session is a task of this queen's, whoever brings the socket.
-    upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, codec, bytes)))
+    let mut response = upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, format)));
+    response.headers_mut().insert(headers::LEVEL, format.level.0.into());
+    response
+}
+
+/// How a session's frames are encoded.
+#[derive(Clone, Copy)]
+struct Format {
+    codec: Codec,
+    /// The size of the largest frame.
+    bytes: usize,
+    level: FeatureLevel,
 }
 
 /// Carries messages both ways until either side ends.
-async fn carry(shared: Shared, socket: WebSocket, codec: Codec, bytes: usize) {
+async fn carry(shared: Shared, socket: WebSocket, format: Format) {
     let (id, sender, unsent) = shared.sessions.open();
-    if shared.sessions.events.send(SessionEvent::Opened(id, sender)).await.is_err() {
+    // Weak, because the leader task closes a session by dropping its sender.
+    let replies = sender.0.downgrade();
+    if shared.sessions.events.send(SessionEvent::Opened(id, sender, format.level)).await.is_err() {
         return;
     }
     let (sink, stream) = socket.split();
     tokio::select! {
-        () = receive(&shared, id, stream, codec, bytes) => {}
-        () = send(sink, unsent, codec, bytes) => {}
+        () = receive(&shared, id, stream, &replies, format) => {}
+        () = send(sink, unsent, format) => {}
     }
+    shared.sessions.presence.remove(id);
     let _ = shared.sessions.events.send(SessionEvent::Closed(id)).await; // the leader task may have ended
 }
 
-async fn receive(shared: &Shared, id: SessionId, mut stream: SplitStream<WebSocket>, codec: Codec, bytes: usize) {
-    let patience = shared.config.lease.heartbeat.to_std() * SILENT_HEARTBEATS;
-    while let Ok(Some(Ok(message))) = tokio::time::timeout(patience, stream.next()).await {
+async fn receive(
+    shared: &Shared,
+    id: SessionId,
+    mut stream: SplitStream<WebSocket>,
+    replies: &mpsc::WeakSender<Batch>,
+    Format { codec, bytes, level }: Format,
+) {
+    let patience = || shared.settings.current().policy.heartbeat.to_std() * SILENT_HEARTBEATS;
+    while let Ok(Some(Ok(message))) = tokio::time::timeout(patience(), stream.next()).await {
         let frame = match &message {
             Message::Text(text) => text.as_bytes(),
             Message::Binary(binary) => binary.as_ref(),
@@ -62,41 +88,65 @@ async fn receive(shared: &Shared, id: SessionId, mut stream: SplitStream<WebSock
             Message::Close(_) => return,
         };
         match codec.decode::<ForagerMessage>(frame, bytes) {
-            Ok(messages) => {
-                if !shared.sessions.deliver(id, messages, frame.len()).await {
+            Ok(mut messages) => {
+                let acks = renew_leases(shared, id, &mut messages);
+                let reply = |messages| replies.upgrade()?.try_send(Batch { messages, ..Batch::default() }).ok();
+                if !acks.is_empty() && reply(acks).is_none() {
+                    return;
+                }
+                if !messages.is_empty() && !shared.sessions.deliver(id, messages, frame.len()).await {
                     return;
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot decode a frame from a forager; closing the session");
+                if let Some(Extension::Goodbye(goodbye)) = Extension::decode(frame, level) {
+                    let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await; // the leader task may have ended
+                } else {
+                    tracing::warn!(%error, "cannot decode a frame from a forager; closing the session");
+                }
                 return;
             }
         }
     }
 }
 
+/// Removes the heartbeats that this session is permitted to answer, and returns the answers.
+fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessage>) -> Vec<QueenMessage> {
+    let (mut acks, now) = (Vec::new(), shared.env.monotonic());
+    messages.retain(|message| {
+        shared.sessions.presence.observe(id, message, now);
+        let ForagerMessage::Heartbeat(heartbeat) = message else { return true };
+        let ack = shared.sessions.renewals.renew(id, heartbeat);
+        acks.extend(ack.map(QueenMessage::from));
+        ack.is_none()
+    });
+    acks
+}
+
 async fn send(
     mut sink: SplitSink<WebSocket, Message>,
-    mut unsent: mpsc::Receiver<Vec<QueenMessage>>,
-    codec: Codec,
-    bytes: usize,
+    mut unsent: mpsc::Receiver<Batch>,
+    Format { codec, bytes, .. }: Format,
 ) {
     let mut batches = Vec::new();
     while unsent.recv_many(&mut batches, MAX_BATCHES).await > 0 {
-        let messages: Vec<QueenMessage> = batches.drain(..).flatten().collect();
-        let frames = match codec.encode(&messages, bytes) {
+        let extensions: Vec<String> =
+            batches.iter().flat_map(|batch| &batch.extensions).map(Extension::encode).collect();
+        let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
+        let frames = match codec.encode_small(&messages, bytes) {
             Ok(frames) => frames,
             Err(error) => {
                 tracing::error!(%error, "cannot encode a message for a forager; closing the session");
                 return;
             }
         };
-        for frame in frames {
+        for frame in extensions.into_iter().map(Frame::Text).chain(frames) {
+            let timeout = WRITE_TIME + transfer_time(frame.as_bytes().len());
             let message = match frame {
                 Frame::Text(text) => Message::text(text),
                 Frame::Binary(binary) => Message::binary(binary),
             };
-            if !matches!(tokio::time::timeout(WRITE_TIME, sink.send(message)).await, Ok(Ok(()))) {
+            if !matches!(tokio::time::timeout(timeout, sink.send(message)).await, Ok(Ok(()))) {
                 return;
             }
         }

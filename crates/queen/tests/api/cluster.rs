@@ -154,6 +154,16 @@ impl Cluster {
         tokio::time::timeout(PATIENCE, queen.failed()).await.expect("it stops").to_string()
     }
 
+    /// A running queen.
+    pub(crate) fn queen(&self, id: usize) -> &QueenHandle {
+        self.queens[id - 1].as_ref().expect("it runs")
+    }
+
+    /// Runs the consensus of queens that start from now on in `env`.
+    pub(crate) fn set_consensus(&mut self, env: Env) {
+        self.env = env;
+    }
+
     /// A queen's log engine.
     pub(crate) fn engine(&self, id: usize) -> &MemoryEngine {
         &self.engines[id - 1]

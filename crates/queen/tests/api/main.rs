@@ -15,6 +15,7 @@ mod forager;
 mod leases;
 mod members;
 mod network;
+mod outages;
 mod power_cut;
 mod reads;
 mod registration;

@@ -1,0 +1,122 @@
+//! What the leader does so that its own trouble does not harm healthy work.
+
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::{FeatureLevel, ForagerNo};
+use antfarm_protocol::{AttemptRef, Cancelled, Hello, Outcome, QueenMessage, Reject, RejectReason, TaskResult};
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::clocks::Clocks;
+use crate::cluster::{Cluster, PATIENCE, refused, tick};
+use crate::forager::{Forager, hello};
+
+fn assigned(message: QueenMessage) -> Option<AttemptRef> {
+    if let QueenMessage::Assign(assign) = message { Some(assign.attempt) } else { None }
+}
+
+/// A reader that never finishes blocks `apply`, and the waiting `apply` blocks the leader task on the only worker.
+#[test]
+fn leases_are_renewed_while_apply_is_blocked() {
+    let runtime = |workers| {
+        tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build().expect("a runtime")
+    };
+    let (main, consensus) = (runtime(1), runtime(3));
+    let env = consensus.block_on(async { Env::new(Clocks::new()) });
+    main.block_on(async {
+        let mut cluster = Cluster::of(1, &[("scheduler.tick", "10ms")]).await;
+        cluster.stop(1).await;
+        cluster.set_consensus(env);
+        cluster.start(1).await;
+        let cluster = Arc::new(cluster);
+        let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+        forager.beat().await;
+
+        let ((release, released), (lock, locked)) = (mpsc::channel(), mpsc::channel());
+        let (reader, submitter) = (cluster.clone(), cluster.clone());
+        let holder = std::thread::spawn(move || {
+            reader.queen(1).read(|state| {
+                lock.send(state.applied().index).expect("the test waits");
+                released.recv_timeout(PATIENCE).is_ok()
+            })
+        });
+        let applied = locked.recv().expect("it holds the lock");
+        let submission = tokio::spawn(async move { submitter.submit("g").await });
+        let mut renewals = 0;
+        while renewals < 30 {
+            assert!(forager.beat().await.0.lease_ms.is_some());
+            renewals += u32::from(cluster.queen(1).status().last_index > applied);
+            tick().await;
+        }
+        assert!(!submission.is_finished(), "the heartbeats waited for apply");
+        release.send(()).expect("it still holds the lock");
+        assert!(holder.join().expect("it does not panic"));
+        submission.await.expect("apply continues");
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_forager_gets_no_lease_until_its_mark_is_cleared() {
+    let cluster = Cluster::of(1, &[]).await;
+    let is_marked = || cluster.queen(1).read(|state| state.silent_since(ForagerNo(0)).is_some());
+    let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+    cluster.submit("g").await;
+    assert!(forager.beat().await.0.lease_ms.is_some());
+    sleep(Duration::from_secs(4)).await;
+    assert!(is_marked());
+    assert_eq!(forager.beat().await.0.lease_ms, None);
+    forager.incarnation().await;
+    assert!(!is_marked() && forager.beat().await.0.lease_ms.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_interruptions_during_steady_renewal_count_as_poison() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
+    cluster.submit("g").await;
+    for after_outage in [true, true, true, false, false, false] {
+        let attempt = forager.until(assigned).await;
+        if after_outage {
+            let hello = Hello { incarnation: Some(incarnation), ended: vec![attempt], ..hello("f") };
+            (forager, _) = Forager::registered(&cluster, hello).await;
+        }
+        tick().await;
+        forager.say(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
+    }
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(cluster.client().graph("g").await.expect("it exists").state, "failed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn slots_filled_by_closed_attempts_do_not_count_against_a_returning_forager() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+    cluster.submit("g").await;
+    let closed = forager.until(assigned).await;
+    sleep(Duration::from_secs(11)).await;
+    (forager, _) = Forager::registered(&cluster, Hello { running: vec![closed], ..hello("f") }).await;
+    let attempt = forager.until(assigned).await;
+    forager.say(Reject { attempt, reason: RejectReason::NoSlot }).await;
+    sleep(Duration::from_secs(1)).await;
+    let view = cluster.client().forager("f").await.expect("it is registered");
+    assert_eq!((view.rejects, view.open_attempts.io), (0, 0));
+    forager.say(Cancelled { attempt: closed, started: true }).await;
+    forager.until(assigned).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_disconnect_grace_is_refused_until_the_cluster_is_upgraded() {
+    let mut cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
+    cluster.stop(1).await;
+    cluster.start(1).await;
+    let client = cluster.client();
+    let tool = serde_json::from_value(json!({"name": "t", "cost_class": "io", "disconnect_grace": "5m"}))
+        .expect("it is valid");
+    let problem = refused(client.define_tool(&tool).await).expect_err("the level is 1");
+    assert!(problem.detail.contains("cluster upgrade"), "{problem}");
+    client.upgrade().await.expect("the queen is new");
+    client.define_tool(&tool).await.expect("the level is 2");
+    assert_eq!(client.tool_definition("t").await.expect("it exists"), tool);
+}

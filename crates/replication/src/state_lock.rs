@@ -1,0 +1,53 @@
+//! A read-write lock whose waiting readers do not starve the other tasks of their runtime.
+//!
+//! During a long `apply`, a few API requests would otherwise block every worker thread, and with them lease renewal.
+
+use std::sync::{Condvar, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::time::Duration;
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// How long a reader blocks its worker before it moves the worker's tasks to another thread. Most entries take far less.
+const BRIEF_WAIT: Duration = Duration::from_millis(5);
+
+pub(crate) struct StateLock<T> {
+    value: RwLock<T>,
+    /// The number of readers in their brief wait. `RwLock` has no timed wait of its own.
+    waiting: Mutex<usize>,
+    released: Condvar,
+}
+
+impl<T> StateLock<T> {
+    pub(crate) fn new(value: T) -> Self {
+        Self { value: RwLock::new(value), waiting: Mutex::new(0), released: Condvar::new() }
+    }
+
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, T> {
+        self.value.try_read().ok().or_else(|| self.wait_briefly()).unwrap_or_else(|| {
+            let wait = || self.value.read().unwrap_or_else(PoisonError::into_inner);
+            let has_workers =
+                Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+            if has_workers { tokio::task::block_in_place(wait) } else { wait() }
+        })
+    }
+
+    pub(crate) fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {
+        let result = f(&mut self.value.write().unwrap_or_else(PoisonError::into_inner));
+        if *self.waiting.lock().unwrap_or_else(PoisonError::into_inner) > 0 {
+            self.released.notify_all();
+        }
+        result
+    }
+
+    fn wait_briefly(&self) -> Option<RwLockReadGuard<'_, T>> {
+        let mut guard = None;
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        *waiting += 1;
+        let waited = self.released.wait_timeout_while(waiting, BRIEF_WAIT, |_| {
+            guard = self.value.try_read().ok();
+            guard.is_none()
+        });
+        *waited.unwrap_or_else(PoisonError::into_inner).0 -= 1;
+        guard
+    }
+}

@@ -29,6 +29,7 @@ mod scope;
 mod switches;
 mod turn;
 mod view;
+mod waits;
 mod world;
 
 use antfarm_model::EffectClass;
@@ -48,11 +49,13 @@ use turn::Turn;
 use world::World;
 
 /// What is visited in full.
-const RUNS: [(EffectClass, Scope); 4] = [
+const RUNS: [(EffectClass, Scope); 6] = [
     (EffectClass::Guarded, Scope::SUCCESSION),
     (EffectClass::Guarded, Scope::PIPELINE),
     (EffectClass::Irrevocable, Scope::SUCCESSION),
     (EffectClass::Irrevocable, Scope::PIPELINE),
+    (EffectClass::Guarded, Scope::SILENCE),
+    (EffectClass::Guarded, Scope::GRACE),
 ];
 
 /// The model of one effect class, within a scope, by some of the rules.
@@ -68,7 +71,7 @@ struct Ants {
 
 impl Ants {
     fn new(effects: EffectClass, scope: Scope, rules: Rules) -> Self {
-        let (cores, first) = Cores::new(effects);
+        let (cores, first) = Cores::new(effects, scope);
         let policy = clocks::policy(rules.drift_allowance);
         Self { effects, scope, rules, policy, cores, first, actions: Action::all(&scope) }
     }
@@ -114,7 +117,8 @@ pub(crate) fn violations() -> Vec<Violation> {
 /// Visits every state with all rules, then looks for what breaks without each; if `is_deep`, in the largest scope, too.
 pub(crate) fn model(is_deep: bool) -> anyhow::Result<()> {
     let deep = [EffectClass::Guarded, EffectClass::Irrevocable].map(|effects| (effects, Scope::DEEP));
-    for (effects, scope) in RUNS.into_iter().chain(deep.into_iter().filter(|_| is_deep)) {
+    let deep = deep.into_iter().chain(Scope::DEEP_WAITS.map(|scope| (EffectClass::Guarded, scope)));
+    for (effects, scope) in RUNS.into_iter().chain(deep.filter(|_| is_deep)) {
         print!("{}", check::exhaust(effects, scope)?);
     }
     for switch in &SWITCHES {

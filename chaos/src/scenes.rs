@@ -24,18 +24,21 @@ pub(crate) enum Scene {
     DeafForager,
     /// A leader that was deposed goes on giving orders.
     FormerLeader,
+    /// Long jobs meet quorum outages, dropped connections, partitions and changing leaders.
+    Outages,
     /// The power fails after a snapshot was promised.
     PowerCut,
 }
 
 impl Scene {
     /// All of them.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::AnnouncedLength,
         Self::ComingBack,
         Self::DamagedJournal,
         Self::DeafForager,
         Self::FormerLeader,
+        Self::Outages,
         Self::PowerCut,
     ];
 
@@ -47,6 +50,7 @@ impl Scene {
             Self::DamagedJournal => "damaged-journal",
             Self::DeafForager => "deaf-forager",
             Self::FormerLeader => "former-leader",
+            Self::Outages => "outages",
             Self::PowerCut => "power-cut",
         }
     }
@@ -59,6 +63,7 @@ impl Scene {
             Self::DamagedJournal => damaged_journal::play(seed),
             Self::DeafForager => deaf_forager::play(seed),
             Self::FormerLeader => former_leader::play(seed),
+            Self::Outages => crate::sim::outages::play(seed),
             Self::PowerCut => power_cut::play(seed),
         }
     }

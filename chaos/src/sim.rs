@@ -26,6 +26,7 @@ mod logs;
 mod machine;
 mod nemesis;
 mod network;
+pub(crate) mod outages;
 mod panics;
 mod plan;
 mod report;

@@ -7,5 +7,5 @@ mod request;
 
 pub(crate) use graphs::{Moments, graph};
 pub(crate) use known::{Came, Known, verdict};
-pub(crate) use programs::{PROGRAMS, Program};
+pub(crate) use programs::{GRACE_MS, PROGRAMS, Program};
 pub(crate) use request::request;

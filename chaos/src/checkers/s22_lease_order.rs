@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, Mark, Tool, What};
+use crate::history::{Evidence, Line, Mark, Tool, What};
+use crate::work::GRACE_MS;
 
 const PROPERTY: &str = "S22 lease order";
 
@@ -46,7 +47,7 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
                 && line.fence < index
                 && line.event != Mark::Start
                 && line.at > read_at_ms + CLOCK_SLACK_MS
-                && is_kept_program(evidence, &line.graph, &line.node)
+                && must_be_dead(evidence, line, read_at_ms, index)
         });
         if let Some(line) = alive {
             let what = format!(
@@ -59,9 +60,20 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
     Ok(())
 }
 
-fn is_kept_program(evidence: &Evidence, graph: &str, node: &str) -> bool {
-    let node = evidence.graphs.get(graph).and_then(|graph| graph.node(node));
-    node.is_some_and(|node| matches!(node.tool, Tool::Work | Tool::Labour))
+/// A program with a grace may run that much longer after the loss, and continues if its forager registers again.
+fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u64) -> bool {
+    let tool = evidence.graphs.get(&line.graph).and_then(|graph| graph.node(&line.node)).map(|node| &node.tool);
+    if tool != Some(&Tool::Graced) {
+        return matches!(tool, Some(Tool::Work | Tool::Labour));
+    }
+    let mut grants = evidence.records.iter().filter(|record| matches!(record.what, What::Granted { .. })).peekable();
+    // Only simulations record grants, and by forager number: any later incarnation may be this forager's.
+    line.at > lost_at_ms + GRACE_MS + CLOCK_SLACK_MS
+        && grants.peek().is_some()
+        && !grants.any(|record| {
+            matches!(record.what, What::Granted { incarnation, .. } if incarnation > lost_index)
+                && evidence.wall_ms(record.at_us) <= Some(line.at)
+        })
 }
 
 /// When a loss was first read, in wall time; its index; who was lost.

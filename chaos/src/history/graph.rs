@@ -45,6 +45,8 @@ pub(crate) enum Tool {
     Work,
     /// The same, longer than a lease.
     Labour,
+    /// The same with a disconnect grace, if the cluster starts at feature level 2.
+    Graced,
     /// An irrevocable program.
     Pay,
     /// An irrevocable program whose first attempt exits with 75: failed, and worth a retry.
@@ -59,6 +61,7 @@ impl Tool {
             Self::Sleep { .. } => "sleep",
             Self::Work => "work",
             Self::Labour => "labour",
+            Self::Graced => "graced",
             Self::Pay => "pay",
             Self::PayTwice => "pay-twice",
         }
@@ -78,7 +81,7 @@ impl Tool {
             Self::Append { ms, guard } => json!({"path": ledger, "ms": ms, "guard": guard}),
             Self::Echo { word } => json!(word),
             Self::Sleep { ms } => json!({"ms": ms}),
-            Self::Work | Self::Labour | Self::Pay | Self::PayTwice => json!({}),
+            Self::Work | Self::Labour | Self::Graced | Self::Pay | Self::PayTwice => json!({}),
         }
     }
 }

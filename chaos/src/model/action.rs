@@ -37,6 +37,8 @@ pub(super) enum Action {
     Restart { forager: usize, with_keeper: bool },
     /// Somebody decides that the node is tried again.
     Retry,
+    /// The first leader marks a silent forager.
+    Mark,
 }
 
 impl Action {
@@ -50,7 +52,7 @@ impl Action {
             Self::Commit { leader } => !world.leaders[leader].under_way.is_empty(),
             Self::Decide { leader } => world.leaders[leader].office == Office::Held,
             Self::CatchUp => former.office == Office::Lost,
-            Self::Resume => former.office == Office::Held,
+            Self::Resume | Self::Mark => former.office == Office::Held,
             Self::Hello { leader, .. } => leads(leader),
             Self::Report { forager, leader, attempt } => {
                 leads(leader) && matches!(holds(forager, attempt), Held::Ended(_))
@@ -68,9 +70,12 @@ impl Action {
     /// All that may be possible, always in the same order.
     pub(super) fn all(scope: &Scope) -> Vec<Self> {
         let mut all = vec![Self::Tick, Self::CatchUp, Self::Resume, Self::Retry];
+        all.extend(scope.marks.then_some(Self::Mark));
         all.extend((0..=scope.under_way).filter(|_| scope.has_successor).map(|kept| Self::Elect { kept }));
         for forager in 0..FORAGERS {
-            all.extend([false, true].map(|with_keeper| Self::Restart { forager, with_keeper }));
+            if scope.registrations > 0 {
+                all.extend([false, true].map(|with_keeper| Self::Restart { forager, with_keeper }));
+            }
             all.extend((0..ATTEMPTS).map(|attempt| Self::Finish { forager, attempt }));
         }
         for leader in 0..LEADERS {
@@ -111,6 +116,7 @@ impl fmt::Display for Action {
             Self::Restart { forager, with_keeper: false } => {
                 write!(f, "f{forager} and its keeper are killed and restarted")
             }
+            Self::Mark => write!(f, "q0 proposes to mark a forager silent"),
             Self::Retry => write!(f, "somebody decides that the node is tried again"),
         }
     }

@@ -7,13 +7,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use antfarm_model::{
-    CostClass, EffectClass, Elapsed, Fence, Incarnation, Limits, LogIndex, Manifest, Name, WallTime, document,
+    CostClass, EffectClass, Elapsed, FeatureLevel, Fence, Incarnation, Limits, LogIndex, Manifest, Name, Span,
+    WallTime, document,
 };
 use antfarm_scheduler::{
-    AttemptId, Command, Entry, Forager, GraphSource, Instance, LoadError, OpenAttempt, Position, Reply, State,
+    AttemptId, Command, Entry, Forager, GraphSource, Instance, LeaseCommand, LoadError, OpenAttempt, Position, Reply,
+    State,
 };
 
 use super::order::{INSTANCE, Order, TOOL, forager_no, registration};
+use super::scope::Scope;
 use super::view::View;
 use super::world::{ATTEMPTS, FORAGERS};
 
@@ -46,7 +49,7 @@ struct Known {
 impl Cores {
     /// The state from which everything begins: both foragers are registered by the leader of term 1, and one node of a tool
     /// of that class is ready.
-    pub(super) fn new(effects: EffectClass) -> (Self, CoreNo) {
+    pub(super) fn new(effects: EffectClass, scope: Scope) -> (Self, CoreNo) {
         let mut state = State::new(0);
         let manifest = Manifest { effects, ..Manifest::new(name(TOOL), CostClass::Cpu) };
         let text = format!("{{id: g, nodes: {{n: {{tool: {TOOL}}}}}}}");
@@ -57,7 +60,14 @@ impl Cores {
             let answers = apply(&mut state, 1, vec![Command::Register(registration(forager, 0))]);
             own.extend(answers.iter().filter_map(registered));
         }
-        apply(&mut state, 1, vec![Command::PutTool(manifest)]);
+        if scope.marks || scope.grace > 0 {
+            apply(&mut state, 1, vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+        }
+        let put = match scope.grace {
+            0 => Command::PutTool(manifest),
+            grace => Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace: Span(grace.into()) }),
+        };
+        apply(&mut state, 1, vec![put]);
         apply(&mut state, 1, vec![Command::Submit(source)]);
         let mut known = Known::default();
         let first = known.number(Core::new(state, [None; ATTEMPTS], incarnations));
@@ -99,7 +109,13 @@ impl Known {
 }
 
 impl Core {
-    fn new(state: State, fences: [Option<Fence>; ATTEMPTS], incarnations: [Vec<Incarnation>; FORAGERS]) -> Self {
+    fn new(mut state: State, fences: [Option<Fence>; ATTEMPTS], incarnations: [Vec<Incarnation>; FORAGERS]) -> Self {
+        // Every forager has level 2 as soon as it registers, if the cluster has.
+        let set_level = |&Forager { no: forager, incarnation, .. }| {
+            Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level: FeatureLevel::V2 })
+        };
+        let (term, commands) = (state.applied().term, state.foragers().map(set_level).collect());
+        apply(&mut state, term, commands);
         let view = View::of(&state, &fences, &incarnations);
         Self { state, view, fences, incarnations }
     }
@@ -149,7 +165,9 @@ impl Core {
         story.open = instance.open.iter().map(|open| OpenAttempt { fence: fence(open.fence), ..*open }).collect();
         story.closed.iter_mut().for_each(|closed| closed.fence = fence(closed.fence));
         let term = self.state.applied().term;
-        format!("{term} {foragers:?} {named:?} {:?} {}", graph.phase, graph.finished_at.is_some())
+        let waits: Vec<_> =
+            foragers.iter().map(|own| (self.state.silent_since(own.no), self.state.in_grace_since(own.no))).collect();
+        format!("{term} {waits:?} {foragers:?} {named:?} {:?} {}", graph.phase, graph.finished_at.is_some())
     }
 
     fn named_forager(&self, number: usize, fence: impl Fn(Fence) -> Fence) -> Forager {

@@ -80,6 +80,7 @@ impl Turn<'_> {
         }
         let own = &mut self.world.foragers[forager];
         own.lease = own.lease.max(left);
+        own.lease_and_grace = own.lease + self.ants.scope.grace;
         self.begin_held(forager);
     }
 
@@ -154,7 +155,7 @@ impl Turn<'_> {
         own.process += 1;
         own.is_registered = false;
         if !with_keeper {
-            own.lease = 0;
+            (own.lease, own.lease_and_grace) = (0, 0);
         }
         for held in &mut own.attempts {
             *held = match *held {

@@ -1,7 +1,7 @@
 //! What leaders hear of foragers, and what they make of it.
 
 use super::clocks::grant;
-use super::order::{AttemptSet, Order, process_number};
+use super::order::{AttemptSet, Order, forager_no, process_number};
 use super::post::Welcome;
 use super::turn::Turn;
 use super::world::{ATTEMPTS, Held, Office};
@@ -85,7 +85,8 @@ impl Turn<'_> {
         }
         self.world.leaders[number].contacts[forager] = Some(0);
         let core = self.ants.cores.core(self.world.leaders[number].applied);
-        if self.is_withheld(number, forager, &core) {
+        let is_marked = self.ants.rules.silence && core.state.silent_since(forager_no(forager)).is_some();
+        if self.is_withheld(number, forager, &core) || is_marked {
             return;
         }
         // A queen who leads no more was answered by a quorum last before her successor began (DESIGN §5).

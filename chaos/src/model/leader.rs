@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use antfarm_model::{Elapsed, WallTime};
-use antfarm_scheduler::{Budget, Command, Contact, InFlight, Liveness, Now, decide};
+use antfarm_scheduler::{Budget, Command, Contact, InFlight, LeaseCommand, Liveness, Now, decide};
 
 use super::clocks::FAST;
 use super::cores::Core;
@@ -14,7 +14,7 @@ use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS, Held, Leader, MAX_OPENED, Office};
 
 /// A moment by a leader's clock, long after everything that it looks back to.
-const NOW: u64 = 1_000;
+pub(super) const NOW: u64 = 1_000;
 
 impl Leader {
     /// Whether she leads, or believes so.
@@ -36,7 +36,7 @@ impl Leader {
         in_flight
     }
 
-    fn liveness(&self, core: &Core) -> Liveness {
+    pub(super) fn liveness(&self, core: &Core) -> Liveness {
         let ago = |ticks: u8| Elapsed(NOW - FAST * u64::from(ticks));
         let contact = |forager: usize| {
             let heard_at = ago(self.contacts[forager]?);
@@ -139,7 +139,12 @@ impl Turn<'_> {
                         self.adopt(number, forager, process, (held, running));
                     }
                 }
-                Order::Assign { .. } | Order::Lose { .. } | Order::Retry { .. } => {}
+                Order::Assign { .. }
+                | Order::Lose { .. }
+                | Order::Retry { .. }
+                | Order::Mark { .. }
+                | Order::Trust { .. }
+                | Order::ExpireGrace { .. } => {}
             }
         }
     }
@@ -153,7 +158,9 @@ impl Turn<'_> {
         let core = self.ants.cores.core(leader.applied);
         let now = Now { wall: WallTime(0), elapsed: Elapsed(NOW) };
         let (in_flight, liveness) = (leader.in_flight(&core), leader.liveness(&core));
-        let commands = decide(&core.state, &in_flight, now, &liveness, &self.ants.policy, Budget::default());
+        let mut commands = decide(&core.state, &in_flight, now, &liveness, &self.ants.policy, Budget::default());
+        commands.retain(|command| !matches!(command, Command::Lease(_)));
+        commands.extend(self.ended_waits(&core, &in_flight, &liveness));
         let orders: Vec<Order> = commands.iter().filter_map(|command| self.named(command, &core)).collect();
         if !orders.is_empty() {
             self.propose(number, orders);
@@ -165,7 +172,18 @@ impl Turn<'_> {
         let number = |no: antfarm_model::ForagerNo| no.0 as usize;
         if let Command::Lose { forager, .. } = command {
             let forager = number(*forager);
+            if self.ants.scope.grace > 0 {
+                self.world.waited[forager] = 0;
+            }
             return Some(Order::Lose { forager, incarnation: core.view.incarnations[forager] });
+        }
+        if let Command::Trust { forager, .. } = command {
+            let forager = number(*forager);
+            return Some(Order::Trust { forager, incarnation: core.view.incarnations[forager] });
+        }
+        if let Command::Lease(LeaseCommand::ExpireGrace { forager, up_to, .. }) = *command {
+            let forager = number(forager);
+            return Some(Order::ExpireGrace { forager, incarnation: core.view.incarnations[forager], up_to });
         }
         let Command::Assign { forager, .. } = command else {
             panic!("the model's leaders have no reason for {command:?}")

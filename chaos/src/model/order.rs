@@ -2,10 +2,13 @@
 
 use std::fmt;
 
-use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo};
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, Decision, InstanceId, Instances, Registration, Verdict};
+use antfarm_model::{CostClass, Elapsed, ForagerNo, GraphNo, NodeNo, Span};
+use antfarm_scheduler::{
+    AttemptId, AttemptOutcome, Command, Decision, InstanceId, Instances, LeaseCommand, Registration, Verdict,
+};
 
 use super::cores::{Core, name};
+use super::leader::NOW;
 
 /// The only instance.
 pub(super) const INSTANCE: InstanceId = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
@@ -35,6 +38,19 @@ pub(super) enum Order {
     Lose {
         forager: usize,
         incarnation: u8,
+    },
+    Mark {
+        forager: usize,
+        incarnation: u8,
+    },
+    Trust {
+        forager: usize,
+        incarnation: u8,
+    },
+    ExpireGrace {
+        forager: usize,
+        incarnation: u8,
+        up_to: Span,
     },
     /// `held` is what the hello listed as unstarted, and `running` what it listed as running.
     Register {
@@ -94,6 +110,19 @@ impl Order {
             Self::Lose { forager, incarnation } => {
                 Command::Lose { forager: forager_no(forager), incarnation: core.incarnation(forager, incarnation) }
             }
+            Self::Mark { forager, incarnation } => Command::Lease(LeaseCommand::MarkSilent {
+                forager: forager_no(forager),
+                incarnation: core.incarnation(forager, incarnation),
+                since: Elapsed(NOW),
+            }),
+            Self::Trust { forager, incarnation } => {
+                Command::Trust { forager: forager_no(forager), incarnation: core.incarnation(forager, incarnation) }
+            }
+            Self::ExpireGrace { forager, incarnation, up_to } => Command::Lease(LeaseCommand::ExpireGrace {
+                forager: forager_no(forager),
+                incarnation: core.incarnation(forager, incarnation),
+                up_to,
+            }),
             Self::Register { forager, process, journal, .. } => Command::Register(Registration {
                 former: Some(core.incarnation(forager, journal)),
                 ..registration(forager, process)
@@ -122,6 +151,9 @@ impl fmt::Display for Order {
         match self {
             Self::Assign { forager, attempt, .. } => write!(f, "assign a{attempt} to f{forager}"),
             Self::Lose { forager, .. } => write!(f, "lose f{forager}"),
+            Self::Mark { forager, .. } => write!(f, "mark f{forager} silent"),
+            Self::Trust { forager, .. } => write!(f, "trust f{forager}"),
+            Self::ExpireGrace { forager, .. } => write!(f, "expire the grace at f{forager}"),
             Self::Register { forager, .. } => write!(f, "register f{forager}"),
             Self::End { forager, attempt, ended } => write!(f, "a{attempt} has ended at f{forager}: {ended:?}"),
             Self::Retry { attempt, .. } => write!(f, "somebody retries after a{attempt}"),

@@ -69,14 +69,42 @@ pub(super) fn all(ants: &Ants) -> Vec<Checked<Ants>> {
     let always = Property::ALL.map(|property| Checked::always(property.name(), property.holds()));
     let mut sometimes = vec![
         Checked::sometimes("a node succeeds after its first forager was lost", succeeds_after_a_loss as _),
-        Checked::sometimes("a restarted forager goes on with what its keeper has", goes_on_after_a_restart),
         Checked::sometimes("something waits for a lease", waits_for_a_lease),
     ];
+    if ants.scope.registrations > 0 {
+        sometimes
+            .push(Checked::sometimes("a restarted forager goes on with what its keeper has", goes_on_after_a_restart));
+    }
     if ants.scope.has_successor {
         sometimes.push(Checked::sometimes("a message of a former leader is refused", a_former_leader_is_refused));
         sometimes.push(Checked::sometimes("a former leader grants a lease that counts", a_former_leader_grants));
     } else {
         sometimes.push(Checked::sometimes("a result stands in the log behind a loss", comes_too_late));
+    }
+    if ants.scope.marks {
+        sometimes.push(Checked::sometimes(
+            "a new leader continues the wait of the former one",
+            |ants: &Ants, world: &World| {
+                let successor = &world.leaders[1];
+                let has_waited = |forager: usize| world.waited[forager] > successor.since;
+                successor.office == Office::Held
+                    && committed(ants, world, |view| {
+                        (0..FORAGERS).any(|forager| has_waited(forager) && !view.lost[forager])
+                    })
+            },
+        ));
+    }
+    if ants.scope.grace > 0 {
+        sometimes.push(Checked::sometimes(
+            "a lost forager returns and keeps its attempt",
+            |ants: &Ants, world: &World| {
+                let own = &world.foragers[0];
+                own.process == 0
+                    && own.journal > 0
+                    && own.attempts[0] == Held::Running
+                    && committed(ants, world, |view| view.is_open_at(0, 0))
+            },
+        ));
     }
     if ants.is_irrevocable() {
         sometimes.push(Checked::sometimes("a node succeeds after a decision", succeeds_after_a_decision));

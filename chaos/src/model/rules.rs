@@ -22,6 +22,10 @@ pub(super) struct Rules {
     pub(super) withholding: bool,
     /// A leader waits longer than a lease by what two clocks may differ (scheduler, steps 4 to 6).
     pub(super) drift_allowance: bool,
+    /// A forager that is marked silent gets no lease (scheduler, step S1).
+    pub(super) silence: bool,
+    /// A leader waits for the disconnect grace after a loss (scheduler, step G3).
+    pub(super) grace_wait: bool,
 }
 
 impl Rules {
@@ -36,5 +40,7 @@ impl Rules {
         bounded_grants: true,
         withholding: true,
         drift_allowance: true,
+        silence: true,
+        grace_wait: true,
     };
 }

@@ -9,20 +9,43 @@ pub(super) struct Scope {
     /// Entries that the first leader has under way at most. Her successor's are committed at once: what may happen while
     /// they are under way happens to the first one, too.
     pub(super) under_way: usize,
-    /// Registrations at most, beside the first one of each forager.
+    /// Registrations at most, beside the first one of each forager. With none, no forager restarts.
     pub(super) registrations: u8,
+    /// Whether the first leader may mark foragers silent.
+    pub(super) marks: bool,
+    /// The disconnect grace of the tool, in the units of the lease.
+    pub(super) grace: u8,
 }
 
 impl Scope {
     /// Two leaders, the first of whom goes on as if nothing had happened.
     pub(super) const SUCCESSION: Self =
-        Self { name: "two leaders", has_successor: true, under_way: 1, registrations: 1 };
+        Self { name: "two leaders", has_successor: true, under_way: 1, registrations: 1, marks: false, grace: 0 };
 
     /// Both leaders, and a pipeline of the first one: millions of states, by hand.
     pub(super) const DEEP: Self =
-        Self { name: "two leaders, the first with a pipeline", has_successor: true, under_way: 2, registrations: 1 };
+        Self { name: "two leaders, the first with a pipeline", under_way: 2, ..Self::SUCCESSION };
 
     /// One leader with a pipeline, and foragers that come back more often.
-    pub(super) const PIPELINE: Self =
-        Self { name: "one leader with a pipeline", has_successor: false, under_way: 2, registrations: 2 };
+    pub(super) const PIPELINE: Self = Self {
+        name: "one leader with a pipeline",
+        has_successor: false,
+        under_way: 2,
+        registrations: 2,
+        ..Self::SUCCESSION
+    };
+
+    /// The second leader continues the first one's wait.
+    pub(super) const SILENCE: Self =
+        Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::SUCCESSION };
+
+    /// Attempts outlive the lease.
+    pub(super) const GRACE: Self =
+        Self { name: "one leader and a disconnect grace", grace: 3, registrations: 1, ..Self::PIPELINE };
+
+    /// Each of the two with both a second leader and a restart; run by hand.
+    pub(super) const DEEP_WAITS: [Self; 2] = [
+        Self { name: "two leaders, silence marks and a restart", marks: true, ..Self::SUCCESSION },
+        Self { name: "two leaders and a disconnect grace", grace: 3, ..Self::SUCCESSION },
+    ];
 }

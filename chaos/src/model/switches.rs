@@ -20,7 +20,7 @@ pub(super) struct Switch {
 const GUARDED: EffectClass = EffectClass::Guarded;
 
 /// The four of the catalogue, then the others on which the lease rests.
-pub(super) const SWITCHES: [Switch; 9] = [
+pub(super) const SWITCHES: [Switch; 11] = [
     Switch {
         without: "commit before dispatch",
         rules: Rules { commit_before_dispatch: false, ..Rules::ALL },
@@ -82,6 +82,20 @@ pub(super) const SWITCHES: [Switch; 9] = [
         rules: Rules { drift_allowance: false, ..Rules::ALL },
         effects: GUARDED,
         scope: Scope::SUCCESSION,
+        breaks: &[Property::OneLiveAttempt],
+    },
+    Switch {
+        without: "denying leases to a silent forager",
+        rules: Rules { silence: false, ..Rules::ALL },
+        effects: GUARDED,
+        scope: Scope::SILENCE,
+        breaks: &[Property::OneLiveAttempt],
+    },
+    Switch {
+        without: "the wait for the grace",
+        rules: Rules { grace_wait: false, ..Rules::ALL },
+        effects: GUARDED,
+        scope: Scope::GRACE,
         breaks: &[Property::OneLiveAttempt],
     },
 ];

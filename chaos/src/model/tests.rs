@@ -70,6 +70,30 @@ mod long_check {
     use super::*;
 
     #[test]
+    #[ignore = "long: searches the model 14 steps deep"]
+    fn without_waiting_for_the_grace_two_attempts_run() {
+        breaks("the wait for the grace", Property::OneLiveAttempt);
+    }
+
+    #[test]
+    #[ignore = "long: searches the model 13 steps deep"]
+    fn with_leases_for_a_silent_forager_two_attempts_run() {
+        breaks("denying leases to a silent forager", Property::OneLiveAttempt);
+    }
+
+    #[test]
+    #[ignore = "long: visits every state of the model"]
+    fn silence_marks_keep_every_property() {
+        holds(EffectClass::Guarded, Scope::SILENCE);
+    }
+
+    #[test]
+    #[ignore = "long: visits every state of the model"]
+    fn a_disconnect_grace_keeps_every_property() {
+        holds(EffectClass::Guarded, Scope::GRACE);
+    }
+
+    #[test]
     #[ignore = "long: visits every state of the model"]
     fn guarded_attempts_of_two_leaders_keep_every_property() {
         holds(EffectClass::Guarded, Scope::SUCCESSION);

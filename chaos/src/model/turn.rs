@@ -36,6 +36,7 @@ impl Turn<'_> {
             Action::Finish { forager, attempt } => self.finish(forager, attempt),
             Action::Restart { forager, with_keeper } => self.restart(forager, with_keeper),
             Action::Retry => self.retry(),
+            Action::Mark => self.mark(),
         }
     }
 
@@ -48,12 +49,14 @@ impl Turn<'_> {
     fn tick(&mut self) {
         for forager in &mut self.world.foragers {
             forager.lease = forager.lease.saturating_sub(SLOW);
-            if forager.lease == 0 && self.ants.rules.lease && !self.ants.is_irrevocable() {
+            forager.lease_and_grace = forager.lease_and_grace.saturating_sub(SLOW);
+            if forager.lease_and_grace == 0 && self.ants.rules.lease && !self.ants.is_irrevocable() {
                 for held in forager.attempts.iter_mut().filter(|held| **held == Held::Running) {
                     *held = Held::Ended(Ended::Interrupted);
                 }
             }
         }
+        self.world.waited = self.world.waited.map(|ticks| (ticks + 1).min(LONG_AGO));
         for leader in &mut self.world.leaders {
             leader.since = (leader.since + 1).min(LONG_AGO);
             leader.contacts.iter_mut().flatten().for_each(|ticks| *ticks += 1);
@@ -64,6 +67,7 @@ impl Turn<'_> {
     pub(super) fn tidy(&mut self) {
         self.forget_an_office_that_is_over();
         self.forget_ends();
+        self.forget_waits();
         for leader in 0..LEADERS {
             self.dispatch(leader);
             self.forget_ages(leader);

@@ -32,6 +32,8 @@ pub(super) struct World {
     /// Attempts that have started.
     pub(super) started: AttemptSet,
     pub(super) restarts: u8,
+    /// Ticks since the time in each forager's silence mark, or since its loss was proposed.
+    pub(super) waited: [u8; FORAGERS],
     /// Properties that do not hold, as bits.
     pub(super) broken: Broken,
 }
@@ -96,6 +98,8 @@ pub(super) struct Forager {
     pub(super) seen: u8,
     /// What is left of its lease, by its own clock.
     pub(super) lease: u8,
+    /// The same with the disconnect grace.
+    pub(super) lease_and_grace: u8,
     pub(super) attempts: [Held; ATTEMPTS],
 }
 
@@ -129,6 +133,7 @@ impl World {
             journal: 0,
             seen: 1,
             lease: 0,
+            lease_and_grace: 0,
             attempts: [Held::Unknown; ATTEMPTS],
         };
         Self {
@@ -139,6 +144,7 @@ impl World {
             owners: Vec::new(),
             started: 0,
             restarts: 0,
+            waited: [0; FORAGERS],
             broken: 0,
         }
     }

@@ -65,9 +65,9 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     Case { bug: Bug::HeartbeatDeadline, layer: Layer::SlowSim, seeds: 10 },
     Case { bug: Bug::BatchDeadline, layer: Layer::SlowSim, seeds: 10 },
     Case { bug: Bug::SubmittedTwice, layer: Layer::SlowSim, seeds: 10 },
-    sim(Bug::GraceNotAwaited, 100),
-    sim(Bug::SilenceRestarts, 100),
-    sim(Bug::OutageCountsAsPoison, 100),
+    scene(Bug::GraceNotAwaited, Scene::Outages, 2),
+    scene(Bug::SilenceRestarts, Scene::Outages, 2),
+    scene(Bug::OutageCountsAsPoison, Scene::Outages, 2),
 ];
 
 /// Some of them have to be found by another layer, too.

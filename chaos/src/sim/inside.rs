@@ -174,7 +174,7 @@ impl Looker {
         }
     }
 
-    /// What is open at somebody ends with that one's lease at the latest, unless that one is lost already.
+    /// What is open at somebody ends with that one's lease at the latest, or with its disconnect grace.
     fn note_open(&mut self, queen: u16, state: &State) {
         let attempts = state.foragers().flat_map(|forager| {
             forager.attempts().map(move |(attempt, _)| OpenAttempt {
@@ -185,7 +185,11 @@ impl Looker {
                     fence: attempt.fence.0,
                 },
                 forager: forager.name.to_string(),
-                closer: (!forager.lost).then_some(Closer::Lease),
+                closer: if forager.lost {
+                    state.in_grace_since(forager.no).map(|_| Closer::Timer)
+                } else {
+                    Some(Closer::Lease)
+                },
             })
         });
         let attempts = attempts.collect();

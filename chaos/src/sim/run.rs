@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::document::ManifestDocument;
+use antfarm_client::views::ToolDefinition;
 use anyhow::{Context, ensure};
 use serde_json::Value;
 use tokio::runtime::Builder;
@@ -52,6 +52,14 @@ pub(super) struct Finished {
 
 /// Runs a plan, from nothing and to the end.
 pub(super) fn run(plan: &Plan) -> anyhow::Result<Finished> {
+    run_script(plan, play)
+}
+
+/// Builds the world of a plan and runs `script` in it.
+pub(super) fn run_script(
+    plan: &Plan,
+    script: impl AsyncFnOnce(&Field, &Plan, mpsc::UnboundedReceiver<Exit>) -> anyhow::Result<()>,
+) -> anyhow::Result<Finished> {
     let seed = plan.seed.to_le_bytes();
     let runtime = Builder::new_current_thread()
         .enable_time()
@@ -64,7 +72,7 @@ pub(super) fn run(plan: &Plan) -> anyhow::Result<Finished> {
         let chronicle = Chronicle::new(time);
         let heard = tracing::subscriber::set_default(Listener(chronicle.clone()));
         let (field, exited) = build(plan, time, chronicle.clone());
-        let played = play(&field, plan, exited).await;
+        let played = script(&field, plan, exited).await;
         let snapshots = field.queens().iter().map(|queen| queen.health.snapshots()).sum();
         let (network, simulated) = (field.fabric.counts(), time.elapsed());
         for machine in field.everybody() {
@@ -94,7 +102,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     for machine in &field.machines {
         machine.start();
     }
-    come_up(field).await?;
+    come_up(field, plan).await?;
     let operator = upgrade::Operator::start(field, plan)?;
     field.enter(Phase::Calm, &mut pen);
     populate(field, plan, &mut random);
@@ -255,7 +263,7 @@ async fn start_again(machine: Arc<Machine>) {
 }
 
 /// Waits for all foragers, and gives the programs their manifests.
-async fn come_up(field: &Field) -> anyhow::Result<()> {
+pub(super) async fn come_up(field: &Field, plan: &Plan) -> anyhow::Result<()> {
     let until = Instant::now() + UP_WITHIN;
     let client = field.client(&field.queen_ids(), UP_WITHIN);
     loop {
@@ -273,8 +281,9 @@ async fn come_up(field: &Field) -> anyhow::Result<()> {
     for program in &PROGRAMS {
         let mut manifest = program.manifest();
         manifest["name"] = program.name.into();
-        let manifest: ManifestDocument = serde_json::from_value(manifest)?;
-        client.put_tool(&manifest).await?;
+        let mut tool: ToolDefinition = serde_json::from_value(manifest)?;
+        tool.disconnect_grace.take_if(|_| plan.old_queens > 0);
+        client.define_tool(&tool).await?;
     }
     Ok(())
 }

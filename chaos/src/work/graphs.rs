@@ -58,7 +58,8 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
             let work = NodeSpec { deadline_ms, ..NodeSpec::new("work", Tool::Work, &[]) };
             vec![work, NodeSpec { deadline_ms, ..NodeSpec::new("late", append(random), &["work"]) }]
         }
-        89..97 => vec![
+        89..91 => vec![NodeSpec::new("long", Tool::Graced, &[])],
+        91..97 => vec![
             NodeSpec::new("one", echo(random), &[]),
             NodeSpec::new("other", echo(random), &[]),
             NodeSpec::new("rest", Tool::Sleep { ms: random.below(MOST_MS) }, &["one", "other"]),

@@ -11,23 +11,34 @@ pub(crate) struct Program {
     pub(crate) ticks: u32,
     /// Whether its first attempt asks for another one.
     pub(crate) asks_again: bool,
+    /// Whether it has a disconnect grace of [`GRACE_MS`].
+    has_grace: bool,
 }
 
 const fn program(name: &'static str, cost_class: &'static str, effects: &'static str, ticks: u32) -> Program {
-    Program { name, cost_class, effects, ticks, asks_again: false }
+    Program { name, cost_class, effects, ticks, asks_again: false, has_grace: false }
 }
 
+/// The disconnect grace of the programs that have one.
+pub(crate) const GRACE_MS: u64 = 2_000;
+
 /// All programs.
-pub(crate) const PROGRAMS: [Program; 4] = [
+pub(crate) const PROGRAMS: [Program; 6] = [
     program("work", "cpu", "guarded", 2),
     program("labour", "model", "guarded", 50),
     program("pay", "io", "irrevocable", 2),
     Program { asks_again: true, ..program("pay-twice", "io", "irrevocable", 1) },
+    Program { has_grace: true, ..program("graced", "io", "guarded", 60) },
+    program("endless", "io", "guarded", 36_000),
 ];
 
 impl Program {
     /// Its manifest.
     pub(crate) fn manifest(&self) -> Value {
-        json!({"cost_class": self.cost_class, "effects": self.effects, "retries": 20, "backoff": {"initial": "50ms", "max": "1s"}})
+        let mut manifest = json!({"cost_class": self.cost_class, "effects": self.effects, "retries": 20, "backoff": {"initial": "50ms", "max": "1s"}});
+        if self.has_grace {
+            manifest["disconnect_grace"] = format!("{GRACE_MS}ms").into();
+        }
+        manifest
     }
 }

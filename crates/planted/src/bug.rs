@@ -109,9 +109,9 @@ bugs! {
     37 GraceNotAwaited: "A lost forager's attempts are closed without waiting for their disconnect grace.",
         "S6: no concurrent attempts";
     38 SilenceRestarts: "Every new leader restarts the wait for a forager that is marked silent.",
-        "L10: a dead forager's attempts close within two leases";
+        "L11: a dead forager's attempts close within two leases";
     39 OutageCountsAsPoison: "An attempt that an outage interrupted counts toward the poison limit.",
-        "L10: outages do not fail healthy work";
+        "L11: outages do not fail healthy work";
 }
 
 impl Bug {

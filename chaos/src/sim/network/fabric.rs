@@ -122,6 +122,13 @@ impl Fabric {
         ids.len() / 2
     }
 
+    /// The host's existing connections stop delivering without an error, as when a firewall forgets them. New ones work.
+    pub(in crate::sim) fn drop_silently(&self, host: Host) {
+        for pipe in self.state().pipes.values_mut().filter(|pipe| pipe.from == host || pipe.to == host) {
+            pipe.send(Bytes::new(), None);
+        }
+    }
+
     /// A machine loses its power: its connections end without a word.
     pub(in crate::sim) fn darken(&self, host: Host) {
         let mut state = self.state();

@@ -1,0 +1,159 @@
+//! L11: healthy work survives control-plane trouble, and a dead forager's work is still reissued on time.
+//!
+//! Two endless guarded programs run on a simulated cluster, `graced` with a disconnect grace and `plain` without.
+
+use std::time::Duration;
+
+use antfarm_client::Client;
+use antfarm_scheduler::{Instance, InstanceState, State};
+use anyhow::{Context as _, ensure};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::field::{Field, PATIENCE};
+use super::machine::Machine;
+use super::network::{Fabric, Host};
+use super::plan::Plan;
+use super::run::{come_up, run_script};
+use crate::checkers::Violation;
+use crate::random::Random;
+
+/// The lease of the simulated queens.
+const LEASE: Duration = Duration::from_secs(3);
+const GRACE: Duration = Duration::from_secs(10);
+/// Enough for an election, the longest reconnect backoff and a reissue.
+const RECOVERY: Duration = Duration::from_secs(4);
+
+pub(crate) fn play(seed: u64) -> Result<(), Violation> {
+    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::of(seed) };
+    let played = run_script(&plan, async |field, plan, _| {
+        let mut scene = Scene::start(field, plan).await?;
+        scene.drop_connections().await.context("silently dropped connections")?;
+        scene.lose_quorum().await.context("quorum outages")?;
+        scene.partition().await.context("a partitioned forager")?;
+        scene.change_leaders().await.context("changing leaders")
+    });
+    played.map(drop).map_err(|error| Violation::new("L11 outages", format!("{error:#}")))
+}
+
+struct Scene<'a> {
+    field: &'a Field,
+    client: Client,
+    random: Random,
+}
+
+impl<'a> Scene<'a> {
+    async fn start(field: &'a Field, plan: &Plan) -> anyhow::Result<Self> {
+        for machine in &field.machines {
+            machine.start();
+        }
+        come_up(field, plan).await?;
+        let client = field.client(&field.queen_ids(), PATIENCE);
+        // The second manifest must not affect the first graph.
+        for (id, grace) in [("graced", GRACE.as_secs()), ("plain", 0)] {
+            let tool = json!({"name": "endless", "cost_class": "io", "disconnect_grace": format!("{grace}s")});
+            client.define_tool(&serde_json::from_value(tool)?).await?;
+            let graph = json!({"id": id, "nodes": {"n": {"tool": "endless", "retries": 0}}});
+            client.submit(graph.to_string(), "application/json").await?;
+        }
+        let mut random = Random::new(plan.seed);
+        sleep(Duration::from_millis(1_000 + random.below(300))).await;
+        Ok(Self { field, client, random })
+    }
+
+    async fn drop_connections(&self) -> anyhow::Result<()> {
+        self.field.fabric.drop_silently(self.holder("plain")?.host);
+        sleep(2 * LEASE).await;
+        self.expect_attempts(1, 1)
+    }
+
+    async fn lose_quorum(&mut self) -> anyhow::Result<()> {
+        for outage in 1..=3 {
+            let survivor = self.field.any_queen(&mut self.random);
+            let majority = || self.field.queens().iter().filter(|queen| queen.host.0 != survivor);
+            for queen in majority() {
+                queen.kill();
+            }
+            sleep(LEASE + Duration::from_millis(self.random.below(2_000))).await;
+            for queen in majority() {
+                queen.start();
+            }
+            sleep(RECOVERY).await;
+            self.expect_attempts(1, 1 + outage)?;
+        }
+        ensure!(self.instance("plain")?.losses == 0, "an outage counted as poison");
+        Ok(())
+    }
+
+    async fn partition(&self) -> anyhow::Result<()> {
+        let host = self.holder("graced")?.host;
+        let plain = self.instance("plain")?.attempts + u32::from(self.holder("plain")?.host == host);
+        self.each_link(host, Fabric::cut);
+        sleep(LEASE + Duration::from_secs(1)).await;
+        self.expect_attempts(1, plain)?;
+        self.each_link(host, Fabric::heal);
+        sleep(GRACE + LEASE).await;
+        self.expect_attempts(1, plain)?;
+        ensure!(self.instance("plain")?.losses == 0, "the loss was not refunded");
+
+        self.each_link(host, Fabric::cut);
+        sleep(LEASE + GRACE + Duration::from_secs(2)).await;
+        self.expect_attempts(2, plain)
+    }
+
+    async fn change_leaders(&mut self) -> anyhow::Result<()> {
+        self.holder("plain")?.cut_power();
+        let deadline = Instant::now() + 2 * LEASE;
+        while !self.instance("plain")?.open.is_empty() {
+            ensure!(Instant::now() < deadline, "a dead forager's attempt is open after two leases");
+            self.client.transfer(None).await?;
+            sleep(Duration::from_millis(300 + self.random.below(400)).min(deadline - Instant::now())).await;
+        }
+        Ok(())
+    }
+
+    /// Both programs are running in these attempts, and none has ever overlapped with its successor.
+    fn expect_attempts(&self, graced: u32, plain: u32) -> anyhow::Result<()> {
+        let ledger = self.field.sink.lines();
+        for (graph, attempts) in [("graced", graced), ("plain", plain)] {
+            let lines = || ledger.iter().filter(|line| line.graph == graph);
+            ensure!(lines().is_sorted_by_key(|line| line.fence), "two attempts of {graph} ran at once");
+            let instance = self.instance(graph)?;
+            ensure!(
+                (instance.state, instance.attempts) == (InstanceState::Running, attempts),
+                "{graph} should run attempt {attempts}: {instance:?}"
+            );
+            ensure!(lines().any(|line| line.at + 200 > self.field.time.wall_ms()), "the program of {graph} is dead");
+        }
+        Ok(())
+    }
+
+    fn each_link(&self, host: Host, act: fn(&Fabric, Host, Host)) {
+        for queen in self.field.queens() {
+            act(&self.field.fabric, host, queen.host);
+            act(&self.field.fabric, queen.host, host);
+        }
+    }
+
+    fn holder(&self, graph: &str) -> anyhow::Result<&Machine> {
+        let open = *self.instance(graph)?.open.first().context("no attempt is open")?;
+        let name = self.read(|state| Some(state.forager(open.forager)?.name.to_string()))?;
+        Ok(self.field.foragers().iter().find(|forager| forager.name == name).context("unknown forager")?)
+    }
+
+    fn instance(&self, graph: &str) -> anyhow::Result<Instance> {
+        self.read(|state| state.graph_named(graph)?.instance(antfarm_model::NodeNo(0), 0).cloned())
+    }
+
+    fn read<T>(&self, f: impl FnOnce(&State) -> Option<T>) -> anyhow::Result<T> {
+        self.field.queens()[0].look(|handle, _| handle.read(f)).flatten().context("the first queen lacks the record")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn long_jobs_survive_control_plane_trouble() {
+        super::play(1).expect("seed 1");
+    }
+}

@@ -54,11 +54,15 @@ impl Drop for Leases {
     }
 }
 
-/// Stops the renewals that `command` rules out. Returns false if a renewal has made the command unsafe to propose.
+/// Stops the renewals that `command` rules out. Returns false if a renewal has made the command out of date.
 pub(super) fn revoke_for(context: &Context, sessions: &ActiveSessions, command: &Command) -> bool {
     let renewals = &context.shared.sessions.renewals;
     if let Command::Lose { forager, .. } | Command::Lease(LeaseCommand::MarkSilent { forager, .. }) = command {
         return renewals.revoke_if_silent(*forager, sessions.of(*forager).map(|session| session.id));
+    }
+    // The decision may have waited for `apply` while renewals continued.
+    if let Command::Suspect { forager, .. } = command {
+        return renewals.revoke_if_silent(*forager, None);
     }
     if let Command::Register(registration) = command
         && let Some(session) = context.read(|state| sessions.of(state.forager_named(registration.name.as_str())?.no))

@@ -1,7 +1,6 @@
 //! Format version 2: the commands and snapshot records that feature level 2 adds. New variants go at the end.
 
 mod backlog;
-
 mod lease;
 
 use antfarm_model::{FeatureLevel, Limits};

@@ -222,14 +222,20 @@ impl Handler {
     ) -> io::Result<AppendEntriesResponse<Types>> {
         let (vote, previous) = (request.vote, request.prev_log_id);
         let skips_sync = purpose == Purpose::Heartbeat && request.entries.is_empty() && !*self.still.borrow();
-        let is_accepted = self.raft.with_raft_state(move |state| {
-            *state.vote_ref() == vote && previous.is_none_or(|id| state.log_ids.get(id.index) == Some(id))
-        });
+        // `with_raft_state` would log an error whenever the response wins the race and this future is dropped.
+        let is_accepted = async {
+            let (sender, receiver) = oneshot::channel();
+            let check = self.raft.external_request(move |state| {
+                let has_previous = previous.is_none_or(|id| state.log_ids.get(id.index) == Some(id));
+                let _ = sender.send(*state.vote_ref() == vote && has_previous);
+            });
+            check.await.is_ok() && receiver.await == Ok(true)
+        };
         // In this order, openraft handles the request before it runs the check.
         tokio::select! {
             biased;
             response = self.raft.append_entries(request) => response.map_err(io::Error::other),
-            Ok(true) = is_accepted, if skips_sync => Ok(AppendEntriesResponse::Success),
+            true = is_accepted, if skips_sync => Ok(AppendEntriesResponse::Success),
         }
     }
 

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use antfarm_model::MemberId;
+use antfarm_scheduler::ClusterUid;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 
 use crate::identity::{Identity, PeerDisks};
 
@@ -17,6 +19,7 @@ const MAX_DESCRIBED_MEMBERS: usize = 128;
 /// What this replica knows about the origin of its log. Clones share it, so a handshake never waits for `apply`.
 #[derive(Clone, Default)]
 pub(crate) struct Lineage {
+    applied_uid: watch::Sender<Option<ClusterUid>>,
     known: Arc<Mutex<Known>>,
 }
 
@@ -39,6 +42,16 @@ pub(crate) struct LineageV2 {
 }
 
 impl Lineage {
+    pub(crate) fn set_uid(&self, uid: Option<ClusterUid>) {
+        if self.applied_uid.send_if_modified(|known| std::mem::replace(known, uid) != uid) {
+            self.known().uid = uid.map(|uid| uid.bits);
+        }
+    }
+
+    pub(crate) fn applied_uid(&self) -> watch::Receiver<Option<ClusterUid>> {
+        self.applied_uid.subscribe()
+    }
+
     pub(crate) fn has_uid(&self) -> bool {
         self.known().uid.is_some()
     }

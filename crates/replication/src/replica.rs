@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use antfarm_env::{Env, Net};
 use antfarm_model::{Epoch, FeatureLevel, LogIndex, MemberId, WallTime};
-use antfarm_scheduler::{Entry, Outcome, State};
+use antfarm_scheduler::{ClusterUid, Entry, Outcome, State};
 use antfarm_storage::{Disk, LogEngine, QueueLength};
 use openraft::AsyncRuntime;
 use tokio::sync::watch;
@@ -214,6 +214,11 @@ impl Replica {
     /// Hands leadership to a voter, or to the one with the longest log, and tells to whom.
     pub async fn transfer(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
         self.core.transfer(to).await
+    }
+
+    /// The cluster's unique id, once this replica has applied it. Reading it never waits for `apply`.
+    pub fn cluster_uid(&self) -> watch::Receiver<Option<ClusterUid>> {
+        self.core.context().lineage.applied_uid()
     }
 
     /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its repair.

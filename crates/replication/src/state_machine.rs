@@ -111,6 +111,7 @@ impl StateMachine {
                 let (outcome, removed) = self.feed.apply(position, &entry, &mut drafts);
                 self.compaction.record(|usage| usage.applied_bytes += bytes.len() as u64);
                 self.checkpoints.on_applied(entry.elapsed);
+                self.lineage.set_uid(self.feed.read(antfarm_scheduler::State::cluster_uid));
                 self.drafting.follow(position.index, &entry);
                 self.held_up(began, if waited > LONG { "a graph was being read" } else { "an entry was applied" });
                 if !removed.is_empty() {
@@ -169,6 +170,7 @@ impl StateMachine {
             let members = self.membership.nodes().map(|(id, _)| MemberId(*id));
             self.removed.learn(state.removed_members());
             self.lineage.add_members(members.chain(state.removed_members().iter().copied()));
+            self.lineage.set_uid(state.cluster_uid());
         });
     }
 

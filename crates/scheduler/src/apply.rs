@@ -20,7 +20,9 @@ mod register;
 mod remove_forager;
 mod remove_graph;
 mod resolve;
+mod rewind_wall;
 mod schedule;
+mod set_cluster_uid;
 mod standing;
 mod started;
 mod step;
@@ -77,7 +79,7 @@ impl State {
             let answers = entry.commands.iter().map(|_| Err(refusal.clone())).collect();
             return Outcome { position, answers, events: Vec::new() };
         }
-        self.core.wall = self.core.wall.max(entry.wall);
+        self.move_wall(entry);
         self.core.elapsed = self.core.elapsed.max(entry.elapsed.min(Elapsed::LAST));
         let mut step = Step::new(self, drafts);
         step.begin_phase();
@@ -143,6 +145,8 @@ impl Step<'_> {
             Command::RaiseFeatureLevel { level } => Ok(self.raise_feature_level(*level)),
             Command::Configure(settings) => Ok(self.configure(settings)),
             Command::SetWorkBudget { units } => Ok(self.set_work_budget(*units)),
+            Command::SetClusterUid(bits) => Ok(self.set_cluster_uid(*bits)),
+            Command::RewindWall => Ok(Reply::Done), // `move_wall` has applied it
             Command::RemoveForager { forager } => self.remove_forager(*forager),
         }
     }

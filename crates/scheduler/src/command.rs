@@ -152,6 +152,10 @@ pub enum Command {
     },
     /// A command about leases. Needs feature level 2.
     Lease(LeaseCommand),
+    /// Sets the cluster's unique id to these random bits, unless it has one. Needs feature level 2.
+    SetClusterUid([u64; 2]),
+    /// Makes the whole entry use its own wall time, even if the state's is later. Needs feature level 2.
+    RewindWall,
 }
 
 impl Command {

@@ -13,9 +13,12 @@ impl Command {
     pub fn feature_level(&self) -> FeatureLevel {
         match self {
             Self::RaiseFeatureLevel { level } => FeatureLevel::V2.max(*level),
-            Self::RemoveForager { .. } | Self::Lease(_) | Self::SetWorkBudget { .. } | Self::Configure(_) => {
-                FeatureLevel::V2
-            }
+            Self::RemoveForager { .. }
+            | Self::SetClusterUid(_)
+            | Self::RewindWall
+            | Self::Lease(_)
+            | Self::SetWorkBudget { .. }
+            | Self::Configure(_) => FeatureLevel::V2,
             Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } => codec::graph_level(bytes),
             Self::PutTool(_)
             | Self::DeleteTool { .. }

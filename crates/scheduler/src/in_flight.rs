@@ -89,6 +89,8 @@ impl InFlight {
                 | Command::RaiseFeatureLevel { .. }
                 | Command::SetWorkBudget { .. }
                 | Command::RemoveForager { .. }
+                | Command::SetClusterUid(_)
+                | Command::RewindWall
                 | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }

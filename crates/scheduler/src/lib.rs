@@ -7,6 +7,7 @@
 mod apply;
 mod backlog;
 mod chunked;
+mod cluster_uid;
 mod codec;
 mod command;
 mod decide;
@@ -36,9 +37,11 @@ mod shared_map;
 mod snapshot;
 mod standing;
 mod state;
+mod tombstone;
 mod turns;
 
 pub use chunked::Chunked;
+pub use cluster_uid::ClusterUid;
 pub use codec::CodecError;
 pub use command::{
     AttemptOutcome, Command, Decision, FailureKind, GraphSource, Registration, RejectReason, Verdict, VerdictKind,
@@ -63,3 +66,4 @@ pub use shape::{GraphSpec, NodeSpec, Shape};
 pub use snapshot::{LoadError, Snapshot};
 pub use standing::{Standing, ToolStanding};
 pub use state::State;
+pub use tombstone::GraphSummary;

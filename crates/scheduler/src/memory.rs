@@ -11,6 +11,7 @@ use crate::instance::Instance;
 use crate::instances::AttemptId;
 use crate::shape::Shape;
 use crate::state::Core;
+use crate::tombstone::GraphSummary;
 
 /// What the allocator sets aside for so many bytes: jemalloc has four sizes for each doubling, at least 16 bytes apart. Of
 /// a large piece only the pages count that are used.
@@ -54,8 +55,10 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let parts = core.uploads.values().flat_map(|upload| upload.parts.values());
     let uploads: usize = parts.map(|part| allocated(COUNTERS + part.len())).sum();
     let names: usize = core.tombstones.iter().map(|(name, _)| of_text(name.as_str())).sum();
+    let summaries =
+        core.tombstones.iter().filter(|(_, kept)| kept.summary.is_some()).count() * of_shared::<GraphSummary>();
     let maps = core.tombstones.bytes() + of_map(&core.graphs) + of_map(&core.foragers) + of_map(&core.tools);
-    graphs + foragers + uploads + names + maps + core.leases.bytes() + core.backlog.bytes()
+    graphs + foragers + uploads + names + summaries + maps + core.leases.bytes() + core.backlog.bytes()
 }
 
 fn of_forager(forager: &Forager) -> usize {

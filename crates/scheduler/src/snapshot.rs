@@ -13,6 +13,7 @@ use antfarm_planted::{Bug, planted};
 
 use crate::backlog::{BacklogRecord, Checkpoint};
 use crate::chunked::Chunked;
+use crate::cluster_uid::ClusterUid;
 use crate::codec::{self, CodecError};
 use crate::entry::Position;
 use crate::forager::Forager;
@@ -24,7 +25,8 @@ use crate::memory;
 use crate::result_index::ResultIndex;
 use crate::settings::Settings;
 use crate::shape::{Shape, ToolUse};
-use crate::state::{Core, State, Tombstone, ToolRecord, Upload};
+use crate::state::{Core, State, ToolRecord, Upload};
+use crate::tombstone::{GraphSummary, Tombstone};
 use crate::turns::Turns;
 
 /// A record is closed when it has about so many bytes; one element may have more.
@@ -98,6 +100,13 @@ pub(crate) enum Record {
     },
     Backlog(BacklogRecord),
     Lease(LeaseRecord),
+    ClusterUid(ClusterUid),
+    /// A tombstone with a summary.
+    RemovedGraph {
+        name: Name,
+        until: Elapsed,
+        summary: Arc<GraphSummary>,
+    },
 }
 
 #[derive(Debug)]
@@ -166,17 +175,20 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
             dropped_at: kept.dropped_at,
         })
     });
-    let tombstones = core
-        .tombstones
-        .iter()
-        .filter(|_| !planted(Bug::TombstonesNotKept))
-        .map(|(name, kept)| Record::Tombstone { name: name.clone(), until: kept.until });
+    let tombstones = core.tombstones.iter().filter(|_| !planted(Bug::TombstonesNotKept)).map(|(name, kept)| match kept
+        .summary
+        .clone()
+    {
+        Some(summary) => Record::RemovedGraph { name: name.clone(), until: kept.until, summary },
+        None => Record::Tombstone { name: name.clone(), until: kept.until },
+    });
     let removed = (!core.removed_members.is_empty()).then(|| Record::RemovedMembers(core.removed_members.clone()));
     let level = (core.feature_level > FeatureLevel::V1).then_some(Record::FeatureLevel(core.feature_level));
     let settings = core.settings.map(|settings| Record::Settings { settings, lease_horizon: core.lease_horizon });
     std::iter::once(header)
         .chain(level)
         .chain(settings)
+        .chain(core.cluster_uid.map(Record::ClusterUid))
         .chain(tools)
         .chain(foragers)
         .chain(uploads)
@@ -300,9 +312,13 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             kept.parts.insert(part, bytes);
         }
         Record::Tombstone { name, until } => {
-            core.tombstones.insert(name, Tombstone { until });
+            core.tombstones.insert(name, Tombstone { until, summary: None });
+        }
+        Record::RemovedGraph { name, until, summary } => {
+            core.tombstones.insert(name, Tombstone { until, summary: Some(summary) });
         }
         Record::Lease(record) => core.leases.load(record),
+        Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::RemovedMembers(removed) => core.removed_members = removed,
         Record::Settings { settings, lease_horizon } => {
             (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);

@@ -9,6 +9,7 @@ use antfarm_model::{
 };
 
 use crate::backlog::Backlog;
+use crate::cluster_uid::ClusterUid;
 use crate::entry::Position;
 use crate::forager::Forager;
 use crate::garbage::Garbage;
@@ -20,6 +21,7 @@ use crate::lease::Leases;
 use crate::settings::Settings;
 use crate::shared_map::SharedMap;
 use crate::snapshot::Snapshot;
+use crate::tombstone::Tombstone;
 use crate::turns::Turns;
 
 /// The generation stands above this bit in epochs and fences.
@@ -48,12 +50,6 @@ impl Upload {
     }
 }
 
-/// A graph that was removed, whose id is still taken.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Tombstone {
-    pub(crate) until: Elapsed,
-}
-
 /// Everything that is stored. A copy shares all graphs, chunks and foragers with the original.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Core {
@@ -62,6 +58,7 @@ pub(crate) struct Core {
     pub(crate) settings: Option<Settings>,
     pub(crate) lease_horizon: Elapsed,
     pub(crate) leases: Leases,
+    pub(crate) cluster_uid: Option<ClusterUid>,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -89,6 +86,7 @@ impl Core {
             settings: None,
             lease_horizon: Elapsed::default(),
             leases: Leases::default(),
+            cluster_uid: None,
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),

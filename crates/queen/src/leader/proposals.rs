@@ -185,6 +185,8 @@ fn size_of_command(command: &Command) -> usize {
         | Command::RaiseFeatureLevel { .. }
         | Command::SetWorkBudget { .. }
         | Command::RemoveForager { .. }
+        | Command::SetClusterUid(_)
+        | Command::RewindWall
         | Command::Configure(_)
         | Command::Suspect { .. }
         | Command::Trust { .. }

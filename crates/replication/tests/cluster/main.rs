@@ -5,6 +5,7 @@
 mod begin;
 mod drafts;
 mod elect;
+mod foreign;
 mod harness;
 mod identity;
 mod limits;

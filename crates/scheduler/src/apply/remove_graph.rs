@@ -1,13 +1,15 @@
 //! `RemoveGraph`: forgets a graph that has ended; its id stays taken for a while.
 
-use antfarm_model::{GraphNo, Span};
+use std::sync::Arc;
+
+use antfarm_model::{FeatureLevel, GraphNo, Span};
 
 use super::Answer;
 use super::step::Step;
 use crate::event::Event;
 use crate::index::Timer;
 use crate::outcome::{Refusal, Reply};
-use crate::state::Tombstone;
+use crate::tombstone::Tombstone;
 
 impl Step<'_> {
     pub(super) fn remove_graph(&mut self, graph: GraphNo, dedupe_window: Span) -> Answer {
@@ -28,7 +30,8 @@ impl Step<'_> {
         self.state.core.leases.graph_graces.remove(&graph);
         self.state.index.graphs.remove(&id);
         self.state.index.finished.remove(&(finished, graph));
-        self.state.core.tombstones.insert(id.clone(), Tombstone { until });
+        let summary = (self.state.feature_level() >= FeatureLevel::V2).then(|| Arc::new(record.summary()));
+        self.state.core.tombstones.insert(id.clone(), Tombstone { until, summary });
         self.state.index.timers.at_elapsed(until, Timer::Tombstone(id.clone()));
         self.state.removed.push(record);
         self.tell(Event::GraphRemoved { graph, id });

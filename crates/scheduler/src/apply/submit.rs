@@ -44,6 +44,9 @@ impl Step<'_> {
                 Err(Refusal::GraphConflict(id.clone()))
             };
         }
+        if let Some(removed) = self.state.removed_graph(id).filter(|removed| removed.digest == content.digest) {
+            return Ok(Some(Reply::Submitted { graph: removed.no, new: false }));
+        }
         if self.state.is_taken(id) {
             return Err(Refusal::IdTaken(id.clone()));
         }

@@ -3,16 +3,20 @@
 mod backlog;
 mod lease;
 
-use antfarm_model::{FeatureLevel, Limits};
+use antfarm_model::{FeatureLevel, Limits, Name};
 use serde::{Deserialize, Serialize};
 
 use super::frozen::{Frozen, frozen};
 use super::v1::entry::CommandV1;
+use super::v1::graph::{OnDeadlineV1, OnFailureV1};
+use super::v1::snapshot::GraphStateV1;
+use crate::cluster_uid::ClusterUid;
 use crate::command::Command;
 use crate::decide::Policy;
 use crate::entry::Entry;
 use crate::settings::Settings;
 use crate::snapshot::Record;
+use crate::tombstone::GraphSummary;
 
 frozen! { struct EntryV2 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV2> } }
 frozen! { struct SettingsV2 for Settings { policy: PolicyV2, limits: LimitsV2, poison_limit: u32 } }
@@ -21,6 +25,19 @@ frozen! {
 }
 frozen! {
     struct LimitsV2 for Limits { graph_bytes: u64, nodes: u32, entry_bytes: u32, result_bytes: u32, frame_bytes: u32 }
+}
+frozen! { struct ClusterUidV2 for ClusterUid { bits: [u64; 2], from_bootstrap: bool } }
+frozen! {
+    struct GraphSummaryV2 for GraphSummary {
+        no: u64,
+        digest: [u8; 32],
+        state: GraphStateV1,
+        counts: [u32; 10],
+        submitted_at: u64,
+        finished_at: Option<u64>,
+        on_failure: OnFailureV1,
+        on_deadline: OnDeadlineV1,
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -31,6 +48,8 @@ enum CommandV2 {
     Configure(Box<SettingsV2>),
     SetWorkBudget { units: u32 },
     Lease(lease::LeaseCommandV2),
+    SetClusterUid([u64; 2]),
+    RewindWall,
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -42,6 +61,8 @@ impl Frozen<Command> for CommandV2 {
             Command::Configure(settings) => Self::Configure(Frozen::freeze(settings)),
             Command::SetWorkBudget { units } => Self::SetWorkBudget { units: *units },
             Command::Lease(command) => Self::Lease(Frozen::freeze(command)),
+            Command::SetClusterUid(bits) => Self::SetClusterUid(*bits),
+            Command::RewindWall => Self::RewindWall,
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -53,6 +74,8 @@ impl Frozen<Command> for CommandV2 {
             Self::RaiseFeatureLevel { level } => Command::RaiseFeatureLevel { level: FeatureLevel(level) },
             Self::SetWorkBudget { units } => Command::SetWorkBudget { units },
             Self::RemoveForager { forager } => Command::RemoveForager { forager: forager.thaw() },
+            Self::SetClusterUid(bits) => Command::SetClusterUid(bits),
+            Self::RewindWall => Command::RewindWall,
             Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
         }
     }
@@ -64,6 +87,8 @@ pub(super) enum RecordV2 {
     Settings { settings: SettingsV2, lease_horizon: u64 },
     Backlog(backlog::BacklogRecordV2),
     Lease(lease::LeaseRecordV2),
+    ClusterUid(ClusterUidV2),
+    RemovedGraph { name: Name, until: u64, summary: Box<GraphSummaryV2> },
 }
 
 impl RecordV2 {
@@ -77,6 +102,10 @@ impl RecordV2 {
                 Self::Settings { settings: Frozen::freeze(settings), lease_horizon: lease_horizon.0 }
             }
             Record::Backlog(record) => Self::Backlog(Frozen::freeze(record)),
+            Record::ClusterUid(uid) => Self::ClusterUid(Frozen::freeze(uid)),
+            Record::RemovedGraph { name, until, summary } => {
+                Self::RemovedGraph { name: name.clone(), until: until.0, summary: Frozen::freeze(summary) }
+            }
             _ => return None,
         })
     }
@@ -85,6 +114,10 @@ impl RecordV2 {
         match self {
             Self::Backlog(record) => Record::Backlog(record.thaw()),
             Self::Lease(record) => Record::Lease(record.thaw()),
+            Self::ClusterUid(uid) => Record::ClusterUid(uid.thaw()),
+            Self::RemovedGraph { name, until, summary } => {
+                Record::RemovedGraph { name, until: until.thaw(), summary: Frozen::thaw(summary) }
+            }
             Self::FeatureLevel(level) => Record::FeatureLevel(FeatureLevel(level)),
             Self::Settings { settings, lease_horizon } => {
                 Record::Settings { settings: settings.thaw(), lease_horizon: lease_horizon.thaw() }

@@ -43,6 +43,7 @@ enum Happening {
     Upgrade,
     /// Upgrades, and sets a work budget that even these graphs exceed.
     Budget(u32),
+    Rewind(u16),
     RemoveForager(u8),
 }
 
@@ -67,6 +68,7 @@ fn happening() -> impl Strategy<Value = Happening> {
         1 => Just(H::Elect),
         1 => Just(H::Restart),
         1 => Just(H::Upgrade),
+        1 => any::<u16>().prop_map(H::Rewind),
         1 => (1_u32..60).prop_map(H::Budget),
         1 => any::<u8>().prop_map(H::RemoveForager),
     ]
@@ -191,6 +193,10 @@ impl History {
                 self.one_by_one.skip(position);
             }
             Happening::Budget(units) => self.lower_budget(*units),
+            Happening::Rewind(ms) => {
+                self.farm.now.wall.0 -= u64::from(*ms);
+                self.apply(vec![Command::RewindWall]);
+            }
             Happening::Restart => self.restart(),
             Happening::Upgrade => self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]),
             Happening::RemoveForager(who) => {

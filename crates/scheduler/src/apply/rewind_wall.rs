@@ -1,0 +1,39 @@
+//! `RewindWall`: the only way for wall time to go back.
+
+use std::sync::Arc;
+
+use antfarm_model::WallTime;
+
+use crate::command::Command;
+use crate::entry::Entry;
+use crate::state::State;
+
+impl State {
+    /// Whether an entry with this wall time needs [`Command::RewindWall`] to take effect, and the feature level allows it.
+    pub fn needs_rewind(&self, wall: WallTime) -> bool {
+        wall < self.core.wall && self.permits(&Command::RewindWall).is_ok()
+    }
+
+    /// Takes the entry's wall time if it is later, or if the entry rewinds. Runs before the entry's timers and commands.
+    pub(super) fn move_wall(&mut self, entry: &Entry) {
+        if entry.wall >= self.core.wall {
+            self.core.wall = entry.wall;
+        } else if entry.commands.contains(&Command::RewindWall) && self.needs_rewind(entry.wall) {
+            self.core.wall = entry.wall;
+            self.rewind_schedules();
+        }
+    }
+
+    /// Deadlines and `not_before` times that lie ahead again must fire again.
+    fn rewind_schedules(&mut self) {
+        let (wall, timers) = (self.core.wall, &mut self.index.timers);
+        for graph in self.core.graphs.values_mut() {
+            let due = graph.shape().schedule().partition_point(|(moment, _)| *moment <= wall);
+            if let Some(due) = u32::try_from(due).ok().filter(|due| *due < graph.checkpoint.fired) {
+                timers.forget_schedule(graph);
+                Arc::make_mut(graph).checkpoint.fired = due;
+                timers.set_schedule(graph);
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The unique id that tells clusters of the same name apart.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::state::State;
+
+/// A cluster's unique id. It is set once, in the entry that raises the cluster to feature level 2.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterUid {
+    /// 128 random bits, displayed as 32 hexadecimal digits.
+    pub bits: [u64; 2],
+    /// Whether the cluster had the id before its first write. If so, no forager can have served it without the id.
+    pub from_bootstrap: bool,
+}
+
+impl fmt::Display for ClusterUid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}{:016x}", self.bits[0], self.bits[1])
+    }
+}
+
+impl State {
+    /// The cluster's unique id; `None` at feature level 1.
+    pub fn cluster_uid(&self) -> Option<ClusterUid> {
+        self.core.cluster_uid
+    }
+}

@@ -1,0 +1,68 @@
+//! The cluster's unique id, and the identity of a graph after its removal.
+
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, GraphNo, Span, WallTime};
+use antfarm_scheduler::{ClusterUid, Command, Entry, GraphState, LoadError, Refusal, Reply, State};
+use expect_test::expect;
+
+use crate::farm::{Farm, name};
+
+const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
+const GRAPH: &str = "{id: g, nodes: {a: {tool: noop}}}";
+
+fn reload(farm: &mut Farm) {
+    farm.state = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
+}
+
+fn submit_and_remove(farm: &mut Farm) {
+    let graph = GraphNo(1);
+    farm.submit(GRAPH).expect("it is valid");
+    farm.one(Command::CancelGraph { graph }).expect("it runs");
+    farm.one(Command::RemoveGraph { graph, dedupe_window: Span(5_000) }).expect("it has ended");
+}
+
+#[test]
+fn the_unique_id_needs_level_2_and_is_set_once() {
+    for (wall, from_bootstrap) in [(0, true), (1, false)] {
+        let mut farm = Farm::new();
+        farm.now.wall = WallTime(wall);
+        let set = |bits| Command::SetClusterUid([bits; 2]);
+        farm.apply(vec![set(1), RAISE, set(2), set(3)]);
+        reload(&mut farm);
+        assert_eq!(farm.state.cluster_uid(), Some(ClusterUid { bits: [2; 2], from_bootstrap }));
+    }
+}
+
+#[test]
+fn a_removed_graph_is_recognized_until_its_id_is_free() {
+    let mut farm = Farm::new();
+    farm.apply(vec![RAISE]);
+    submit_and_remove(&mut farm);
+    reload(&mut farm);
+    assert_eq!(farm.submit(GRAPH), Ok(Reply::Submitted { graph: GraphNo(1), new: false }));
+    assert_eq!(farm.state.removed_graph(&name("g")).map(|graph| graph.state), Some(GraphState::Cancelled));
+    assert_eq!(farm.submit("{id: g, nodes: {b: {tool: noop}}}"), Err(Refusal::IdTaken(name("g"))));
+    assert_eq!(farm.state.graph_count(), 0);
+    farm.pass(Span(5_000));
+    assert_eq!(farm.submit(GRAPH), Ok(Reply::Submitted { graph: GraphNo(2), new: true }));
+}
+
+#[test]
+fn a_graph_removed_at_level_1_leaves_only_its_id() {
+    let mut farm = Farm::new();
+    submit_and_remove(&mut farm);
+    farm.apply(vec![RAISE]);
+    assert_eq!(farm.submit(GRAPH), Err(Refusal::IdTaken(name("g"))));
+}
+
+#[test]
+fn commands_and_records_keep_their_bytes() {
+    let commands = vec![RAISE, Command::SetClusterUid([7, 8]), Command::RewindWall];
+    let mut farm = Farm::new();
+    farm.apply(commands.clone());
+    submit_and_remove(&mut farm);
+    let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
+    let snapshot = farm.state.snapshot();
+    let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
+    let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    expect![[""]].assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
+}

@@ -45,6 +45,28 @@ fn a_new_cluster_with_one_released_queen_starts_at_level_1() {
     }
 }
 
+#[test]
+#[ignore = "needs the 0.1.0 binary in ANTFARM_RELEASED_BIN"]
+fn a_queen_of_either_build_with_a_foreign_log_is_not_added() {
+    let cluster = Cluster::spec().foragers(0).start();
+    let foreign = cluster.late_queen();
+    let (id, url, raft) = (foreign.id().to_string(), foreign.http().url(), cluster.raft(&foreign).to_string());
+    let (http, file) = (url.trim_start_matches("http://"), format!("{}.toml", foreign.name()));
+    let config = std::fs::read_to_string(cluster.scratch().path(&file)).expect("it has a configuration");
+    let alone = format!("initial_members = [{{ id = {id}, http = {http:?}, raft = {raft:?} }}]\n# join");
+    cluster.scratch().write(&file, &config.replace("join", &alone));
+    for build in [&released(), binary()] {
+        foreign.start_with(build);
+        wait_until("the foreign queen to lead", SOON, || {
+            ensure!(foreign.leads());
+            Ok(())
+        });
+        let refused = cluster.antfarm(&["cluster", "add", "--id", &id, "--http", http, "--raft", &raft]).exits(4);
+        assert!(refused.stderr.contains("foreign log"), "{}", refused.stderr);
+        foreign.kill();
+    }
+}
+
 fn released() -> PathBuf {
     std::env::var_os("ANTFARM_RELEASED_BIN").expect("ANTFARM_RELEASED_BIN is set").into()
 }

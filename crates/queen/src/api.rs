@@ -29,6 +29,7 @@ mod problem;
 mod propose;
 mod refusal;
 mod rejection;
+mod resubmit;
 mod results;
 mod routes;
 mod server;

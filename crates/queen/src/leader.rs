@@ -26,6 +26,7 @@
 mod assign_latency;
 mod assignment;
 mod clock;
+mod clock_sync;
 mod connections;
 mod context;
 mod convert;

@@ -3,6 +3,7 @@
 //! The leader task receives from all sessions through one bounded channel, and replies through one bounded channel per
 //! session. Only lease renewals bypass it.
 
+mod cluster_headers;
 mod presence;
 mod renewal;
 mod socket;

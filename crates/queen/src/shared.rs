@@ -3,7 +3,9 @@
 use std::sync::{Arc, RwLock};
 
 use antfarm_env::{Env, Net};
+use antfarm_model::FeatureLevel;
 use antfarm_replication::Replica;
+use antfarm_scheduler::Command;
 use antfarm_scheduler::{Liveness, Now};
 use antfarm_storage::LogEngine;
 
@@ -41,6 +43,11 @@ pub(crate) struct Parts {
 }
 
 impl Shared {
+    /// The commands that raise the feature level. They must share an entry, so that no cluster above level 1 lacks a unique id.
+    pub(crate) fn commands_to_raise(&self, level: FeatureLevel) -> [Command; 2] {
+        [Command::RaiseFeatureLevel { level }, Command::SetClusterUid([self.env.random(), self.env.random()])]
+    }
+
     pub(crate) fn new(parts: Parts) -> Self {
         Self(Arc::new(parts))
     }

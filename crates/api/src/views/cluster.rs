@@ -14,6 +14,9 @@ pub struct ClusterStatus {
     /// Members and progress.
     #[serde(flatten)]
     pub cluster: ClusterView,
+    /// The cluster's unique id; null at feature level 1. `cluster_id` is its name.
+    #[serde(default)]
+    pub cluster_uid: Option<String>,
     /// The cluster's feature level.
     #[serde(default = "first_level")]
     pub feature_level: u16,

@@ -40,7 +40,8 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
     };
     let feature_level = api.shared.replica.read(|state| state.feature_level().0);
     let (alarms, settings) = (api.shared.alarms.all(), settings::values(&api.shared.settings.current()));
-    Json(ClusterStatus { cluster: view, feature_level, versions, alarms, settings }).into_response()
+    let cluster_uid = api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string());
+    Json(ClusterStatus { cluster: view, cluster_uid, feature_level, versions, alarms, settings }).into_response()
 }
 
 /// Hands leadership over. Answered by the leader.

@@ -53,7 +53,7 @@ const TOKENS: &[&str] = &[
 fn submitted(is_ndjson: bool) -> impl Fn(&[u8]) -> Option<()> + Sync {
     let known = ["echo".to_owned(), "sleep".to_owned()];
     move |bytes| {
-        let read = submit::read(bytes, is_ndjson, &Limits::default(), &known, WallTime(0));
+        let read = submit::read(bytes, is_ndjson, &Limits::default(), &known, WallTime(0), &|_| false);
         read.map(drop).inspect_err(|faults| faults.iter().for_each(|fault| drop(fault.to_string()))).ok()
     }
 }

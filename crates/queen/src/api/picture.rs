@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use antfarm_api::views::{CountsView, GraphView, JsonText, NodeView, TroubleView};
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
-use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState};
+use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState};
 
 use super::Api;
 use super::convert::{ToApi, hex, moment};
@@ -218,21 +218,24 @@ const LEAST_FAR_FIRST: [InstanceState; 10] = [
 
 /// A graph without a look at its instances.
 pub(super) fn graph_view(graph: &GraphRecord) -> GraphView {
-    let spec = graph.shape().graph();
-    let (counts, mut nodes) = (graph.counts(), CountsView::default());
+    summary_view(&graph.shape().graph().id, &graph.summary())
+}
+
+pub(super) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
+    let (counts, mut nodes) = (graph.counts, CountsView::default());
     for state in InstanceState::ALL {
         nodes.count(state.to_api(), counts.of(state));
     }
     GraphView {
-        id: spec.id.to_string(),
-        state: graph.state().to_api().into(),
+        id: id.to_string(),
+        state: graph.state.to_api().into(),
         submitted_at: moment(graph.submitted_at),
-        finished_at: graph.finished_at.map(|(wall, _)| moment(wall)),
+        finished_at: graph.finished_at.map(moment),
         nodes,
         number: graph.no.0,
         digest: hex(&graph.digest),
-        on_failure: spec.on_failure.to_api().into(),
-        on_deadline: spec.on_deadline.to_api().into(),
+        on_failure: graph.on_failure.to_api().into(),
+        on_deadline: graph.on_deadline.to_api().into(),
         troubles: Vec::new(),
         warnings: Vec::new(),
     }

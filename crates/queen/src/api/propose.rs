@@ -22,7 +22,12 @@ const PROPOSE_WITHIN: Duration = Duration::from_secs(30);
 impl Api {
     /// Proposes one command, and tells what came of it.
     pub(super) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
-        let mut asked = pin!(self.shared.proposal_queue.propose(vec![command]));
+        self.propose_together(vec![command]).await
+    }
+
+    /// Proposes commands in one entry, and returns the answer to the last.
+    pub(super) async fn propose_together(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
+        let mut asked = pin!(self.shared.proposal_queue.propose(commands));
         let mut deadline = Instant::now() + PROPOSE_WITHIN;
         let applied = self.shared.replica.applied();
         let mut last_applied = *applied.borrow();

@@ -1,7 +1,7 @@
 //! A graph is submitted: read with all its faults, then proposed, whole or in parts.
 
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::{GraphView, WarningView};
+use antfarm_api::views::WarningView;
 use antfarm_model::document::{self, Tree, Value};
 use antfarm_model::{Fault, Graph, Limits, WallTime};
 use antfarm_scheduler::GraphSource;
@@ -12,8 +12,8 @@ use bytes::Bytes;
 
 use super::Api;
 use super::ask::Asked;
-use super::dated::Dated;
 use super::problem::{Kind, Problem};
+use super::resubmit::was_removed;
 use super::upload::turn;
 use crate::capacity::watermarks::{Demand, rounded};
 
@@ -45,8 +45,8 @@ pub(super) async fn submit(
     let now =
         api.hearing().map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
     let read = {
-        let body = body.clone();
-        move || read(&body, is_ndjson, &limits, &known, now)
+        let (body, replica) = (body.clone(), api.shared.replica.clone());
+        move || read(&body, is_ndjson, &limits, &known, now, &|graph| was_removed(&replica, graph))
     };
     let read = if body.len() <= MAX_INLINE_BYTES { read() } else { api.read_large(read).await? };
     let Readable { id, bytes, demand, warnings } = read.map_err(Problem::invalid)?;
@@ -54,8 +54,7 @@ pub(super) async fn submit(
     let new = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY).await?;
     let warning = |Fault { path, message, .. }| WarningView { path, message };
     let warnings = warnings.into_iter().map(warning).collect();
-    let Dated { at, view } = api.graph_view(&id).await?;
-    let view = Dated { at, view: GraphView { warnings, ..view } };
+    let view = api.submitted_view(&id, warnings).await?;
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, format!("/v1/graphs/{id}"))], view).into_response())
 }
@@ -94,11 +93,12 @@ pub(super) fn read(
     limits: &Limits,
     known: &[String],
     now: WallTime,
+    was_removed: &dyn Fn(&Graph) -> bool,
 ) -> Result<Readable, Vec<Fault>> {
     let parsed = if is_ndjson { document::parse_ndjson_graph(body, limits) } else { document::graph(body, limits) };
     let tree = || if is_ndjson { None } else { document::parse(body, limits).ok() };
     match parsed {
-        Ok(graph) if uses_only(&graph, known) => {
+        Ok(graph) if uses_only(&graph, known) || was_removed(&graph) => {
             let bytes = GraphSource::encode(&graph);
             let demand = Demand::of_graph(&graph, bytes.len());
             Ok(Readable { id: graph.id.to_string(), bytes, demand, warnings: graph.warnings(now) })
@@ -160,7 +160,7 @@ mod tests {
 
     fn faults(body: &str, is_ndjson: bool) -> Vec<String> {
         let known = ["echo".to_owned(), "sleep".to_owned()];
-        match read(body.as_bytes(), is_ndjson, &Limits::default(), &known, WallTime(0)) {
+        match read(body.as_bytes(), is_ndjson, &Limits::default(), &known, WallTime(0), &|_| false) {
             Ok(_) => Vec::new(),
             Err(faults) => faults.iter().map(ToString::to_string).collect(),
         }

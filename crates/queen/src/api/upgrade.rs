@@ -4,7 +4,6 @@ use antfarm_api::requests::NoQuery;
 use antfarm_api::views::Upgraded;
 use antfarm_model::FeatureLevel;
 use antfarm_replication::SupportedLevels;
-use antfarm_scheduler::Command;
 use axum::Json;
 use axum::extract::State;
 
@@ -17,7 +16,7 @@ pub(super) async fn post(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Js
     let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
     let level = target(previous, &api.shared.replica.supported_levels().await)?;
     if level > previous {
-        api.propose(Command::RaiseFeatureLevel { level }).await?;
+        api.propose_together(api.shared.commands_to_raise(level).into()).await?;
         tracing::info!(from = previous.0, to = level.0, "feature level raised");
     }
     Ok(Json(Upgraded { feature_level: level.0, previous_feature_level: previous.0 }))

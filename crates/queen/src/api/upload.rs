@@ -87,10 +87,10 @@ impl Api {
         outcome.await.unwrap_or_else(|_| Err(Problem::outcome_unknown()))
     }
 
-    /// Whether a linearizable read finds this very graph.
+    /// Whether a linearizable read finds this very graph, or its tombstone.
     async fn is_submitted(&self, id: &str, parts: &[Arc<[u8]>]) -> Result<bool, Problem> {
         let replica = &self.shared.replica;
-        let stored = || replica.read(|state| state.graph_named(id).map(|graph| graph.digest));
+        let stored = || replica.read(|state| state.submitted_digest(id));
         if stored().is_none() {
             return Ok(false);
         }

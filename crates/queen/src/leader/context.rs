@@ -6,7 +6,8 @@ use antfarm_model::Epoch;
 use antfarm_replication::ProposeError;
 use antfarm_scheduler::{Command, Entry, Settings, State};
 
-use super::clock::{Clock, quorum_time};
+use super::clock::Clock;
+use super::clock_sync::start_clock;
 use crate::settings::{differences, values};
 use crate::shared::Shared;
 
@@ -41,16 +42,16 @@ impl Context {
     ///
     /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then waits for an empty
     /// barrier entry, which is applied after all of them. The first leader of a new cluster uses such an entry to set
-    /// the feature level. Changed settings are stored this way too, while no lease can be granted.
+    /// the feature level and the unique id. Changed settings are stored this way too, while no lease can be granted.
     pub(super) async fn establish(shared: &Shared, epoch: Epoch, led_before: bool) -> Result<Self, EstablishError> {
         let replica = &shared.replica;
         let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };
         check_replica()?;
         let (level, before) = replica.read(|state| (state.feature_level(), shared.settings.refresh(state)));
         let initial_level = replica.pending_initial_level();
-        let raise = initial_level.map(|level| Command::RaiseFeatureLevel { level });
+        let raise = initial_level.map(|level| shared.commands_to_raise(level));
         let configure = shared.settings.pending(initial_level.unwrap_or(level)).map(Box::new).map(Command::Configure);
-        let commands: Vec<Command> = raise.into_iter().chain(configure).collect();
+        let commands: Vec<Command> = raise.into_iter().flatten().chain(configure).collect();
         if led_before || !commands.is_empty() {
             let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
             let entry = Entry { epoch, wall, elapsed, commands };
@@ -58,19 +59,13 @@ impl Context {
             let within = BARRIER_TIMEOUT + 2 * replica.latency().commit();
             tokio::time::timeout(within, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
         }
-        let time = quorum_time(|timeout| replica.wall_clocks(timeout)).await.ok_or(EstablishError::NoQuorumTime)?;
+        let clock = start_clock(shared).await.ok_or(EstablishError::NoQuorumTime)?;
         check_replica()?;
-        let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
         let settings = replica.read(|state| shared.settings.refresh(state));
         if settings != before {
             tracing::info!("settings changed: {}", differences(&values(&settings), &values(&before)).join(", "));
         }
-        Ok(Self {
-            shared: shared.clone(),
-            epoch,
-            settings,
-            clock: Clock::new(shared.env.clone(), wall.max(time), elapsed),
-        })
+        Ok(Self { shared: shared.clone(), epoch, settings, clock })
     }
 
     pub(super) fn term(&self) -> u64 {

@@ -7,6 +7,7 @@ use antfarm_protocol::{ForagerMessage, Goodbye, Heartbeat, Hello, Refused};
 use antfarm_replication::{NotLeading, ProposeError};
 use antfarm_scheduler::{Command, Entry, Outcome, Refusal, Settings};
 
+use super::clock_sync::ClockSync;
 use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::foragers::Foragers;
@@ -29,6 +30,7 @@ pub(super) struct Leadership {
     planner: Planner,
     proposals: Proposals,
     foragers: Foragers,
+    _clock_sync: ClockSync,
 }
 
 /// Why a leadership must end.
@@ -53,6 +55,7 @@ impl Leadership {
             planner: Planner::new(),
             proposals: Proposals::default(),
             foragers: Foragers::new(context.clone()),
+            _clock_sync: ClockSync::start(&context.shared, context.clock.clone()),
             context,
         }
     }
@@ -99,8 +102,10 @@ impl Leadership {
 
     pub(super) fn on_request(&mut self, request: Request) {
         // A command above the cluster's level must not reach the log: older members would stop at it.
-        let permitted =
-            self.context.read(|state| request.commands.iter().try_for_each(|command| state.permits(command)));
+        // They would stop at a raise too, so `apply` alone checks what follows one.
+        let mut before_raise =
+            request.commands.iter().take_while(|it| !matches!(it, Command::RaiseFeatureLevel { .. }));
+        let permitted = self.context.read(|state| before_raise.try_for_each(|command| state.permits(command)));
         if let Err(refusal) = permitted {
             let _ = request.answer.send(Ok(vec![Err(refusal); request.commands.len()])); // the client may be gone
             return;
@@ -262,16 +267,19 @@ impl Leadership {
         Ok(())
     }
 
-    /// Whether a timer in the state is due, and only an empty entry would advance the state's clocks.
+    /// Whether a timer is due or wall time was set back, and only an empty entry would move the state's clocks.
     fn needs_clock_entry(&self) -> bool {
         let now = self.context.clock.now();
-        self.proposals.is_idle() && self.context.read(|state| state.is_due(now.wall, now.elapsed))
+        self.proposals.is_idle()
+            && self.context.read(|state| state.is_due(now.wall, now.elapsed) || state.needs_rewind(now.wall))
     }
 
     async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), Loss> {
         let Context { shared, epoch, clock, .. } = &self.context;
         let now = clock.now();
-        let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).collect();
+        // Last, because answers are matched to items by position.
+        let rewind = self.context.read(|state| state.needs_rewind(now.wall)).then_some(Command::RewindWall);
+        let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).chain(rewind).collect();
         let entry = Entry { epoch: *epoch, wall: now.wall, elapsed: now.elapsed, commands };
         match shared.replica.propose(&entry).await {
             Ok(pending) => {

@@ -13,6 +13,7 @@ use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::sync::mpsc;
 
+use super::cluster_headers::cluster_headers;
 use super::{Batch, SessionEvent, SessionId};
 use crate::shared::Shared;
 
@@ -30,6 +31,7 @@ const MAX_BATCHES: usize = 64;
 
 /// Turns an HTTP connection into a session.
 pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, upgrade: WebSocketUpgrade) -> Response {
+    let (identity, outdated) = cluster_headers(&shared, request);
     let bytes = shared.config.limits.limits().frame_bytes as usize;
     let upgrade = upgrade.read_buffer_size(READ_BUFFER_BYTES).max_message_size(bytes).max_frame_size(bytes);
     let upgrade = upgrade.protocols(Codec::ALL.map(Codec::subprotocol));
@@ -41,7 +43,9 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, upgrade: WebSocketUpg
     let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
     let format = Format { codec, bytes, level: negotiate_level(shared.replica.max_level(), offer) };
     // The session is a task of this queen's, whoever brings the socket.
-    let mut response = upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, format)));
+    let mut response =
+        upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, format, outdated)));
+    response.headers_mut().extend(identity);
     response.headers_mut().insert(headers::LEVEL, format.level.0.into());
     response
 }
@@ -56,7 +60,7 @@ struct Format {
 }
 
 /// Carries messages both ways until either side ends.
-async fn carry(shared: Shared, socket: WebSocket, format: Format) {
+async fn carry(shared: Shared, socket: WebSocket, format: Format, outdated: impl Future<Output = ()>) {
     let (id, sender, unsent) = shared.sessions.open();
     // Weak, because the leader task closes a session by dropping its sender.
     let replies = sender.0.downgrade();
@@ -65,6 +69,7 @@ async fn carry(shared: Shared, socket: WebSocket, format: Format) {
     }
     let (sink, stream) = socket.split();
     tokio::select! {
+        () = outdated => {}
         () = receive(&shared, id, stream, &replies, format) => {}
         () = send(sink, unsent, format) => {}
     }

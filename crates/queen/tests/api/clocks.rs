@@ -20,6 +20,8 @@ pub(crate) struct Clocks {
     passed: Arc<AtomicU64>,
     /// By how many more the clock is ahead that counts suspension.
     slept: Arc<AtomicU64>,
+    /// By how many milliseconds the wall clock is ahead.
+    wall_error: Arc<AtomicU64>,
 }
 
 impl Clocks {
@@ -31,12 +33,17 @@ impl Clocks {
             system,
             passed: Arc::default(),
             slept: Arc::default(),
+            wall_error: Arc::default(),
         }
     }
 
     /// The processes did not run for so long, while the machine did.
     pub(crate) fn stall(&self, milliseconds: u64) {
         self.passed.fetch_add(milliseconds, Ordering::SeqCst);
+    }
+
+    pub(crate) fn set_wall_error(&self, milliseconds: u64) {
+        self.wall_error.store(milliseconds, Ordering::SeqCst);
     }
 
     /// The machine was suspended for so long.
@@ -55,7 +62,9 @@ impl Environment for Clocks {
     }
 
     fn wall_ms(&self) -> u64 {
-        self.origin_wall_ms + u64::try_from(self.origin.elapsed().as_millis()).expect("tests are short")
+        self.origin_wall_ms
+            + self.wall_error.load(Ordering::SeqCst)
+            + u64::try_from(self.origin.elapsed().as_millis()).expect("tests are short")
     }
 
     fn random(&self) -> u64 {

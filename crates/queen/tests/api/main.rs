@@ -24,3 +24,4 @@ mod submissions;
 mod tools;
 mod upgrades;
 mod views;
+mod wall_time;

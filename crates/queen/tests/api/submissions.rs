@@ -1,6 +1,8 @@
 //! What becomes of submitted graphs.
 
 use antfarm_client::ClientError;
+use antfarm_client::views::GraphView;
+use antfarm_model::{CostClass, Manifest, Name};
 use antfarm_storage::LogEngine;
 
 use crate::cluster::{Cluster, refused};
@@ -125,4 +127,23 @@ async fn a_graph_is_paused_resumed_cancelled_and_removed() {
     let problem = refused(client.submit(GRAPH, "application/json").await).expect_err("the id is taken");
     assert_eq!(problem.status, 409);
     assert_eq!(ClientError::Refused(problem).exit_code(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_same_graph_after_retention_is_answered_with_its_final_state_even_without_its_tool() {
+    let cluster = Cluster::of(1, &[("retention.finished", "1s")]).await;
+    let client = cluster.client();
+    let manifest = Manifest::new(Name::new("mine").expect("a name"), CostClass::Io);
+    client.put_tool(&(&manifest).into()).await.expect("it is valid");
+    let document = GRAPH.replace("echo", "mine");
+    client.submit(document.clone(), "application/json").await.expect("it is valid");
+    let ended = client.cancel("g").await.expect("it runs");
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    client.delete_tool("mine").await.expect("the graph has been removed");
+
+    let again = client.submit(document, "application/json").await.expect("it is the same");
+    assert!(!again.new && again.graph.warnings[0].message.contains("removed"));
+    let waited = client.watch_submitted(again).ended().await.expect("it has ended");
+    assert_eq!(GraphView { warnings: Vec::new(), ..waited }, ended);
+    assert_eq!(refused(client.submit(GRAPH, "application/json").await).expect_err("it differs").status, 409);
 }

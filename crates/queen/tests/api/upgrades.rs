@@ -66,3 +66,18 @@ async fn an_old_build_stops_at_a_newer_entry_or_snapshot() {
         cluster.submit("the-others-continue").await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_gets_its_unique_id_with_level_2_and_keeps_it() {
+    let uid = async |cluster: &Cluster| cluster.client().cluster_status().await.expect("it responds").cluster_uid;
+    let mut cluster = Cluster::with_levels(&[OLD], &[]).await;
+    cluster.cut_power().await;
+    cluster.submit("before").await;
+    assert_eq!(uid(&cluster).await, None);
+    cluster.client().upgrade().await.expect("the queen supports level 2");
+    let upgraded = uid(&cluster).await.expect("the upgrade sets it");
+    assert_ne!(upgraded, uid(&Cluster::of(1, &[]).await).await.expect("bootstrap sets it"));
+    cluster.cut_power().await;
+    cluster.submit("after").await;
+    assert_eq!(uid(&cluster).await, Some(upgraded));
+}

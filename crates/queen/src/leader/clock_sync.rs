@@ -1,0 +1,162 @@
+//! Keeps the leader's wall time with the wall clocks of a majority of voters.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_model::{FeatureLevel, MemberId, Span, WallTime};
+use antfarm_replication::Replica;
+use antfarm_scheduler::State;
+use tokio::sync::oneshot;
+
+use super::clock::Clock;
+use crate::shared::Shared;
+
+/// Interval between readings during a leadership.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Timeout of one such reading.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Timeouts for successive tries at the start of a leadership. A dead voter adds the first one to every failover; the
+/// longer ones allow for a slow network.
+const START_TIMEOUTS: [Duration; 3] = [Duration::from_millis(30), Duration::from_millis(200), TIMEOUT];
+
+/// Smaller differences are not corrected.
+const TOLERANCE: Span = Span(500);
+
+/// A reading that took longer is stale: the process has stalled.
+const MAX_READING: Span = Span::from_secs(5);
+
+/// Corrects a clock until it is dropped.
+pub(super) struct ClockSync {
+    _stop: oneshot::Sender<()>,
+}
+
+impl ClockSync {
+    pub(super) fn start(shared: &Shared, clock: Clock) -> Self {
+        let (stop, stopped) = oneshot::channel();
+        let replica = shared.replica.clone();
+        shared.env.spawn(async move {
+            tokio::select! {
+                biased;
+                _ = stopped => {}
+                () = follow_majority(&replica, &clock) => {}
+            }
+        });
+        Self { _stop: stop }
+    }
+}
+
+async fn follow_majority(replica: &Replica, clock: &Clock) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let level = replica.read(State::feature_level);
+        let asked_at = clock.running_wall();
+        if let Some(majority) = MajorityTime::of(&replica.wall_clocks(TIMEOUT).await)
+            && clock.running_wall() <= asked_at.plus(MAX_READING)
+        {
+            majority.correct(clock, asked_at, level);
+        }
+    }
+}
+
+/// Returns the clock of a new leadership, or `None` if fewer than a quorum of voters reply.
+///
+/// The only fallback would be the time of the last entry, which may be hours old. A leader starting from it would assign
+/// expired nodes.
+pub(super) async fn start_clock(shared: &Shared) -> Option<Clock> {
+    let majority = quorum_time(|timeout| shared.replica.wall_clocks(timeout)).await?;
+    let (wall, elapsed, level) = shared.replica.read(|state| (state.wall(), state.elapsed(), state.feature_level()));
+    let clock = Clock::new(shared.env.clone(), wall.max(majority.at_least), elapsed);
+    majority.correct(&clock, wall, level);
+    Some(clock)
+}
+
+async fn quorum_time<A>(mut ask: impl FnMut(Duration) -> A) -> Option<MajorityTime>
+where
+    A: Future<Output = BTreeMap<MemberId, Option<WallTime>>>,
+{
+    for timeout in START_TIMEOUTS {
+        if let Some(majority) = MajorityTime::of(&ask(timeout).await) {
+            return Some(majority);
+        }
+    }
+    None
+}
+
+/// The bounds that a majority of all voters supports. A voter that does not reply supports neither.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct MajorityTime {
+    at_least: WallTime,
+    at_most: WallTime,
+}
+
+impl MajorityTime {
+    fn of(clocks: &BTreeMap<MemberId, Option<WallTime>>) -> Option<Self> {
+        let mut readings: Vec<WallTime> = clocks.values().flatten().copied().collect();
+        readings.sort_unstable();
+        let minority = clocks.len() / 2;
+        Some(Self { at_least: *readings.iter().nth_back(minority)?, at_most: *readings.get(minority)? })
+    }
+
+    /// Moves the clock to the nearer bound if it is outside. The voters read their clocks between `asked_at` and now, so a
+    /// delay on the network never looks like a difference.
+    fn correct(self, clock: &Clock, asked_at: WallTime, level: FeatureLevel) {
+        let can_rewind = level >= FeatureLevel::V2;
+        clock.hold_wall(if can_rewind { WallTime::default() } else { clock.now().wall });
+        let from = clock.running_wall();
+        let to = if self.at_least > from.plus(TOLERANCE) {
+            self.at_least
+        } else if self.at_most.plus(TOLERANCE) < asked_at {
+            self.at_most
+        } else {
+            return;
+        };
+        clock.set_wall(to);
+        if can_rewind || to > from {
+            tracing::warn!(%from, %to, "cluster time set to the wall clocks of a majority of voters");
+        } else {
+            tracing::warn!(
+                %from, %to,
+                "cluster time is ahead of a majority of voters and cannot go back at feature level 1; it stands still \
+                 until their clocks reach it or you run `antfarm cluster upgrade`"
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use super::*;
+
+    /// Zero stands for a voter that does not reply.
+    fn clocks(readings: &[u64]) -> BTreeMap<MemberId, Option<WallTime>> {
+        (1..).map(MemberId).zip(readings.iter().map(|ms| (*ms > 0).then_some(WallTime(*ms)))).collect()
+    }
+
+    #[test]
+    fn a_minority_of_wrong_clocks_cannot_exclude_the_right_time() {
+        for (readings, bounds) in [
+            (&[100, 101, 9_999][..], Some((101, 101))),
+            (&[100, 101, 1], Some((100, 100))),
+            (&[100, 0, 9_999], Some((100, 9_999))),
+            (&[100, 0, 1], Some((1, 100))),
+            (&[4, 1, 3, 2], Some((2, 3))),
+            (&[0, 0, 9_999], None),
+            (&[], None),
+        ] {
+            let found = MajorityTime::of(&clocks(readings)).map(|time| (time.at_least.0, time.at_most.0));
+            assert_eq!(found, bounds, "{readings:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_leadership_waits_until_a_quorum_has_reported_the_time() {
+        let mut replies = [clocks(&[900, 0, 0]), clocks(&[900, 0, 905])].into_iter();
+        let time = quorum_time(|_| ready(replies.next().expect("two are enough"))).await;
+        assert_eq!(time.map(|time| time.at_least), Some(WallTime(900)));
+        assert_eq!(quorum_time(|_| ready(clocks(&[900, 0, 0]))).await, None, "its own clock may be the wrong one");
+    }
+}

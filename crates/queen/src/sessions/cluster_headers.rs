@@ -1,0 +1,34 @@
+//! Identifies the cluster to a forager in the WebSocket handshake.
+
+use antfarm_model::WallTime;
+use antfarm_protocol::headers;
+use axum::http::{HeaderMap, HeaderValue};
+
+use crate::shared::Shared;
+
+/// Returns the response headers, and a future that completes when the forager must reconnect to get newer ones.
+pub(super) fn cluster_headers(shared: &Shared, request: &HeaderMap) -> (HeaderMap, impl Future<Output = ()> + use<>) {
+    let mut uids = shared.replica.cluster_uid();
+    let known = *uids.borrow();
+    let (uid, is_unwritten) = match known {
+        Some(uid) => (Some(uid), false),
+        None => shared.replica.read(|state| (state.cluster_uid(), state.wall() == WallTime::default())),
+    };
+    let value = |text: &str| HeaderValue::from_str(text).expect("names and ids are printable ASCII");
+    let mut response = HeaderMap::new();
+    response.insert(headers::CLUSTER_NAME, value(shared.config.cluster_id.as_str()));
+    if let Some(uid) = uid {
+        response.insert(headers::CLUSTER_UID, value(&uid.to_string()));
+    }
+    if uid.map_or(is_unwritten, |uid| uid.from_bootstrap) {
+        response.insert(headers::UID_FROM_BOOTSTRAP, value("1"));
+    }
+    let awaits_uid = uid.is_none() && request.contains_key(headers::BINDS);
+    let outdated = async move {
+        let has_new_uid = awaits_uid && uids.wait_for(Option::is_some).await.is_ok();
+        if !has_new_uid {
+            std::future::pending::<()>().await;
+        }
+    };
+    (response, outdated)
+}

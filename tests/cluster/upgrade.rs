@@ -24,12 +24,18 @@ fn a_lost_forager_can_be_removed_and_can_come_back() {
     let cluster = Cluster::spec().foragers(1).start();
     let refused = cluster.antfarm(&["forager", "remove", "forager-1"]).exits(4);
     assert!(refused.stderr.contains("may still hold a lease"), "{}", refused.stderr);
+    let each_tool_counts = |foragers: &str| {
+        let table = cluster.antfarm(&["tool", "list"]).exits(0).stdout;
+        assert!(table.contains("noop") && table.lines().skip(1).all(|row| row.ends_with(foragers)), "{table}");
+    };
+    each_tool_counts(" 1");
     cluster.forager(1).pause();
     wait_until("the lease to expire", 3 * SOON, || {
         let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
         ensure!(forager["state"] == "lost", "{forager}");
         Ok(())
     });
+    each_tool_counts(" 0");
     let _ = cluster.antfarm(&["forager", "remove", "forager-1"]).exits(0);
     assert!(!cluster.antfarm(&["forager", "list"]).exits(0).stdout.contains("forager-1"));
     cluster.forager(1).resume();

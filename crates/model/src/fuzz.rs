@@ -214,6 +214,23 @@ fn manifests() {
 }
 
 #[test]
+fn pointer_indexes() {
+    let index = |bytes: &[u8]| {
+        let (pointer, json) = std::str::from_utf8(bytes).ok()?.split_once('\n')?;
+        Some((pointer.to_owned(), json.to_owned(), pointer::PointerIndex::new(json)?))
+    };
+    let long = "x".repeat(pointer::PointerIndex::SCAN_BYTES);
+    Target::new(FOLDER, "pointer_indexes")
+        .sample(format!("/rows/1/a~1b\n{{\"rows\": [1e308, {{\"a/b\": \"\\ud83d\\ude00\", \"{long}\": null}}]}}"))
+        .tokens(TOKENS)
+        .takes(16 * (GROWTH + 1)) // two brackets can need a table of 32 bytes
+        .dense(|elements| many("/1\n[", "0,", "0]", elements))
+        .run(index, |_, (pointer, json, index)| {
+            assert_eq!(index.find(&json, &pointer), pointer::find(&json, &pointer))
+        });
+}
+
+#[test]
 fn pointers() {
     let divided = |bytes: &[u8]| {
         let (pointer, json) = std::str::from_utf8(bytes).ok()?.split_once('\n')?;

@@ -32,6 +32,7 @@ mod plan;
 mod report;
 mod run;
 mod seeds;
+mod settings;
 mod sink;
 mod slow;
 #[cfg(test)]

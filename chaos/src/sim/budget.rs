@@ -55,7 +55,7 @@ mod tests {
             old_queens: 0,
             hangs: false,
             faults: (1..=3).map(crash).collect(),
-            ..Plan::of(1)
+            ..Plan::with_fixed_settings(1)
         };
         if let Verdict::Violated(violated) = judge(&plan) {
             panic!("{:?}", violated.what);

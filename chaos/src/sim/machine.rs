@@ -16,6 +16,7 @@ use super::disk::{Health, SNAPSHOTS, SimulatedDisk};
 use super::engine::{Pace, SimulatedEngine};
 use super::life::{Life, Runtime};
 use super::network::{Fabric, Host, net};
+use super::settings::Varied;
 use super::sink::Sink;
 use super::workshop::Programs;
 use crate::random::Random;
@@ -23,7 +24,7 @@ use crate::random::Random;
 /// What runs on a machine.
 #[derive(Clone)]
 pub(super) enum Daemon {
-    Queen(Box<QueenConfig>),
+    Queen(Box<QueenConfig>, Varied),
     Forager(Box<ForagerConfig>),
 }
 
@@ -187,7 +188,10 @@ impl Machine {
         }
         state.failed_before = self.health.failed();
         match self.daemon.clone() {
-            Daemon::Queen(config) => self.start_queen(&mut state, &life, *config),
+            Daemon::Queen(config, varied) => {
+                let config = varied.draw(*config, number, &mut state.random);
+                self.start_queen(&mut state, &life, config);
+            }
             Daemon::Forager(config) => self.start_forager(&state, &life, *config),
         }
         state.life = Some(life);

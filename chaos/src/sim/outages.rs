@@ -25,7 +25,7 @@ const GRACE: Duration = Duration::from_secs(10);
 const RECOVERY: Duration = Duration::from_secs(4);
 
 pub(crate) fn play(seed: u64) -> Result<(), Violation> {
-    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::of(seed) };
+    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
     let played = run_script(&plan, async |field, plan, _| {
         let mut scene = Scene::start(field, plan).await?;
         scene.drop_connections().await.context("silently dropped connections")?;

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::settings::{self, Varied};
 use super::slow::Conditions;
 use crate::history::FaultKind;
 use crate::random::Random;
@@ -49,6 +50,7 @@ pub(super) struct Plan {
     pub(super) hangs: bool,
     /// This many queens run a build of feature level 1 until their first restart.
     pub(super) old_queens: u16,
+    pub(super) settings: Varied,
     /// The scheduler's work budget during the faults, if it is not the default.
     pub(super) work_budget: Option<u32>,
 }
@@ -194,6 +196,10 @@ const TROUBLES: &[(u64, Trouble)] = &[
 impl Plan {
     /// What a seed decides.
     pub(super) fn of(seed: u64) -> Self {
+        settings::add_to(Self::with_fixed_settings(seed))
+    }
+
+    pub(super) fn with_fixed_settings(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_c1a5_7e12_0001);
         let faults_for = Duration::from_millis(8_000 + random.below(17_000));
         // A part of all troubles, so that seeds differ in kind and not only in order.
@@ -226,6 +232,7 @@ impl Plan {
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
             hangs: random.percent(HANG_PERCENT),
             work_budget: (seed % 3 == 2).then(|| 1 << (seed % 8)),
+            settings: Varied::Nothing,
             old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
         }
     }
@@ -233,7 +240,7 @@ impl Plan {
     /// The seed's cluster on slow links and disks. It keeps few entries, so that a follower soon needs a snapshot.
     pub(super) fn slow(seed: u64) -> Self {
         let slow = Some(Conditions::draw(&mut Random::new(seed ^ 0x5eed_510e)));
-        Self { slow, faults: Vec::new(), hangs: false, entries_kept: 16, ..Self::of(seed) }
+        Self { slow, faults: Vec::new(), hangs: false, entries_kept: 16, ..Self::with_fixed_settings(seed) }
     }
 
     /// The plan that `chaos sim` runs for a seed.

@@ -48,7 +48,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
     let mut machines = Vec::new();
     let mut machine = |name: String, host: Host, daemon: Daemon| {
         let wrong_ms = i64::try_from(random.below(2 * plan.skew_ms + 1)).unwrap_or(0) - plan.skew_ms.cast_signed();
-        let untold_ms = if let Daemon::Queen(_) = daemon { plan.untold_skew_ms } else { 0 };
+        let untold_ms = if let Daemon::Queen(..) = daemon { plan.untold_skew_ms } else { 0 };
         let place = Place {
             number: machines.len(),
             name,
@@ -64,7 +64,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
         machines.push(Arc::new(Machine::new(place, daemon)));
     };
     for id in 1..=plan.queens {
-        machine(format!("queen-{id}"), Host(id), Daemon::Queen(Box::new(queen(id, plan))));
+        machine(format!("queen-{id}"), Host(id), Daemon::Queen(Box::new(queen(id, plan)), plan.settings));
     }
     for number in 1..=plan.foragers {
         let name = format!("forager-{number}");
@@ -74,7 +74,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
     let config = Daemon::Forager(Box::new(forager("forager-1", plan.queens)));
     machine("impostor".to_owned(), Host(FORAGER_HOSTS), config);
     for id in plan.queens + 1..=plan.queens + NEWCOMERS {
-        machine(format!("queen-{id}"), Host(id), Daemon::Queen(Box::new(queen(id, plan))));
+        machine(format!("queen-{id}"), Host(id), Daemon::Queen(Box::new(queen(id, plan)), plan.settings));
     }
     let newcomers = machines.split_off(machines.len() - usize::from(NEWCOMERS));
     let impostor = machines.pop().expect("it was pushed before them");

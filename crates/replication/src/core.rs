@@ -286,7 +286,11 @@ impl RaftCore {
             return Err(ProposeError::NotLeading { leader: None });
         }
         let bytes = entry.encode();
-        let limit = self.config.limits.entry_bytes;
+        let mut limit = self.config.limits.entry_bytes;
+        if bytes.len() > limit as usize {
+            // The replicated limit may be higher. Reading it waits for `apply`, so ordinary entries skip this.
+            limit = self.feed.read(|state| state.settings().map_or(limit, |settings| settings.limits.entry_bytes));
+        }
         if bytes.len() > limit as usize {
             return Err(ProposeError::TooLarge { bytes: bytes.len() as u64, limit });
         }

@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
+use antfarm_model::{Limits, MemberId};
 use antfarm_planted::{Bug, planted};
 use antfarm_replication::Leadership;
 use axum::body::Body;
@@ -42,7 +42,7 @@ pub(super) enum Certainty {
 pub(super) struct Care {
     pub(super) certainty: Certainty,
     /// The longest body, in bytes.
-    pub(super) body_bytes: u64,
+    pub(super) body_bytes: fn(Limits) -> u64,
 }
 
 /// Answers here if this queen leads, or as it is here if that was asked for; else has the leader answer.
@@ -51,7 +51,7 @@ pub(super) async fn at_leader(State((api, care)): State<(Api, Care)>, request: R
         return next.run(request).await;
     }
     let (parts, body) = request.into_parts();
-    match api.read_body(&parts.headers, body, care.body_bytes).await {
+    match api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await {
         Ok(held) => api.have_answered(&parts, &held.bytes, care.certainty, &next).await,
         Err(problem) => problem.into_response(),
     }

@@ -27,7 +27,7 @@ const FRONT_PAGE: &str = include_str!("front_page.html");
 pub(super) fn router(api: Api) -> Router {
     let mut router = Router::new();
     for &operation in Operation::ALL {
-        let (handler, care) = handler(operation, api.shared.config.limits.graph_bytes.0);
+        let (handler, care) = handler(operation);
         let handler = match care {
             Some(care) => handler.layer(from_fn_with_state((api.clone(), care), at_leader)),
             None => handler,
@@ -46,11 +46,11 @@ pub(super) fn router(api: Api) -> Router {
 }
 
 /// The handler of an operation, and how the leader runs it. Without a `Care`, the receiving queen responds itself.
-fn handler(operation: Operation, graph_bytes: u64) -> (MethodRouter<Api>, Option<Care>) {
-    let care = |certainty, body_bytes| Some(Care { certainty, body_bytes });
-    let current = care(Certainty::Current, MAX_SMALL_BODY);
-    let proposed = care(Certainty::Quorum, MAX_SMALL_BODY);
-    let submitted = care(Certainty::Quorum, graph_bytes);
+fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
+    let care = |certainty, body_bytes: fn(antfarm_model::Limits) -> u64| Some(Care { certainty, body_bytes });
+    let current = care(Certainty::Current, |_| MAX_SMALL_BODY);
+    let proposed = care(Certainty::Quorum, |_| MAX_SMALL_BODY);
+    let submitted = care(Certainty::Quorum, |limits| limits.graph_bytes);
     let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
     match operation {
         Operation::FrontPage => (on(method, front_page), None),

@@ -30,7 +30,7 @@ pub(super) async fn submit(
     _: Asked<NoQuery>,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    let limits = api.shared.config.limits.limits();
+    let limits = api.shared.settings.current().limits;
     let is_ndjson = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).is_some_and(|kind| {
         kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/x-ndjson"))
     });

@@ -26,13 +26,16 @@ const SILENT_HEARTBEATS: u32 = 10;
 /// So much is read at a time. Each session keeps as much, and every read first fills it with zeros, however little comes.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
+/// Foragers send and accept frames of up to this size, whatever the queens' limit is.
+const FORAGER_FRAME_BYTES: usize = 4 << 20;
+
 /// Batches that go into one write when several wait.
 const MAX_BATCHES: usize = 64;
 
 /// Turns an HTTP connection into a session.
 pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, upgrade: WebSocketUpgrade) -> Response {
     let (identity, outdated) = cluster_headers(&shared, request);
-    let bytes = shared.config.limits.limits().frame_bytes as usize;
+    let bytes = FORAGER_FRAME_BYTES.max(shared.settings.current().limits.frame_bytes as usize);
     let upgrade = upgrade.read_buffer_size(READ_BUFFER_BYTES).max_message_size(bytes).max_frame_size(bytes);
     let upgrade = upgrade.protocols(Codec::ALL.map(Codec::subprotocol));
     let codec = upgrade
@@ -131,14 +134,14 @@ fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessag
 async fn send(
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Batch>,
-    Format { codec, bytes, .. }: Format,
+    Format { codec, .. }: Format,
 ) {
     let mut batches = Vec::new();
     while unsent.recv_many(&mut batches, MAX_BATCHES).await > 0 {
         let extensions: Vec<String> =
             batches.iter().flat_map(|batch| &batch.extensions).map(Extension::encode).collect();
         let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
-        let frames = match codec.encode_small(&messages, bytes) {
+        let frames = match codec.encode_small(&messages, FORAGER_FRAME_BYTES) {
             Ok(frames) => frames,
             Err(error) => {
                 tracing::error!(%error, "cannot encode a message for a forager; closing the session");

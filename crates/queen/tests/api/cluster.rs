@@ -131,6 +131,18 @@ impl Cluster {
         self.queens[position] = Some(queen.expect("it starts"));
     }
 
+    /// Restarts a queen with an edited configuration.
+    pub(crate) async fn restart_with(&mut self, id: usize, edit: impl FnOnce(&mut QueenConfig)) {
+        self.stop(id).await;
+        edit(&mut self.configs[id - 1].0);
+        self.start(id).await;
+    }
+
+    /// The replicated settings, as far as a queen has applied them.
+    pub(crate) fn stored_settings(&self, id: usize) -> Option<antfarm_scheduler::Settings> {
+        self.queens[id - 1].as_ref().expect("it runs").read(antfarm_scheduler::State::settings)
+    }
+
     /// Starts another queen, which is to be added; tells its id.
     pub(crate) async fn join(&mut self) -> usize {
         let id = self.queens.len() + 1;

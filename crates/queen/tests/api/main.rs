@@ -19,6 +19,7 @@ mod outages;
 mod power_cut;
 mod reads;
 mod registration;
+mod settings;
 mod storage_failure;
 mod submissions;
 mod tools;

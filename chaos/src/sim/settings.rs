@@ -1,0 +1,60 @@
+//! Draws the replicated settings anew at every start of a queen, as if an operator kept editing the files.
+
+use std::time::Duration;
+
+use antfarm_model::Span;
+use antfarm_queen::{QueenConfig, Size};
+
+use super::plan::{Fault, Plan, Trouble, Who};
+use crate::random::Random;
+
+/// Share of the starts at which a queen has a file that the others probably do not have.
+const STRAY_PERCENT: u64 = 20;
+
+/// `lease.ttl` and `lease.heartbeat` of each revision of the file, in milliseconds.
+const LEASES: [(u64, u64); 3] = [(6_000, 600), (3_000, 300), (4_000, 200)];
+
+/// `limits.entry_bytes` and `limits.frame_bytes` of each revision.
+const LIMITS: [(u64, u64); 3] = [(8 << 20, 16 << 20), (1 << 20, 4 << 20), (128 << 10, 192 << 10)];
+
+/// Which settings vary in a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Varied {
+    Nothing,
+    /// At feature level 1, the operator must keep the lease terms equal.
+    Limits,
+    Everything,
+}
+
+/// Lets the settings vary in a third of the plans. Half of those that vary leases begin with the worst case: the queens
+/// restart with a shorter lease while a forager is stopped.
+pub(super) fn add_to(mut plan: Plan) -> Plan {
+    let mut random = Random::new(plan.seed ^ 0x5e77_1465);
+    if random.percent(33) {
+        plan.settings = if plan.old_queens == 0 { Varied::Everything } else { Varied::Limits };
+    }
+    if plan.settings == Varied::Everything && random.percent(50) {
+        for (at, lasts, trouble) in [(0, 7_000, Trouble::Stop(Who::Forager)), (50, 50, Trouble::Kill(Who::AllQueens))] {
+            let (at, lasts) = (Duration::from_millis(at), Duration::from_millis(lasts));
+            let number = plan.faults.iter().map(|fault| fault.number + 1).max().unwrap_or(0);
+            plan.faults.push(Fault { number, at, lasts, trouble, pick: random.next() });
+        }
+    }
+    plan
+}
+
+impl Varied {
+    /// The configuration for a queen's start number `life`, counted from 1. Each restart brings the next revision.
+    pub(super) fn draw(self, mut config: QueenConfig, life: u32, random: &mut Random) -> QueenConfig {
+        if self == Self::Nothing {
+            return config;
+        }
+        let revision = (life as usize - 1 + usize::from(random.percent(STRAY_PERCENT))) % LEASES.len();
+        let ((entry, frame), (ttl, heartbeat)) = (LIMITS[revision], LEASES[revision]);
+        (config.limits.entry_bytes, config.limits.frame_bytes) = (Size(entry), Size(frame));
+        if self == Self::Everything {
+            (config.lease.ttl, config.lease.heartbeat) = (Span(ttl), Span(heartbeat));
+        }
+        config
+    }
+}

@@ -1,0 +1,89 @@
+//! Replicated settings follow a majority of the configuration files, and a change never cuts a lease short.
+
+use std::time::Duration;
+
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_queen::Size;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::cluster::{Cluster, PATIENCE, read, tick};
+use crate::forager::{Forager, hello};
+
+async fn wait_for_stored_ttl(cluster: &Cluster, secs: u64) {
+    let ttl = || cluster.stored_settings(1).map(|settings| settings.policy.lease_ttl);
+    let stored = async {
+        while ttl() != Some(Span::from_secs(secs)) {
+            tick().await;
+        }
+    };
+    timeout(PATIENCE, stored).await.unwrap_or_else(|_| panic!("the stored lease is {:?}", ttl()));
+}
+
+async fn lease_of_new_forager(cluster: &Cluster, name: &str) -> Duration {
+    let (mut forager, _) = Forager::registered(cluster, hello(name)).await;
+    Duration::from_millis(forager.beat().await.0.lease_ms.expect("a lease"))
+}
+
+async fn make_leader(cluster: &Cluster, id: u64) {
+    cluster.client().transfer(Some(id)).await.expect("leadership moves");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rolling_restart_with_a_shorter_lease_waits_out_the_old_one() {
+    let mut cluster = Cluster::of(3, &[("lease.ttl", "30s")]).await;
+    let ends_at = lease_of_new_forager(&cluster, "f").await;
+    let ends_at = Instant::now() + ends_at;
+    for id in 1..=3 {
+        cluster.restart_with(id, |config| config.lease.ttl = Span::from_secs(4)).await;
+        cluster.submit(&format!("g{id}")).await;
+    }
+    wait_for_stored_ttl(&cluster, 4).await;
+    assert!(lease_of_new_forager(&cluster, "new").await <= Duration::from_secs(4));
+    while !read(&cluster.client(), "/v1/foragers/f").await.expect("registered").text().contains("\"lost\"") {
+        assert!(Instant::now() < ends_at + PATIENCE, "the forager is never lost");
+        sleep(Duration::from_millis(500)).await;
+    }
+    assert!(Instant::now() > ends_at, "lost {:?} before its lease ended", ends_at - Instant::now());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leaders_file_takes_effect_only_with_a_majority() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    cluster.restart_with(1, |config| config.lease.ttl = Span::from_secs(60)).await;
+    make_leader(&cluster, 1).await;
+    sleep(Duration::from_secs(6)).await;
+    assert!(lease_of_new_forager(&cluster, "f").await <= Duration::from_secs(10));
+    let status = read(&cluster.client(), "/v1/cluster").await.expect("a queen responds");
+    assert!(status.text().contains("lease.ttl is 1m instead of 10s"), "{}", status.text());
+
+    cluster.restart_with(2, |config| config.lease.ttl = Span::from_secs(60)).await;
+    wait_for_stored_ttl(&cluster, 60).await;
+    assert!(lease_of_new_forager(&cluster, "g").await > Duration::from_secs(50));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queen_with_lower_limits_in_its_file_applies_those_of_the_cluster() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let lower = |config: &mut antfarm_queen::QueenConfig| {
+        let limits = &mut config.limits;
+        (limits.graph_bytes, limits.result_bytes, limits.nodes) = (Size(1 << 10), Size(1 << 10), 1);
+        (limits.entry_bytes, limits.frame_bytes) = (Size(64 << 10), Size(128 << 10));
+    };
+    cluster.restart_with(1, lower).await;
+    for leader in [1, 2] {
+        make_leader(&cluster, leader).await;
+        let node = format!(r#"{{"tool": "echo", "args": "{}"}}"#, "x".repeat(100_000));
+        let graph = format!(r#"{{"id": "g{leader}", "nodes": {{"a": {node}, "b": {node}}}}}"#);
+        cluster.client_of(&[1]).submit(graph, "application/json").await.expect("within the cluster's limits");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_stores_the_settings_that_are_in_use() {
+    let levels = [FeatureLevel::V1, FeatureLevel::LATEST, FeatureLevel::LATEST];
+    let mut cluster = Cluster::with_levels(&levels, &[("lease.ttl", "30s")]).await;
+    cluster.restart_with(1, |_| {}).await;
+    assert_eq!(cluster.stored_settings(2), None);
+    cluster.client().upgrade().await.expect("all queens support level 2");
+    wait_for_stored_ttl(&cluster, 30).await;
+}

@@ -64,5 +64,9 @@ fn commands_and_records_keep_their_bytes() {
     let snapshot = farm.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
-    expect![[""]].assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
+    expect![[r#"
+        01020001020303010206070807
+        0202000002
+        02020004070800
+        020200050167fb8813015aa7a1dc65626c8a8c358dc30efe0bc836ab6438703ed38de8ad8c71146dee1b0400000000000000010000fc40420f0001fc40420f000000"#]].assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
 }

@@ -226,7 +226,7 @@ fn pointer_indexes() {
         .takes(16 * (GROWTH + 1)) // two brackets can need a table of 32 bytes
         .dense(|elements| many("/1\n[", "0,", "0]", elements))
         .run(index, |_, (pointer, json, index)| {
-            assert_eq!(index.find(&json, &pointer), pointer::find(&json, &pointer))
+            assert_eq!(index.find(&json, &pointer), pointer::find(&json, &pointer));
         });
 }
 

@@ -50,6 +50,7 @@ mod s25_capacity;
 mod s26_deadlines;
 mod s27_events;
 mod s28_a_closer_for_each;
+mod s29_identity;
 #[cfg(test)]
 mod sample;
 #[cfg(test)]
@@ -87,7 +88,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 40] = [
+const CHECKERS: [Checker; 41] = [
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -122,6 +123,7 @@ const CHECKERS: [Checker; 40] = [
     s26_deadlines::check,
     s27_events::check,
     s28_a_closer_for_each::check,
+    s29_identity::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

@@ -24,6 +24,7 @@ mod inside;
 mod life;
 mod logs;
 mod machine;
+mod mistakes;
 mod nemesis;
 mod network;
 pub(crate) mod outages;

@@ -78,6 +78,7 @@ impl Disk {
                 self.log = self.log.split_off(&(upto + 1));
             }
             DiskStep::Snapshot { last } => self.snapshot = self.snapshot.max(last.index),
+            DiskStep::RolledBack => (self.log, self.purged, self.snapshot) = (BTreeMap::new(), 0, 0),
             DiskStep::Refused { .. }
             | DiskStep::Failed { .. }
             | DiskStep::Stalled

@@ -30,6 +30,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                 | DiskStep::Truncated { .. }
                 | DiskStep::Purged { .. }
                 | DiskStep::Snapshot { .. }
+                | DiskStep::RolledBack
                 | DiskStep::Damaged { .. } => {}
             }
         }

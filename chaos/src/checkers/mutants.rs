@@ -116,7 +116,7 @@ proptest! {
 #[test]
 fn every_property_has_a_mutant() {
     let all = all();
-    for property in (1..=28).map(|number| format!("S{number}")).chain((1..=9).map(|number| format!("L{number}"))) {
+    for property in (1..=29).map(|number| format!("S{number}")).chain((1..=9).map(|number| format!("L{number}"))) {
         assert!(all.iter().any(|mutant| mutant.property == property), "nothing is made wrong for {property}");
     }
 }

@@ -33,6 +33,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                 | DiskStep::Truncated { .. }
                 | DiskStep::Purged { .. }
                 | DiskStep::Snapshot { .. }
+                | DiskStep::RolledBack
                 | DiskStep::Stalled
                 | DiskStep::Resumed => {}
             }

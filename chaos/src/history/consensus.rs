@@ -58,6 +58,8 @@ pub(crate) enum DiskStep {
     Resumed,
     /// Somebody damaged a file between two lives.
     Damaged { file: String, how: String },
+    /// An old copy with the same vote replaced the log and the snapshots.
+    RolledBack,
 }
 
 /// What a queen tells somebody who relies on it, written down when it leaves her.

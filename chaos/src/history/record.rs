@@ -111,6 +111,8 @@ pub(crate) enum What {
     Queue { process: String, queue: String, length: u64, limit: u64 },
     /// Somebody without a right sent something to a process, and what came of it.
     Hostile { to: String, sent: String, end: HostileEnd },
+    /// A leader reported that this queen lost acknowledged entries.
+    Regressed { queen: u16 },
 }
 
 /// What a run was to be.
@@ -331,4 +333,12 @@ pub(crate) enum Goal {
     SlowFailover,
     /// On slow links and disks, a queen has caught up, counted from its return.
     SlowCatchUp,
+    /// A follower that started from an old copy has caught up, and the leader has reported it.
+    LogRepaired,
+    /// A cluster of the same name has been kept apart.
+    ForeignRefused,
+    /// Cluster time agrees with a majority of the queens' clocks.
+    ClusterTime,
+    /// The resubmission of a removed graph returns its final state.
+    Resubmission,
 }

@@ -114,6 +114,11 @@ impl SimulatedDisk {
         Self { files, unsynced, health, sink, diary, machine: machine.to_owned() }
     }
 
+    /// The files, without faults and without records in the diary.
+    pub(super) fn files(&self) -> &MemoryDisk {
+        &self.files
+    }
+
     /// Cuts the power: what was not synced is lost.
     pub(super) fn cut_power(&self) {
         self.files.crash();

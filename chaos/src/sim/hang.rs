@@ -48,7 +48,7 @@ pub(super) async fn hang(field: &Field, pen: &mut Pen) {
 }
 
 /// Who leads, as soon as all queens have applied what she has.
-async fn leader_among_equals(field: &Field) -> Option<Arc<Machine>> {
+pub(super) async fn leader_among_equals(field: &Field) -> Option<Arc<Machine>> {
     let until = Instant::now() + EVEN_WITHIN;
     while Instant::now() < until {
         let leader = field.queens().iter().find(|queen| queen.leads());

@@ -36,6 +36,9 @@ const CONFIRMED: &str = "result confirmed";
 /// A leader says so when she puts it on its way.
 const SENT: &str = "sending assignment";
 
+/// How a leader's report of a regressed log begins.
+const REGRESSED: &str = "follower lost acknowledged entries";
+
 /// Foragers say so.
 const BEGINS: &str = "an attempt begins";
 const ENDED: &str = "an attempt has ended";
@@ -126,6 +129,9 @@ impl Said {
             CONFIRMED => step(AttemptStep::Confirmed),
             ENDED => step(AttemptStep::Ends),
             FORGOTTEN => step(AttemptStep::Forgotten),
+            message if message.starts_with(REGRESSED) => {
+                Some(What::Regressed { queen: u16::try_from(number("member")?).ok()? })
+            }
             _ => None,
         }
     }

@@ -1,5 +1,7 @@
 //! One machine with one daemon on it: started, killed, held up, and what is left of it in between.
 
+mod data_copy;
+
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

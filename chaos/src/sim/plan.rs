@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::mistakes::Mistake;
 use super::settings::{self, Varied};
 use super::slow::Conditions;
 use crate::history::FaultKind;
@@ -53,6 +54,7 @@ pub(super) struct Plan {
     pub(super) settings: Varied,
     /// The scheduler's work budget during the faults, if it is not the default.
     pub(super) work_budget: Option<u32>,
+    pub(super) mistake: Mistake,
 }
 
 /// Something goes wrong.
@@ -233,6 +235,7 @@ impl Plan {
             hangs: random.percent(HANG_PERCENT),
             work_budget: (seed % 3 == 2).then(|| 1 << (seed % 8)),
             settings: Varied::Nothing,
+            mistake: Mistake::of(seed),
             old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
         }
     }
@@ -279,6 +282,10 @@ fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, Trouble)],
             break;
         }
         place -= weight;
+    }
+    // Cluster time follows a majority of clocks, and leases must not.
+    if trouble == Trouble::ClockJump(Who::Follower) && number.is_multiple_of(2) {
+        trouble = Trouble::ClockJump(Who::Majority);
     }
     // At once, for a moment, or longer than a lease.
     let lasts = match random.below(10) {

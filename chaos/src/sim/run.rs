@@ -20,7 +20,7 @@ use super::machine::{Exit, Machine};
 use super::network::{Counts, Fabric, Host};
 use super::plan::{CALM, Minority, Plan};
 use super::world::{MODEL_SLOTS, SLOTS, build};
-use super::{budget, client, closing, hang, inside, nemesis, upgrade, watch};
+use super::{budget, client, closing, hang, inside, mistakes, nemesis, upgrade, watch};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
 use crate::work::PROGRAMS;
@@ -111,6 +111,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     if let Some(slow) = plan.slow {
         slow.exercise(field, &mut pen).await;
     }
+    mistakes::make_under_load(field, plan, &mut pen).await;
     budget::lower(field, plan);
     nemesis::torment(field, &plan.faults).await;
     if field.newcomers().iter().any(|newcomer| newcomer.lives() > 0) {
@@ -137,6 +138,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     scan(field, &mut pen).await?;
     operator.finish(field).await?;
     field.enter(Phase::Closing, &mut pen);
+    mistakes::make_at_rest(field, plan, &mut pen).await;
     warden.abort();
     looker.abort();
     Ok(())

@@ -14,6 +14,7 @@ use super::engine::Pace;
 use super::field::{Field, Ground, HTTP_PORT, RAFT_PORT, http};
 use super::life::Life;
 use super::machine::{Daemon, Exit, Machine, Place};
+use super::mistakes::{FOREIGN_HOST, Mistake};
 use super::network::{Fabric, Host, net};
 use super::plan::Plan;
 use super::sink::Sink;
@@ -68,10 +69,10 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
     }
     for number in 1..=plan.foragers {
         let name = format!("forager-{number}");
-        let config = Daemon::Forager(Box::new(forager(&name, plan.queens)));
+        let config = Daemon::Forager(Box::new(forager(&name, plan)));
         machine(name, Host(FORAGER_HOSTS + number), config);
     }
-    let config = Daemon::Forager(Box::new(forager("forager-1", plan.queens)));
+    let config = Daemon::Forager(Box::new(forager("forager-1", plan)));
     machine("impostor".to_owned(), Host(FORAGER_HOSTS), config);
     for id in plan.queens + 1..=plan.queens + NEWCOMERS {
         machine(format!("queen-{id}"), Host(id), Daemon::Queen(Box::new(queen(id, plan)), plan.settings));
@@ -116,8 +117,12 @@ fn queen(id: u16, plan: &Plan) -> QueenConfig {
     QueenConfig::parse(&text, &[]).expect("it is valid")
 }
 
-fn forager(name: &str, queens: u16) -> ForagerConfig {
-    let queens = (1..=queens).map(|id| Host(id).address(HTTP_PORT).parse::<QueenAddress>().expect("an address"));
+fn forager(name: &str, plan: &Plan) -> ForagerConfig {
+    // Without a unique id, a forager cannot tell clusters of one name apart.
+    let foreign = (plan.mistake == Mistake::ForeignCluster && plan.old_queens == 0).then_some(FOREIGN_HOST.0);
+    let queens = (1..=plan.queens)
+        .chain(foreign)
+        .map(|id| Host(id).address(HTTP_PORT).parse::<QueenAddress>().expect("an address"));
     let mut config = ForagerConfig::new(Name::new(name).expect("a name"), queens.collect(), "/forager");
     config.slots = SLOTS;
     config.class_slots.insert(antfarm_model::CostClass::Model, MODEL_SLOTS);

@@ -153,6 +153,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }
         true
     }),
+    mutant("S29", "an intact log is reported as regressed", |history, _| {
+        history.push(What::Regressed { queen: 1 });
+        true
+    }),
     mutant("S28", "nothing will ever close an open attempt", |history, random| {
         history.change(random, |what| match what {
             What::Open { attempts, .. } if !attempts.is_empty() => {

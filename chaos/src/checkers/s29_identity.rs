@@ -1,0 +1,56 @@
+//! S29: mistakes about identity and time are refused or repaired, and only a rolled-back log is reported as regressed.
+
+use std::collections::BTreeSet;
+
+use super::Violation;
+use crate::history::{DiskStep, Evidence, Goal, What};
+
+const PROPERTY: &str = "S29 identity and time";
+
+const GOALS: [Goal; 4] = [Goal::LogRepaired, Goal::ForeignRefused, Goal::ClusterTime, Goal::Resubmission];
+
+/// Allows for an election and a snapshot transfer on slow links.
+const WITHIN_MS: u64 = 15_000;
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let mut rolled_back = BTreeSet::new();
+    for record in &evidence.records {
+        if let What::Disk { queen, step: DiskStep::RolledBack, .. } = &record.what {
+            rolled_back.insert(queen);
+        } else if let What::Regressed { queen } = &record.what
+            && !rolled_back.contains(queen)
+        {
+            return Err(Violation::new(
+                PROPERTY,
+                format!("queen-{queen} is reported as regressed but was not rolled back"),
+            ));
+        } else if let What::Reached { goal, after_ms, last_look } = &record.what
+            && GOALS.contains(goal)
+            && after_ms.is_none_or(|after_ms| after_ms > WITHIN_MS)
+        {
+            return Err(Violation::new(PROPERTY, format!("{goal:?} was not reached in {WITHIN_MS} ms: {last_look}")));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checkers::sample::{finds, with};
+
+    #[test]
+    fn a_false_report_of_a_regression_is_found() {
+        finds("S29", &with(|sample| sample.add("logs", What::Regressed { queen: 2 })));
+    }
+
+    #[test]
+    fn a_missed_goal_is_found() {
+        for goal in GOALS {
+            finds(
+                "S29",
+                &with(|sample| sample.add("nemesis", What::Reached { goal, after_ms: None, last_look: String::new() })),
+            );
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Another cluster of the same name appears. Its queen is added, and foragers may have its address.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_client::ClientError;
+use antfarm_model::FeatureLevel;
+use antfarm_queen::{Queen, QueenConfig, QueenHandle};
+use antfarm_storage::{MemoryDisk, MemoryEngine};
+use anyhow::ensure;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use crate::history::Goal;
+use crate::random::Random;
+use crate::sim::chronicle::Pen;
+use crate::sim::clock::{Clocks, env};
+use crate::sim::closing::goal;
+use crate::sim::field::{Field, PATIENCE, RAFT_PORT, http};
+use crate::sim::life::{Life, Runtime};
+use crate::sim::network::{Fabric, Host, net};
+use crate::sim::plan::Plan;
+
+/// Its number is also the foreign queen's member id.
+pub(in crate::sim) const HOST: Host = Host(99);
+
+/// Long enough for queens and foragers to dial the foreign queen again.
+const EXPOSURE: Duration = Duration::from_secs(3);
+
+pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
+    let mut random = Random::new(plan.seed);
+    let level = if random.percent(50) { FeatureLevel::V1 } else { FeatureLevel::LATEST };
+    let life = Life::new("foreign", 1, random);
+    let foreign = start(field, &life, level).await;
+    let (id, client) = (u64::from(HOST.0), field.client(&field.queen_ids(), 4 * PATIENCE));
+    let add = async || client.add_member(id, &http(HOST.0), &HOST.address(RAFT_PORT)).await.map(drop);
+    goal(pen, Goal::ForeignRefused, async || {
+        ensure!(foreign.status().applied_index.0 > 0, "the foreign cluster has not started");
+        let added = add().await;
+        ensure!(matches!(&added, Err(ClientError::Refused(it)) if it.detail.contains("foreign log")), "{added:?}");
+        Ok(())
+    })
+    .await;
+
+    // An unreachable queen can be added, so the handshake must refuse it later.
+    let term = foreign.status().term;
+    let links =
+        |act: fn(&Fabric, Host, Host)| field.queens().iter().for_each(|queen| act(&field.fabric, queen.host, HOST));
+    links(Fabric::cut);
+    goal(pen, Goal::ForeignRefused, async || Ok(add().await?)).await;
+    links(Fabric::heal);
+    sleep(EXPOSURE).await;
+    goal(pen, Goal::ForeignRefused, async || {
+        client.remove_member(id, true).await?;
+        let status = foreign.status();
+        ensure!(foreign.leads() && status.term == term && status.members.len() == 1, "it was disturbed: {status:?}");
+        ensure!(foreign.read(|state| state.foragers().count()) == 0, "a forager registered with the foreign cluster");
+        Ok(())
+    })
+    .await;
+    life.end();
+}
+
+async fn start(field: &Field, life: &Life, level: FeatureLevel) -> QueenHandle {
+    let addresses = [
+        format!("id = {}", HOST.0),
+        format!("http = {:?}", http(HOST.0)),
+        format!("raft = {:?}", HOST.address(RAFT_PORT)),
+    ];
+    let text = format!(
+        "{}\ninitial_members = [{{ {} }}]\ncluster_id = \"chaos\"\ninsecure = true\ndata_dir = \"/queen\"\n",
+        addresses.join("\n"),
+        addresses.join(", ")
+    );
+    let config = QueenConfig::parse(&text, &[]).expect("it is valid");
+    let (env, net) = (env(life, &Clocks::new(field.time, 0)), net(&field.fabric, HOST));
+    let (started, handle) = oneshot::channel();
+    life.spawn(Box::pin(async move {
+        let (engine, disk) = (Arc::new(MemoryEngine::new()), Arc::new(MemoryDisk::new()));
+        let queen = Queen::start_with_max_level::<Runtime>(env.clone(), env, engine, disk, net, config, level).await;
+        let _ = started.send(queen); // the run may be over
+    }));
+    handle.await.expect("nothing ends its life").expect("its disk does not fail")
+}

@@ -1,0 +1,35 @@
+//! A graph is submitted again after its removal and a change of leader.
+
+use antfarm_client::ClientError;
+use antfarm_client::views::GraphView;
+use anyhow::ensure;
+
+use crate::history::{Call, Goal};
+use crate::random::Random;
+use crate::sim::chronicle::Pen;
+use crate::sim::closing::goal;
+use crate::sim::field::{Field, PATIENCE, ask_for};
+use crate::sim::plan::Plan;
+
+pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
+    let mut graphs = field.known().graphs.clone();
+    graphs.retain(|graph| field.known().acknowledged.contains(&graph.id));
+    let Some(graph) = Random::new(plan.seed).pick(graphs.len()).map(|position| &graphs[position]) else { return };
+    let client = field.client(&field.queen_ids(), 4 * PATIENCE);
+    let mut before = None;
+    goal(pen, Goal::Resubmission, async || {
+        if before.is_none() {
+            let view = client.graph(&graph.id).await?;
+            before = Some(GraphView { troubles: Vec::new(), ..view });
+            client.delete_graph(&graph.id).await?;
+            client.transfer(None).await?;
+        }
+        let again: GraphView = client.ask(&ask_for(&Call::Submit { graph: graph.clone() })).await?.json()?;
+        let again = Some(GraphView { warnings: Vec::new(), ..again });
+        ensure!(again == before, "{before:?} became {again:?}");
+        let other = client.ask(&ask_for(&Call::Conflict { graph: graph.id.clone() })).await;
+        ensure!(matches!(other, Err(ClientError::Refused(it)) if it.status == 409), "another graph is not a conflict");
+        Ok(())
+    })
+    .await;
+}

@@ -224,7 +224,10 @@ impl Replica {
     /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its repair.
     pub fn log_regressions(&self) -> Vec<LogRegression> {
         let context = self.core.context();
-        context.regressions.recent().into_iter().filter(|found| !context.removed.contains(found.member)).collect()
+        // The next leader completes a repair, and this replica would never learn of it.
+        let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
+        let is_current = |found: &LogRegression| (leads || found.repaired) && !context.removed.contains(found.member);
+        context.regressions.recent().into_iter().filter(is_current).collect()
     }
 
     /// Checks that the queen at a Raft address does not belong to another cluster. An unreachable queen passes: the

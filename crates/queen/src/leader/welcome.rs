@@ -23,7 +23,12 @@ pub(super) fn from_follower(shared: &Shared) -> Welcome {
 }
 
 fn base(shared: &Shared) -> Welcome {
-    let members = shared.replica.status().members;
+    let mut members = shared.replica.status().members;
+    // A learner may belong to another cluster, and without a unique id a forager could not tell. If it is promoted and
+    // elected, the welcome that announces the new leader lists it.
+    if shared.replica.cluster_uid().borrow().is_none() {
+        members.retain(|_, status| status.voter);
+    }
     let members =
         members.iter().map(|(id, status)| MemberAddress { id: *id, http: Arc::from(status.member.http.as_str()) });
     Welcome {

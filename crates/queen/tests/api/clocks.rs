@@ -42,6 +42,11 @@ impl Clocks {
         self.passed.fetch_add(milliseconds, Ordering::SeqCst);
     }
 
+    /// Clocks that share only the wall clock with these.
+    pub(crate) fn without_stalls(&self) -> Self {
+        Self { passed: Arc::default(), slept: Arc::default(), ..self.clone() }
+    }
+
     pub(crate) fn set_wall_error(&self, milliseconds: u64) {
         self.wall_error.store(milliseconds, Ordering::SeqCst);
     }

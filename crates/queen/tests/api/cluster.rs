@@ -56,7 +56,8 @@ impl Cluster {
     pub(crate) async fn with_levels(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
         let number = levels.len();
         let network = MemoryNetwork::default();
-        let (env, clocks) = (Env::new(Clocks::new()), Clocks::new());
+        let clocks = Clocks::new();
+        let env = Env::new(clocks.without_stalls());
         let overrides: Vec<(String, String)> =
             overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let config = |id| QueenConfig::parse_with_options(&text(id, number), &overrides).expect("it is valid");

@@ -100,19 +100,20 @@ impl LineageV2 {
             return false;
         }
         let theirs: BTreeMap<MemberId, Option<u64>> = other.disks.iter().copied().collect();
-        let (mut share_third_member, mut disks_differ) = (false, false);
+        let (mut share_third_member, mut disks_differ, mut known_ends) = (false, false, 0);
         for (member, ours) in &self.disks {
             let Some(theirs) = theirs.get(member) else { continue };
             match ours.zip(*theirs) {
+                Some((ours, theirs)) if ours == theirs && ends.contains(member) => known_ends += 1,
                 Some((ours, theirs)) if ours == theirs => return false,
                 Some(_) => disks_differ = true,
                 None => {}
             }
             share_third_member |= !ends.contains(member);
         }
-        // Adding a queen is enough to list it, so the two ends prove nothing. If they had never met within one cluster,
-        // a third member would have passed the log between them.
-        disks_differ || !share_third_member
+        // Within one cluster, the ends have accepted each other or a third member has passed the log between them. One
+        // end's record is not enough: 0.1.0 records the disk of every queen that dials it.
+        known_ends < ends.len() && (disks_differ || !share_third_member)
     }
 }
 
@@ -136,6 +137,7 @@ mod tests {
             ("one common disk", lineage(0, &[(1, 91), (2, 12), (4, 14)]), false),
             ("common members that only one side met", lineage(0, &[(1, 0), (3, 13), (4, 14)]), false),
             ("the same member ids on other disks", lineage(0, &[(1, 91), (2, 92), (4, 94)]), true),
+            ("a disk that only they recorded", lineage(0, &[(1, 11), (4, 94)]), true),
             ("a cluster of its own", lineage(0, &[(4, 94)]), true),
             ("other members", lineage(0, &[(4, 94), (5, 95), (6, 96)]), true),
         ] {

@@ -34,7 +34,16 @@ pub(crate) const EFFECTS: [&str; 3] = ["guarded", "pure", "irrevocable"];
 
 /// A cluster of which each forager has the three tools.
 pub(crate) fn with_hidden(spec: ClusterSpec) -> Cluster {
-    let cluster = EFFECTS.iter().fold(spec, |spec, name| spec.script(name, SCRIPT)).start();
+    with_script(spec, SCRIPT)
+}
+
+/// The same for a 0.1.0 keeper, which cannot kill a process whose name is not UTF-8.
+pub(crate) fn with_hidden_ascii(spec: ClusterSpec) -> Cluster {
+    with_script(spec, &SCRIPT.replace(r"\320", ""))
+}
+
+fn with_script(spec: ClusterSpec, script: &str) -> Cluster {
+    let cluster = EFFECTS.iter().fold(spec, |spec, name| spec.script(name, script)).start();
     for name in EFFECTS {
         let manifest = json!({"cost_class": "io", "effects": name, "retries": 2, "backoff": {"initial": "10ms"}});
         cluster.put_tool(name, &manifest.to_string());

@@ -9,7 +9,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, SOON, append, single};
-use crate::hidden::{all_run, go, processes, starts, submit, with_hidden};
+use crate::hidden::{all_run, go, processes, starts, submit, with_hidden_ascii};
 
 /// The load stops by itself after this many graphs.
 const MAX_WRITES: usize = 20_000;
@@ -74,7 +74,8 @@ fn released() -> PathBuf {
 fn upgrade_under_load(engine: &str) {
     let old = released();
     let storage = format!("[storage]\nengine = \"{engine}\"\nsnapshot_floor = \"1KiB\"\nentries_kept = 16\n");
-    let cluster = with_hidden(Cluster::spec().binary(&old).foragers(2).default_timeouts().queen_settings(&storage));
+    let cluster =
+        with_hidden_ascii(Cluster::spec().binary(&old).foragers(2).default_timeouts().queen_settings(&storage));
     submit(&cluster, "guarded");
     let program = processes(&cluster, "guarded");
     let test = Upgrade { cluster: &cluster, old: &old, acknowledged: AtomicUsize::new(0) };

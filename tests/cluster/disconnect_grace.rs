@@ -54,3 +54,15 @@ fn check(awake: Guard) {
     assert!(submitted_at.elapsed() > 2 * LEASE, "{awake:?} ignored the grace");
     others().filter(|pid| antfarm_testkit::is_alive(*pid)).for_each(resume);
 }
+
+#[test]
+fn only_clients_that_can_read_the_grace_receive_it() {
+    let cluster = Cluster::spec().foragers(0).start();
+    cluster.put_tool("long", r#"{"cost_class": "io", "disconnect_grace": "5m"}"#);
+    assert!(cluster.antfarm(&["--json", "tool", "show", "long"]).stdout.contains("disconnect_grace"));
+    // Like the 0.1.0 client, testkit does not identify itself.
+    for path in ["/v1/tools", "/v1/tools/long"] {
+        let tools = wait_until("the tools", SOON, || cluster.get(path)?.ok()).to_string();
+        assert!(tools.contains("\"long\"") && !tools.contains("disconnect_grace"), "{tools}");
+    }
+}

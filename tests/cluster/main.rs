@@ -50,6 +50,7 @@ mod pause;
 mod program;
 mod queen_replaced;
 mod queens_killed;
+mod settings;
 mod status;
 mod submit;
 mod swarm;

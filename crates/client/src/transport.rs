@@ -150,6 +150,7 @@ impl Transport {
 
     fn request(&self, server: &str, ask: &Ask) -> Result<Request<Full<Bytes>>, NoAnswer> {
         let mut request = Request::builder().method(ask.method.clone()).uri(&ask.path).header(header::HOST, server);
+        request = request.header(header::USER_AGENT, concat!("antfarm/", env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.token {
             request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
         }

@@ -63,7 +63,7 @@ impl Feed {
     }
 
     pub(crate) fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
-        f(&self.state.read())
+        self.state.with(f)
     }
 
     /// Applies an entry, with what was read for it, and tells everybody. What it discarded is for the caller to free.

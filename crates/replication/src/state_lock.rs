@@ -2,6 +2,7 @@
 //!
 //! During a long `apply`, a few API requests would otherwise block every worker thread, and with them lease renewal.
 
+use std::cell::Cell;
 use std::sync::{Condvar, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -9,6 +10,11 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// How long a reader blocks its worker before it moves the worker's tasks to another thread. Most entries take far less.
 const BRIEF_WAIT: Duration = Duration::from_millis(5);
+
+thread_local! {
+    /// The address of the lock that this thread is reading, or zero.
+    static READING: Cell<usize> = const { Cell::new(0) };
+}
 
 pub(crate) struct StateLock<T> {
     value: RwLock<T>,
@@ -22,7 +28,17 @@ impl<T> StateLock<T> {
         Self { value: RwLock::new(value), waiting: Mutex::new(0), released: Condvar::new() }
     }
 
-    pub(crate) fn read(&self) -> RwLockReadGuard<'_, T> {
+    /// Runs `f` under the read lock. `f` must not read again: that deadlocks whenever a writer arrives in between.
+    pub(crate) fn with<R>(&self, f: impl FnOnce(&T) -> R) -> R {
+        let address = std::ptr::from_ref(self).addr();
+        let outer = READING.replace(address);
+        debug_assert_ne!(outer, address, "nested read of the state");
+        let result = f(&self.read());
+        READING.set(outer);
+        result
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, T> {
         self.value.try_read().ok().or_else(|| self.wait_briefly()).unwrap_or_else(|| {
             let wait = || self.value.read().unwrap_or_else(PoisonError::into_inner);
             let has_workers =

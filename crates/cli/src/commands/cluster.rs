@@ -153,7 +153,7 @@ fn summary(status: &ClusterStatus) -> String {
     let (ready, leader) = (&cluster.ready, cluster.leader);
     table::fields(&[
         ("cluster", cluster.cluster_id.clone()),
-        ("unique id", status.cluster_uid.clone().unwrap_or_else(|| "-".to_owned())),
+        ("uid", status.cluster_uid.clone().unwrap_or_else(|| "-".to_owned())),
         (
             "leader",
             leader.map_or_else(|| "nobody".to_owned(), |leader| format!("queen {leader}, in term {}", cluster.term)),

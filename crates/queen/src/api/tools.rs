@@ -7,7 +7,7 @@ use antfarm_model::{Fault, Manifest};
 use antfarm_scheduler::{Command, LeaseCommand, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode, header};
 use bytes::Bytes;
 use serde_json::{Map, Value};
 
@@ -20,6 +20,7 @@ use super::problem::Problem;
 pub(super) async fn list(
     State(api): State<Api>,
     Asked(page): Asked<Page>,
+    headers: HeaderMap,
 ) -> Result<Json<ToolDefinitionPage>, Problem> {
     let limit = page_limit(&page)?;
     if page.state.is_some() {
@@ -30,7 +31,7 @@ pub(super) async fn list(
         let mut manifests = state.manifests().filter(later);
         let shown: Vec<&Manifest> = manifests.by_ref().take(limit).collect();
         let next = manifests.next().and(shown.last()).map(|last| last.name.to_string());
-        (shown.into_iter().map(|manifest| definition(state, manifest)).collect(), next)
+        (shown.into_iter().map(|manifest| definition(state, manifest, &headers)).collect(), next)
     });
     Ok(Json(ToolDefinitionPage { tools, next }))
 }
@@ -39,8 +40,10 @@ pub(super) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
     _: Asked<NoQuery>,
+    headers: HeaderMap,
 ) -> Result<Json<ToolDefinition>, Problem> {
-    let manifest = api.shared.replica.read(|state| state.manifest(&name).map(|manifest| definition(state, manifest)));
+    let manifest =
+        api.shared.replica.read(|state| state.manifest(&name).map(|manifest| definition(state, manifest, &headers)));
     manifest.map(Json).ok_or_else(|| {
         Problem::not_found(format!(
             "there is no tool {name:?} with a manifest: `antfarm tool list` shows those that are there"
@@ -79,8 +82,11 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn definition(state: &Scheduler, manifest: &Manifest) -> ToolDefinition {
-    ToolDefinition::new(manifest, state.tool_grace(manifest.name.as_str()))
+/// The 0.1.0 client rejects manifest fields that it does not know. Unlike general HTTP clients, it sends none of these headers.
+fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
+    let takes_new_fields =
+        [header::USER_AGENT, header::ACCEPT, header::ACCEPT_ENCODING].iter().any(|name| headers.contains_key(name));
+    ToolDefinition::new(manifest, state.tool_grace(manifest.name.as_str()).filter(|_| takes_new_fields))
 }
 
 pub(super) fn manifest(name: &str, mut body: Map<String, Value>) -> Result<Manifest, Problem> {

@@ -240,7 +240,7 @@ fn nothing_is_tried_again_before_the_end_of_a_cancelled_run_is_known() {
     farm.end(forager, attempt, cancelled()).expect("open");
     farm.pass(Span::from_secs(1));
     farm.hear_all();
-    assert_eq!(farm.work(), ["g/a to f"]);
+    assert_eq!(farm.work(), ["g/a to other"]);
 }
 
 #[test]

@@ -79,6 +79,9 @@ pub(crate) struct SimArguments {
     /// Run every seed on slow links and disks, not only every twentieth.
     #[arg(long)]
     slow: bool,
+    /// Print each violation and continue, instead of stopping at the first.
+    #[arg(long)]
+    keep_going: bool,
     /// Where the trace of the first seed is written.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
@@ -93,7 +96,9 @@ pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
         return look_at(arguments);
     }
     let threads = arguments.threads.or_else(|| std::thread::available_parallelism().ok().map(usize::from)).unwrap_or(1);
-    many(&Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds), arguments.slow), threads)
+    let mut seeds = Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds), arguments.slow);
+    seeds.keep_going = arguments.keep_going;
+    many(&seeds, threads)
 }
 
 /// Runs the seeds of the quick tier.
@@ -120,11 +125,25 @@ pub(crate) fn history(seed: u64) -> Evidence {
     run::run(&Plan::of(seed)).expect("it runs").evidence
 }
 
+/// The history of a run in which a follower is down for so long that it needs a snapshot.
+#[cfg(test)]
+pub(crate) fn history_with_snapshot() -> Evidence {
+    use std::time::Duration;
+
+    use plan::{Fault, Trouble, Who};
+    let (lasts, trouble) = (Duration::from_secs(6), Trouble::Kill(Who::Follower));
+    let faults = vec![Fault { number: 0, at: Duration::ZERO, lasts, trouble, pick: 0 }];
+    let plan =
+        Plan { faults, pause_ms: 150, snapshot_floor: 1 << 10, entries_kept: 16, ..Plan::with_fixed_settings(5) };
+    run::run(&plan).expect("it runs").evidence
+}
+
 /// Runs many seeds, and says what they contained; the first violation ends it.
 fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(|| seeds.work()))));
     let (report, took, violated) = seeds.end();
     if let Some(violated) = violated {
+        ensure!(!seeds.keep_going, "only {} seeds were clean", report.seeds);
         eprintln!("seed {} violates something; looking for fewer faults that do", violated.plan.seed);
         return Err(say(shrink(violated))?);
     }

@@ -17,6 +17,7 @@ pub(super) struct Seeds {
     next: AtomicU64,
     end: u64,
     pub(super) all_slow: bool,
+    pub(super) keep_going: bool,
     began: Instant,
     done: Mutex<Done>,
 }
@@ -32,7 +33,7 @@ impl Seeds {
         let began = Instant::now();
         let done = Done { report: Report::default(), violated: None, said: began };
         let (end, next) = (seeds.end, AtomicU64::new(seeds.start));
-        Self { next, end, all_slow, began, done: Mutex::new(done) }
+        Self { next, end, all_slow, keep_going: false, began, done: Mutex::new(done) }
     }
 
     /// Runs one seed after the other, until there is none left or something is violated.
@@ -47,7 +48,11 @@ impl Seeds {
             match verdict {
                 Verdict::Sound(report) => done.report.add(&report),
                 Verdict::Violated(violated) => {
-                    self.next.store(self.end, Ordering::Relaxed);
+                    if self.keep_going {
+                        eprintln!("seed {seed}: {}", violated.what.join("; "));
+                    } else {
+                        self.next.store(self.end, Ordering::Relaxed);
+                    }
                     let is_first = done.violated.as_ref().is_none_or(|other| violated.plan.seed < other.plan.seed);
                     if is_first {
                         done.violated = Some(*violated);

@@ -7,8 +7,8 @@ use crate::history::Record;
 use crate::random::Random;
 use crate::sim;
 
-/// Whose histories are made wrong; in the last one a queen is given a snapshot, which is rare.
-const SEEDS: [u64; 5] = [1, 2, 3, 4, 300_173];
+/// The seeds whose histories are mutated.
+const SEEDS: [u64; 4] = [1, 2, 3, 4];
 
 /// Not every change is wrong where much happens at once; of so many, one must be found.
 /// Large, because histories change with the code and some mutants rarely apply. The search stops at the first hit.
@@ -64,11 +64,9 @@ const NOT_FOUND: &[(&str, &str)] = &[
 
 #[test]
 fn whatever_is_made_wrong_in_simulated_histories_is_found() {
-    let simulated = |seed| {
-        let evidence = sim::history(seed);
-        History { records: evidence.records, ledger: evidence.ledger }
-    };
-    let histories = SEEDS.map(simulated);
+    let runs = SEEDS.map(sim::history).into_iter().chain([sim::history_with_snapshot()]);
+    let histories: Vec<_> =
+        runs.map(|evidence| History { records: evidence.records, ledger: evidence.ledger }).collect();
     for history in &histories {
         assert_eq!(check_evidence(&history.clone().evidence()).first().map(ToString::to_string), None);
     }

@@ -20,8 +20,13 @@ pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
     goal(pen, Goal::Resubmission, async || {
         if before.is_none() {
             let view = client.graph(&graph.id).await?;
-            before = Some(GraphView { troubles: Vec::new(), ..view });
-            client.delete_graph(&graph.id).await?;
+            // A cancelled graph that awaits a decision cannot be deleted, so it keeps its troubles.
+            if view.finished_at.is_some() {
+                before = Some(GraphView { troubles: Vec::new(), ..view });
+                client.delete_graph(&graph.id).await?;
+            } else {
+                before = Some(view);
+            }
             client.transfer(None).await?;
         }
         let again: GraphView = client.ask(&ask_for(&Call::Submit { graph: graph.clone() })).await?.json()?;

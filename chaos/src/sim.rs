@@ -131,10 +131,10 @@ pub(crate) fn history_with_snapshot() -> Evidence {
     use std::time::Duration;
 
     use plan::{Fault, Trouble, Who};
-    let (lasts, trouble) = (Duration::from_secs(20), Trouble::Kill(Who::Follower));
+    let (lasts, trouble) = (Duration::from_secs(18), Trouble::Kill(Who::Follower));
     let faults = vec![Fault { number: 0, at: Duration::ZERO, lasts, trouble, pick: 0 }];
     let plan =
-        Plan { faults, pause_ms: 150, snapshot_floor: 1 << 10, entries_kept: 16, ..Plan::with_fixed_settings(5) };
+        Plan { faults, pause_ms: 150, snapshot_floor: 36 << 10, entries_kept: 16, ..Plan::with_fixed_settings(5) };
     run::run(&plan).expect("it runs").evidence
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::mistakes::Mistake;
 use super::settings::{self, Varied};
-use super::slow::Conditions;
+use super::slow::{Conditions, ENTRIES_KEPT};
 use crate::history::FaultKind;
 use crate::random::Random;
 
@@ -243,7 +243,7 @@ impl Plan {
     /// The seed's cluster on slow links and disks. It keeps few entries, so that a follower soon needs a snapshot.
     pub(super) fn slow(seed: u64) -> Self {
         let slow = Some(Conditions::draw(&mut Random::new(seed ^ 0x5eed_510e)));
-        Self { slow, faults: Vec::new(), hangs: false, entries_kept: 16, ..Self::with_fixed_settings(seed) }
+        Self { slow, faults: Vec::new(), hangs: false, entries_kept: ENTRIES_KEPT, ..Self::with_fixed_settings(seed) }
     }
 
     /// The plan that `chaos sim` runs for a seed.

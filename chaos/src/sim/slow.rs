@@ -27,6 +27,9 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the cluster runs undisturbed at first.
 const STEADY: Duration = Duration::from_secs(6);
 
+/// Few, so that an absent follower soon needs a snapshot.
+pub(super) const ENTRIES_KEPT: u64 = 16;
+
 /// The large graph needs three log entries.
 const LARGE_NODES: usize = 24;
 const LARGE_NODE_BYTES: usize = 50_000;
@@ -103,13 +106,17 @@ impl Conditions {
 
         let absent = &field.queens()[usize::from(others[1]) - 1];
         absent.kill();
+        let left_at = status(first)?.last_index;
+        // The snapshot that the large graph triggers must lie beyond the entries that are kept for followers.
+        while status(first)?.applied_index.0 <= left_at.0 + ENTRIES_KEPT {
+            submit(field, pen, &[first.host.0], &format!("slow-after-{}", status(first)?.applied_index)).await?;
+        }
         submit_large(field, pen, first.host, Host(others[0])).await?;
         is_stable("a large submission")?;
         no_false_alarm(first, Some(others[1].into()))?;
         // Once the leader has purged the entries, the absent follower needs a snapshot with the large graph.
-        let submitted = status(first)?.applied_index;
         let until = Instant::now() + 2 * STEADY;
-        while status(first)?.purged_index < submitted && Instant::now() < until {
+        while status(first)?.purged_index <= left_at && Instant::now() < until {
             sleep(Duration::from_millis(100)).await;
         }
         absent.start();

@@ -1,5 +1,6 @@
 //! The log engine on sled 0.34, made durable by a sync of our own.
 
+mod anchor;
 mod batches;
 mod records;
 mod recovery;

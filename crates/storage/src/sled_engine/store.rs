@@ -10,6 +10,7 @@ use sled::Batch;
 
 use crate::disk::{Disk, DiskLock, SystemDisk, folder_of};
 use crate::error::{Damage, StorageError};
+use crate::sled_engine::anchor;
 use crate::sled_engine::records::Records;
 use crate::sled_engine::value::{LOG_PREFIX, piece_key};
 
@@ -65,6 +66,7 @@ impl SledStore {
     pub(super) fn open(folder: &Path) -> Result<Self, StorageError> {
         SystemDisk.create_folders(folder)?;
         let lock = SystemDisk.lock(&folder.join("lock"))?;
+        anchor::advance(folder)?;
         clear(folder)?;
         let config = sled::Config::new().path(folder).cache_capacity(CACHE_BYTES).flush_every_ms(None);
         // sled panics over some damaged files. Where panics abort, the process ends here, before anything was used.
@@ -77,6 +79,7 @@ impl SledStore {
             synced.map_err(|error| StorageError::io(&path, "syncing", error))?;
         }
         SystemDisk.sync_folder(folder)?;
+        anchor::advance(folder)?; // for 0.1.0, which deletes the new snapshot without this step
         SystemDisk.sync_folder(folder_of(folder))?;
         Ok(Self { db, folder: folder.to_owned(), _closing: Closing::of(folder)?, _lock: lock })
     }
@@ -138,7 +141,7 @@ impl SledStore {
 
 /// Removes what sled only stumbles over, before it is opened.
 ///
-/// - Its snapshots, which only shorten its recovery. When a process ends in the middle of its first batch, sled finds the end
+/// - Its snapshots, which [`anchor`] makes unnecessary. When a process ends in the middle of its first batch, sled finds the end
 ///   of the log before the place that the snapshot was taken at, calls that corruption, and never opens again.
 /// - Its settings while its file is empty: they are written in two parts and synced by nobody, so that a power cut during
 ///   the very first start leaves half of them, which sled refuses. Nothing was ever written then, and if something was, the

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::{folder, open, record, records, wait};
+use super::{folder, open, record, records, tamper, wait};
 use crate::engine::LogEngine;
 
 #[test]
@@ -43,6 +43,25 @@ fn a_power_cut_during_the_very_first_start_leaves_what_the_next_one_can_open() {
         fs::write(cut.path().join("db"), []).unwrap();
         let engine = open(&cut);
         wait(|done| engine.append(records(0..1), done)).unwrap();
+    }
+}
+
+/// Rewriting one record leaves whole segments without a live page, among them the one that anchors sled's recovery.
+#[test]
+fn reopening_without_a_write_in_between_loses_nothing() {
+    let folder = folder();
+    for round in 0..16 {
+        let written = vec![record(0, &[round; 4_000])];
+        let engine = open(&folder);
+        for _ in 0..60 {
+            wait(|done| engine.truncate_after(None, done)).unwrap();
+            wait(|done| engine.append(written.clone(), done)).unwrap();
+        }
+        drop(engine);
+        tamper(&folder, |_| {}); // as if a process had died right after sled's own recovery
+        for _ in 0..2 {
+            assert_eq!(open(&folder).read(0, u64::MAX, usize::MAX).unwrap(), written, "round {round}");
+        }
     }
 }
 

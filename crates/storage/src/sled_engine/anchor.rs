@@ -1,0 +1,80 @@
+//! Keeps sled's file recoverable without its snapshots.
+//!
+//! Each segment header names a log position (LSN) that was stable when the segment was started. Without a snapshot, sled
+//! looks for the end of its log from the highest of them, the anchor. But on opening it erases every segment without live
+//! pages, even the anchor's. The next recovery then finds no log and erases the whole file.
+//!
+//! sled names its snapshot after the position that it recovered, before it erases anything. We move the anchor to that
+//! segment, which holds the latest writes.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use crate::disk::{Disk, SystemDisk};
+use crate::error::StorageError;
+
+/// sled's default.
+const SEGMENT_BYTES: usize = 512 << 10;
+
+const HEADER_BYTES: usize = 20;
+
+/// A segment header of sled 0.34: an inverted CRC-32, then both positions with their low 63 bits inverted.
+#[derive(Debug, Clone, Copy)]
+struct Header {
+    lsn: i64,
+    stable_lsn: i64,
+}
+
+/// Durably moves the anchor to the segment in which sled's last recovery ended, unless it is there or beyond.
+pub(super) fn advance(folder: &Path) -> Result<(), StorageError> {
+    let position = |name: &String| i64::from_str_radix(name.strip_prefix("snap.")?, 16).ok();
+    let Some(recovered) = SystemDisk.list(folder)?.iter().filter_map(position).max() else { return Ok(()) };
+    let path = folder.join("db");
+    match File::options().read(true).write(true).open(&path).and_then(|file| advance_to(&file, recovered)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StorageError::io(&path, "updating", error)),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+fn advance_to(file: &File, recovered: i64) -> io::Result<()> {
+    let headers = headers(file)?;
+    let last = headers.iter().filter(|(_, header)| header.lsn <= recovered).max_by_key(|(_, header)| header.lsn);
+    if let Some(&(offset, Header { lsn, .. })) = last
+        && headers.iter().all(|(_, header)| header.stable_lsn.max(0) < lsn)
+    {
+        file.sync_data()?; // the header must not claim more than is durable
+        file.write_all_at(&Header { lsn, stable_lsn: lsn }.encode(), offset)?;
+        file.sync_data()?;
+    }
+    Ok(())
+}
+
+/// The valid headers and their offsets.
+fn headers(file: &File) -> io::Result<Vec<(u64, Header)>> {
+    let end = (file.metadata()?.len() + 1).saturating_sub(HEADER_BYTES as u64);
+    let mut headers = Vec::new();
+    for offset in (0..end).step_by(SEGMENT_BYTES) {
+        let mut bytes = [0; HEADER_BYTES];
+        file.read_exact_at(&mut bytes, offset)?;
+        headers.extend(Header::decode(bytes).map(|header| (offset, header)));
+    }
+    Ok(headers)
+}
+
+impl Header {
+    fn decode(bytes: [u8; HEADER_BYTES]) -> Option<Self> {
+        let position = |at: usize| Some(i64::from_le_bytes(*bytes[at..].first_chunk()?) ^ i64::MAX);
+        Some(Self { lsn: position(4)?, stable_lsn: position(12)? }).filter(|header| header.encode() == bytes)
+    }
+
+    fn encode(self) -> [u8; HEADER_BYTES] {
+        let mut bytes = [0; HEADER_BYTES];
+        bytes[4..12].copy_from_slice(&(self.lsn ^ i64::MAX).to_le_bytes());
+        bytes[12..].copy_from_slice(&(self.stable_lsn ^ i64::MAX).to_le_bytes());
+        let checksum = !crc32fast::hash(&bytes[4..]);
+        bytes[..4].copy_from_slice(&checksum.to_le_bytes());
+        bytes
+    }
+}

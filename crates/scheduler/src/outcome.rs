@@ -171,7 +171,9 @@ pub enum Refusal {
         current: FeatureLevel,
     },
     /// The forager may still hold a lease.
-    #[error("forager {0} may still hold a lease: stop it, and wait until `antfarm forager list` shows it as lost")]
+    #[error(
+        "forager {0} may still hold a lease: stop it, and wait until `antfarm forager list` shows it as stopped or lost"
+    )]
     ForagerNotLost(Name),
 }
 

@@ -131,7 +131,7 @@ fn failed(kind: FailureKind, message: impl Into<Arc<str>>) -> Outcome {
 
 pub(super) fn too_large(limit: usize) -> Outcome {
     let message = format!(
-        "the result is larger than {limit} bytes: write it to a file or an object store, and let the result name it"
+        "the result is larger than {limit} bytes: store it elsewhere and return its location, or raise limits.result_bytes"
     );
     failed(FailureKind::ResultTooLarge, message)
 }

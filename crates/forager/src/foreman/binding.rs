@@ -51,7 +51,7 @@ impl Foreman {
             return false;
         }
         if let Some(name) = configured.filter(|_| !cluster.may_be_named(configured)) {
-            tracing::error!(queen = %address, "refused a queen of another cluster: it belongs to {cluster}, but `cluster_id` is {name}; check the queen addresses");
+            tracing::error!(queen = %address, "refused a queen of another cluster: it belongs to {cluster}, but `cluster_id` is {name}; check `cluster_id` and the queen addresses");
         } else if cluster.uid.is_none() && cluster.uid_from_bootstrap && cluster.name == bound.name {
             tracing::info!(queen = %address, "waiting for a queen that has not loaded its cluster's unique id yet");
         } else {

@@ -134,7 +134,10 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
                 if session.close() {
                     wait = FIRST_WAIT;
                 } else {
-                    around.report_failure(address, "the session closed immediately".to_owned());
+                    around.report_failure(
+                        address,
+                        "the session closed immediately (a refusal is logged once, above)".to_owned(),
+                    );
                 }
             }
             Ok(Err(error)) => around.report_failure(address, error.to_string()),

@@ -58,7 +58,7 @@ pub(super) async fn show(
     if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
         view.reason = Reason::OutOfCapacity.into();
         view.explanation = format!("{} is ready, but assignments are on hold: {shortage}.", explained.path);
-        view.change = Some(format!("To resume them, {}.", shortage.remedy()));
+        view.change = Some(format!("Assignments resume when you {}.", shortage.remedy()));
     }
     Ok(Json(view))
 }

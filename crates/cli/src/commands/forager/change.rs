@@ -31,7 +31,7 @@ pub(super) struct Undrain {
     names: Vec<String>,
 }
 
-/// Remove a lost forager from the list
+/// Remove a stopped or lost forager from the list
 ///
 /// Otherwise a lost forager is listed for seven days. If it comes back, it registers as a new forager and is not drained.
 #[derive(Debug, Args)]

@@ -15,6 +15,7 @@ thread_local! {
 ///
 /// An allocation that grows counts twice for the moment in which both may exist.
 pub(crate) fn peak_bytes<T>(call: impl FnOnce() -> T) -> (Result<T, String>, usize) {
+    install_hook(); // it allocates, and must not count for whichever call comes first
     let mut result = None;
     let counted = allocation_counter::measure(|| result = Some(caught(call)));
     let result = result.expect("the call was made");
@@ -23,6 +24,14 @@ pub(crate) fn peak_bytes<T>(call: impl FnOnce() -> T) -> (Result<T, String>, usi
 
 /// The result of a call, or what it said when it panicked.
 pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
+    install_hook();
+    QUIET.set(true);
+    let result = catch_unwind(AssertUnwindSafe(call));
+    QUIET.set(false);
+    result.map_err(|payload| said(payload.as_ref()))
+}
+
+fn install_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let usual = take_hook();
@@ -32,10 +41,6 @@ pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
             }
         }));
     });
-    QUIET.set(true);
-    let result = catch_unwind(AssertUnwindSafe(call));
-    QUIET.set(false);
-    result.map_err(|payload| said(payload.as_ref()))
 }
 
 fn said(payload: &(dyn Any + Send)) -> String {

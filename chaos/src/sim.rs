@@ -17,6 +17,7 @@ mod clock;
 mod closing;
 mod diary;
 mod disk;
+mod drills;
 mod engine;
 mod field;
 mod hang;

@@ -68,6 +68,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     scene(Bug::GraceNotAwaited, Scene::Outages, 2),
     scene(Bug::SilenceRestarts, Scene::Outages, 2),
     scene(Bug::OutageCountsAsPoison, Scene::Outages, 2),
+    sim(Bug::AckBeforeCommit, 100),
 ];
 
 /// Some of them have to be found by another layer, too.

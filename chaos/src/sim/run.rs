@@ -104,6 +104,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     }
     come_up(field, plan).await?;
     let operator = upgrade::Operator::start(field, plan)?;
+    let drills = super::drills::Operator::start(field, plan);
     field.enter(Phase::Calm, &mut pen);
     populate(field, plan, &mut random);
     sleep(CALM).await;
@@ -137,6 +138,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     field.work_is_over().await;
     scan(field, &mut pen).await?;
     operator.finish(field).await?;
+    drills.finish(field).await?;
     field.enter(Phase::Closing, &mut pen);
     mistakes::make_at_rest(field, plan, &mut pen).await;
     warden.abort();

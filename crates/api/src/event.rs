@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ForagerState, GraphState, InstanceState, RejectReason};
+use crate::{DrillState, ForagerState, GraphState, InstanceState, RejectReason};
 
 /// The `data` of one server-sent event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,6 +95,15 @@ pub enum Change<'a> {
     Tool {
         /// The tool name.
         tool: &'a str,
+    },
+    /// A drill started or ended.
+    Drill {
+        /// The drill id.
+        drill: &'a str,
+        /// What it does.
+        plan: String,
+        /// The new state.
+        state: DrillState,
     },
     /// An event that this build does not know. Queens never send it.
     #[serde(other)]

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use self::builder::{Builder, Components};
 use crate::requests::{
-    ClusterQuery, CommonQuery, DecideRequest, EventsQuery, GraphQuery, MemberRequest, RemoveMemberQuery,
-    TransferRequest,
+    ClusterQuery, CommonQuery, DecideRequest, DrillRequest, EndDrillRequest, EventsQuery, FaultRequest, GraphQuery,
+    MemberRequest, RemoveMemberQuery, TransferRequest,
 };
 use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
 
@@ -85,6 +85,11 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ListTools => op.page().json::<views::ToolDefinitionPage>(),
         O::ShowTool => op.query::<CommonQuery>().json::<views::ToolDefinition>(),
         O::PutTool => op.body_as(JSON, &manifest_body()).json::<views::ToolDefinition>(),
+        O::ShowDrill => op.json::<views::DrillStatus>(),
+        O::PutDrill => op.body::<DrillRequest>().json::<views::DrillView>(),
+        O::EndDrill => op.body::<EndDrillRequest>().json::<views::DrillView>(),
+        O::InjectFault => op.body::<FaultRequest>().json::<views::FaultView>(),
+        O::HealFault => op.empty("204", "No fault of this drill is active."),
     };
 }
 

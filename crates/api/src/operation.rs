@@ -107,4 +107,14 @@ operations! {
     PutTool: PUT "/v1/tools/{name}",
     /// Deletes a manifest that no stored graph uses.
     DeleteTool: DELETE "/v1/tools/{name}",
+    /// Returns this queen's readiness for a drill, its latest fault, and the latest drill.
+    ShowDrill: GET "/v1/drill",
+    /// Starts or renews a drill; needs feature level 2.
+    PutDrill: PUT "/v1/drills/{id}",
+    /// Ends a drill, after which the leader removes its canaries.
+    EndDrill: POST "/v1/drills/{id}/end",
+    /// Injects an expiring fault into this queen; needs `drills.enabled`.
+    InjectFault: POST "/v1/drills/{id}/fault",
+    /// Ends this queen's fault early.
+    HealFault: DELETE "/v1/drills/{id}/fault",
 }

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Verdict;
 use crate::views::JsonText;
+use crate::{DrillState, FaultKind, Verdict};
 
 /// Resolves an instance in `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -57,6 +57,42 @@ pub struct TransferRequest {
     pub to: Option<u64>,
     /// Without `to`: do nothing unless this member is the leader, which makes a retry safe.
     pub from: Option<u64>,
+}
+
+/// Starts a drill or postpones its expiry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DrillRequest {
+    /// What the drill does, in at most 256 bytes. Without it, the request only renews a running drill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub plan: Option<String>,
+}
+
+/// Ends a drill.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct EndDrillRequest {
+    /// `passed`, `failed` or `aborted`.
+    pub state: DrillState,
+}
+
+/// Injects a fault into the receiving queen. The fields taken from `GET /v1/drill` make a retry safe.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct FaultRequest {
+    /// The fault.
+    pub kind: FaultKind,
+    /// When it expires, from 1 to the queen's `max_fault_ms`.
+    pub duration_ms: u64,
+    /// The queen's `process`. Any other process refuses the request.
+    pub process: String,
+    /// The queen's `term`. After an election it refuses the request.
+    pub term: u64,
+    /// One more than the `number` of the queen's latest fault, or 1.
+    pub number: u64,
 }
 
 /// The parameter that is accepted beside those of every other query.

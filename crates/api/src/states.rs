@@ -186,3 +186,25 @@ string_enum! {
         DecisionNeeded = "decision_needed",
     }
 }
+
+string_enum! {
+    /// The state of a drill.
+    DrillState {
+        Running = "running",
+        Passed = "passed",
+        Failed = "failed",
+        Aborted = "aborted",
+        Expired = "expired",
+    }
+}
+
+string_enum! {
+    /// A fault that a queen can inject into itself during a drill.
+    FaultKind {
+        Kill = "kill",
+        Restart = "restart",
+        Pause = "pause",
+        Isolate = "isolate",
+        DelayCanaries = "delay_canaries",
+    }
+}

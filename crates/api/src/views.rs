@@ -5,6 +5,7 @@
 
 mod attempt;
 mod cluster;
+mod drill;
 mod forager;
 mod graph;
 mod health;
@@ -14,6 +15,7 @@ mod tool;
 
 pub use attempt::*;
 pub use cluster::*;
+pub use drill::*;
 pub use forager::*;
 pub use graph::*;
 pub use health::*;

@@ -27,7 +27,7 @@ use crate::views::{
     ToolView, Transferred, Upgraded,
 };
 
-const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 
 /// A cluster, as its clients see it. A clone is the same client.
 #[derive(Debug, Clone)]
@@ -91,15 +91,19 @@ impl Client {
         self.preferred.load(Ordering::Relaxed) % self.servers.len()
     }
 
-    async fn read<T: DeserializeOwned>(&self, path: String) -> Result<T, ClientError> {
+    pub(crate) async fn read<T: DeserializeOwned>(&self, path: String) -> Result<T, ClientError> {
         self.ask(&Ask::read(path)).await?.json()
     }
 
-    async fn post<T: DeserializeOwned>(&self, path: String, body: &impl Serialize) -> Result<T, ClientError> {
+    pub(crate) async fn post<T: DeserializeOwned>(
+        &self,
+        path: String,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError> {
         self.ask(&Ask::change(Method::POST, path).with_body(encode(body), JSON)).await?.json()
     }
 
-    async fn delete(&self, path: String) -> Result<(), ClientError> {
+    pub(crate) async fn delete(&self, path: String) -> Result<(), ClientError> {
         self.ask(&Ask::change(Method::DELETE, path)).await.map(|_| ())
     }
 
@@ -337,7 +341,7 @@ fn paged(Page { after, limit, state }: &Page, path: &str) -> String {
     with_query(path, &[("state", state.clone()), ("after", after.clone()), ("limit", limit)])
 }
 
-fn encode(body: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode(body: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(body).expect("request bodies serialize to JSON")
 }
 

@@ -6,6 +6,7 @@
 mod address;
 mod answer;
 mod client;
+mod drills;
 mod error;
 mod events;
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 mod digest;
 pub mod document;
+mod drill_id;
 mod fault;
 mod feature_level;
 #[cfg(test)]
@@ -21,6 +22,7 @@ mod soundness;
 mod time;
 mod warnings;
 
+pub use drill_id::{DrillId, InvalidDrillId};
 pub use fault::Fault;
 pub use feature_level::FeatureLevel;
 pub use graph::{Args, Dependency, Graph, Node, OnDeadline, OnFailure, Reference};

@@ -112,6 +112,8 @@ bugs! {
         "L11: a dead forager's attempts close within two leases";
     39 OutageCountsAsPoison: "An attempt that an outage interrupted counts toward the poison limit.",
         "L11: outages do not fail healthy work";
+    40 AckBeforeCommit: "A leader acknowledges a submission before it is committed.",
+        "S9: acknowledged submissions survive";
 }
 
 impl Bug {

@@ -9,6 +9,10 @@ pub const fn plant(_: Bug) -> bool {
     false
 }
 
+/// Plants the bug whose number is in `ANTFARM_PLANTED_BUG`. Does nothing in a normal build.
+#[cfg(not(planted_bugs))]
+pub const fn plant_from_environment() {}
+
 /// Whether this process makes that mistake. Never, in a normal build.
 #[cfg(not(planted_bugs))]
 pub const fn planted(_: Bug) -> bool {
@@ -32,7 +36,7 @@ const _: () = {
 };
 
 #[cfg(planted_bugs)]
-pub use chosen::{noise, plant, planted};
+pub use chosen::{noise, plant, plant_from_environment, planted};
 
 #[cfg(planted_bugs)]
 mod chosen {
@@ -52,6 +56,13 @@ mod chosen {
         assert_eq!(chosen, bug, "a process makes one mistake");
         eprintln!("{}: {bug}, {}", crate::MARK, bug.wrong());
         true
+    }
+
+    /// Plants the bug whose number is in `ANTFARM_PLANTED_BUG`, if that is set.
+    pub fn plant_from_environment() {
+        if let Ok(number) = std::env::var("ANTFARM_PLANTED_BUG") {
+            plant(number.parse().ok().and_then(Bug::of_number).expect("ANTFARM_PLANTED_BUG is the number of a bug"));
+        }
     }
 
     /// Whether this process makes that mistake.

@@ -9,7 +9,7 @@ mod bug;
 mod choice;
 
 pub use bug::Bug;
-pub use choice::{noise, plant, planted};
+pub use choice::{noise, plant, plant_from_environment, planted};
 
 /// Stands in every program that can make a mistake on purpose, and in no other.
 pub const MARK: &str = "this program was built to make mistakes on purpose";

@@ -11,8 +11,10 @@ mod convert;
 mod dated;
 mod decide;
 mod digest;
+mod drills;
 mod events;
 mod explain;
+mod faults;
 mod foragers;
 mod forward;
 #[cfg(test)]

@@ -104,6 +104,7 @@ impl Events {
             | Event::Rejected { .. }
             | Event::Forager { .. }
             | Event::ForagerForgotten { .. }
+            | Event::Drill { .. }
             | Event::Tool { .. } => None,
         });
         let mut waiters = self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner);

@@ -8,6 +8,7 @@ mod api;
 mod capacity;
 mod config;
 mod events;
+mod faults;
 mod leader;
 mod metrics;
 mod proposal_queue;
@@ -20,4 +21,5 @@ pub use config::{
     EngineKind, InitialMember, InvalidConfig, LeaseConfig, LimitsConfig, Placement, QueenConfig, QueenOptions,
     RaftConfig, RetentionConfig, SchedulerConfig, Size, StorageConfig,
 };
+pub use faults::ProcessFault;
 pub use queen::{Queen, QueenHandle, StartError};

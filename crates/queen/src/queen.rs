@@ -19,6 +19,7 @@ use crate::capacity::Capacity;
 use crate::capacity::sampler::Sampler;
 use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
+use crate::faults::{Faults, ProcessFault};
 use crate::leader;
 use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
@@ -120,11 +121,13 @@ impl Queen {
         let snapshots = config.data_dir.join(SNAPSHOTS);
         let (log, files, clock) = (engine.clone(), disk.clone(), env.clone());
         log.time_syncs(Box::new(move || clock.monotonic()));
-        let (replicated, theirs, peers) = (config.replica(), consensus.clone(), net.clone());
+        let faults = Faults::new(env.clone());
+        let peers = if options.drills_enabled { faults.raft_network(net.clone()) } else { net.clone() };
+        let (replicated, theirs) = (config.replica(), consensus.clone());
         let replica = consensus.within(async move {
             Replica::start_with_max_level::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
-        start_services(env, net, log, files, replica.await?, config, options).await
+        start_services(env, net, log, files, replica.await?, (config, options), faults).await
     }
 }
 
@@ -137,8 +140,8 @@ fn start_services(
     log: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     replica: Replica,
-    config: QueenConfig,
-    options: QueenOptions,
+    (config, options): (QueenConfig, QueenOptions),
+    faults: Faults,
 ) -> BoxFuture<'static, Result<QueenHandle, StartError>> {
     Box::pin(async move {
         let listener = net
@@ -163,6 +166,7 @@ fn start_services(
             replica,
             proposal_queue,
             events,
+            faults,
             metrics,
             sessions,
             liveness,
@@ -240,6 +244,11 @@ impl QueenHandle {
     /// Waits until the queen has stopped by itself, and tells why: the process must say so and exit.
     pub async fn failed(&self) -> Failure {
         self.shared.replica.failed().await
+    }
+
+    /// Waits until a drill requests a fault of the whole process. That happens only with `drills.enabled`.
+    pub async fn process_fault(&self) -> ProcessFault {
+        self.shared.faults.next_process_fault().await
     }
 
     /// Hands leadership over if it leads, then stops.

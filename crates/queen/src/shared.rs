@@ -13,6 +13,7 @@ use crate::alarms::Alarms;
 use crate::capacity::Capacity;
 use crate::config::{QueenConfig, QueenOptions};
 use crate::events::Events;
+use crate::faults::Faults;
 use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
@@ -36,6 +37,7 @@ pub(crate) struct Parts {
     pub(crate) alarms: Alarms,
     pub(crate) capacity: Capacity,
     pub(crate) events: Events,
+    pub(crate) faults: Faults,
     pub(crate) metrics: Metrics,
     pub(crate) sessions: Sessions,
     /// The leader's view of forager liveness, and its time, as of the last tick. `None` on a follower.

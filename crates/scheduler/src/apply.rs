@@ -6,6 +6,7 @@ mod configure;
 mod decide;
 mod delete_tool;
 mod drain;
+mod drill;
 mod end;
 mod forget;
 mod graphs;
@@ -121,6 +122,7 @@ impl Step<'_> {
         match command {
             Command::PutTool(manifest) => self.put_tool(manifest, None),
             Command::Lease(command) => self.lease(command),
+            Command::Drill(command) => self.drill(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),

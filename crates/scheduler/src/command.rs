@@ -6,6 +6,7 @@ use antfarm_model::{CostClass, FeatureLevel, Fence, ForagerNo, Graph, GraphNo, I
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, CodecError};
+use crate::drill::DrillCommand;
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
 use crate::lease::LeaseCommand;
 use crate::settings::Settings;
@@ -156,6 +157,8 @@ pub enum Command {
     SetClusterUid([u64; 2]),
     /// Makes the whole entry use its own wall time, even if the state's is later. Needs feature level 2.
     RewindWall,
+    /// Starts, renews or ends a drill. Needs feature level 2.
+    Drill(DrillCommand),
 }
 
 impl Command {

@@ -4,6 +4,7 @@
 //! way, at the time, and at whom the leader hears.
 
 mod assign;
+mod drill;
 mod foresee;
 mod judge;
 mod recall;
@@ -128,6 +129,7 @@ pub fn decide(
     let mut commands = Vec::new();
     if budget.sweep {
         commands.extend(judge::judge(state, in_flight, now, liveness, policy));
+        commands.extend(drill::clean_up(state, in_flight, now));
     }
     commands.extend(retire::retire(state, in_flight, now, policy, budget.sweep));
     if planted(Bug::WorkTakenBack) {

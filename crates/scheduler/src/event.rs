@@ -1,8 +1,11 @@
 //! What changed, for those who watch.
 
-use antfarm_model::{Fence, ForagerNo, GraphNo, Name};
+use std::sync::Arc;
+
+use antfarm_model::{DrillId, Fence, ForagerNo, GraphNo, Name};
 
 use crate::command::RejectReason;
+use crate::drill::DrillOutcome;
 use crate::forager::ForagerState;
 use crate::graph_record::GraphState;
 use crate::instance::InstanceState;
@@ -67,5 +70,14 @@ pub enum Event {
     Tool {
         /// The tool.
         name: Name,
+    },
+    /// A drill started or ended.
+    Drill {
+        /// The drill.
+        id: DrillId,
+        /// What it does.
+        plan: Arc<str>,
+        /// How it ended; `None` at its start.
+        outcome: Option<DrillOutcome>,
     },
 }

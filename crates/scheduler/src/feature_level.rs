@@ -16,6 +16,7 @@ impl Command {
             Self::RemoveForager { .. }
             | Self::SetClusterUid(_)
             | Self::RewindWall
+            | Self::Drill(_)
             | Self::Lease(_)
             | Self::SetWorkBudget { .. }
             | Self::Configure(_) => FeatureLevel::V2,

@@ -91,6 +91,7 @@ impl InFlight {
                 | Command::RemoveForager { .. }
                 | Command::SetClusterUid(_)
                 | Command::RewindWall
+                | Command::Drill(_)
                 | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }

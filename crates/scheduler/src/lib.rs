@@ -12,6 +12,7 @@ mod codec;
 mod command;
 mod decide;
 mod draft;
+mod drill;
 mod entry;
 mod event;
 mod explain;
@@ -48,6 +49,7 @@ pub use command::{
 };
 pub use decide::{Budget, Contact, Foreseen, Liveness, Now, Policy, decide, foresee, mark_silent, recalls};
 pub use draft::{Draft, Drafts};
+pub use drill::{Drill, DrillCommand, DrillOutcome};
 pub use entry::{Entry, Position};
 pub use event::Event;
 pub use explain::{Cause, Explanation, Obstacle, Reason, explain, explain_dependencies};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Name, WallTime};
+use antfarm_model::{DrillId, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Name, WallTime};
 
 use crate::command::VerdictKind;
 use crate::entry::Position;
@@ -175,6 +175,12 @@ pub enum Refusal {
         "forager {0} may still hold a lease: stop it, and wait until `antfarm forager list` shows it as stopped or lost"
     )]
     ForagerNotLost(Name),
+    /// Another drill is running, or its canaries are not removed yet.
+    #[error("another drill, {0}, is running or still has canaries: wait until it has ended and they are removed")]
+    DrillInProgress(DrillId),
+    /// The drill has ended, or never started.
+    #[error("{0} is not running: it has ended or expired")]
+    DrillNotRunning(DrillId),
 }
 
 fn tools(names: &[Name]) -> String {

@@ -15,6 +15,7 @@ use crate::backlog::{BacklogRecord, Checkpoint};
 use crate::chunked::Chunked;
 use crate::cluster_uid::ClusterUid;
 use crate::codec::{self, CodecError};
+use crate::drill::Drill;
 use crate::entry::Position;
 use crate::forager::Forager;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
@@ -101,6 +102,7 @@ pub(crate) enum Record {
     Backlog(BacklogRecord),
     Lease(LeaseRecord),
     ClusterUid(ClusterUid),
+    Drill(Drill),
     /// A tombstone with a summary.
     RemovedGraph {
         name: Name,
@@ -189,6 +191,7 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .chain(level)
         .chain(settings)
         .chain(core.cluster_uid.map(Record::ClusterUid))
+        .chain(core.drill.clone().map(Record::Drill))
         .chain(tools)
         .chain(foragers)
         .chain(uploads)
@@ -319,6 +322,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         }
         Record::Lease(record) => core.leases.load(record),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
+        Record::Drill(drill) => core.drill = Some(drill),
         Record::RemovedMembers(removed) => core.removed_members = removed,
         Record::Settings { settings, lease_horizon } => {
             (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);

@@ -10,6 +10,7 @@ use antfarm_model::{
 
 use crate::backlog::Backlog;
 use crate::cluster_uid::ClusterUid;
+use crate::drill::Drill;
 use crate::entry::Position;
 use crate::forager::Forager;
 use crate::garbage::Garbage;
@@ -59,6 +60,7 @@ pub(crate) struct Core {
     pub(crate) lease_horizon: Elapsed,
     pub(crate) leases: Leases,
     pub(crate) cluster_uid: Option<ClusterUid>,
+    pub(crate) drill: Option<Drill>,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -87,6 +89,7 @@ impl Core {
             lease_horizon: Elapsed::default(),
             leases: Leases::default(),
             cluster_uid: None,
+            drill: None,
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),

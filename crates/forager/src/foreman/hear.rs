@@ -58,6 +58,7 @@ impl Foreman {
 
     /// Says so when work of an epoch arrives for the first time: from here on a failover is over for this forager.
     fn note_assignment(&mut self, epoch: Epoch) {
+        tracing::trace!(target: "antfarm_assignments", %epoch, "assignment accepted"); // read by drills
         if epoch > self.assigned {
             self.assigned = epoch;
             tracing::info!(%epoch, "the first assignment of an epoch");

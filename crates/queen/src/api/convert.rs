@@ -35,6 +35,7 @@ to_api! {
         Succeeded, Failed, Cancelled, TimedOut, Interrupted, Lost, Rejected, Returned
     }
     antfarm_scheduler::ForagerState => ForagerState { Ready, Draining, Suspect, Lost, Quarantined, Stopped }
+    antfarm_scheduler::DrillOutcome => DrillState { Passed, Failed, Aborted, Expired }
     antfarm_model::CostClass => CostClass { Cpu, Io, Model }
     antfarm_model::EffectClass => EffectClass { Pure, Idempotent, Guarded, Irrevocable }
     antfarm_model::OnFailure => OnFailure { FailGraph, Continue }

@@ -7,6 +7,7 @@ use antfarm_api::requests::{GraphQuery, NoQuery, Page};
 use antfarm_api::views::{GraphPage, GraphView};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::Command;
+use antfarm_scheduler::Drill;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -98,7 +99,9 @@ pub(super) async fn delete(
     _: Asked<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     let graph = api.graph_number(&id)?;
-    let dedupe_window = api.shared.settings.current().policy.dedupe_window;
+    let is_canary = api.shared.replica.read(|state| state.drill().is_some_and(|drill| drill.id.owns(&id)));
+    let dedupe_window =
+        if is_canary { Drill::DEDUPE_WINDOW } else { api.shared.settings.current().policy.dedupe_window };
     api.propose(Command::RemoveGraph { graph, dedupe_window }).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -8,6 +8,7 @@ use antfarm_model::MemberId;
 use antfarm_replication::{MemberStatus, ReplicaStatus};
 use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
+use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::Api;
@@ -78,12 +79,17 @@ impl Api {
     /// Requests the status of another member.
     pub(crate) async fn request_report(&self, id: MemberId, address: &str, within: Duration) -> Option<Report> {
         let began = self.shared.env.wall_ms();
-        let answer = self.ask(address, PATH, within).await?;
-        let body = timeout(within, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
-        let status: LocalStatus = serde_json::from_slice(&body.ok()?.to_bytes()).ok()?;
+        let status: LocalStatus = self.ask_json(address, PATH, within).await?;
         let middle = began.midpoint(self.shared.env.wall_ms());
         let skew_ms = i64::try_from(status.wall_ms).ok()? - i64::try_from(middle).ok()?;
         (status.id == id.0).then_some(Report { status, skew_ms, skew_error_ms: middle.abs_diff(began) })
+    }
+
+    /// Reads a small JSON document from another member.
+    pub(super) async fn ask_json<T: DeserializeOwned>(&self, address: &str, path: &str, within: Duration) -> Option<T> {
+        let answer = self.ask(address, path, within).await?;
+        let body = timeout(within, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
+        serde_json::from_slice(&body.ok()?.to_bytes()).ok()
     }
 
     /// Whether this queen leads, and a quorum has recently acknowledged that.

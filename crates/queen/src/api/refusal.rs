@@ -42,6 +42,8 @@ impl From<Refusal> for Problem {
             | Refusal::EndNotProven
             | Refusal::AlreadyDecided { .. }
             | Refusal::ForagerNotLost(_)
+            | Refusal::DrillInProgress(_)
+            | Refusal::DrillNotRunning(_)
             | Refusal::BacksOff
             | Refusal::ToolQuarantined => Self::conflict(detail),
         }

@@ -14,8 +14,8 @@ use super::origin::refuse_foreign;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
-    Api, attempts, cluster, decide, events, explain, foragers, graphs, health, members, nodes, results, submit, tools,
-    upgrade,
+    Api, attempts, cluster, decide, drills, events, explain, faults, foragers, graphs, health, members, nodes, results,
+    submit, tools, upgrade,
 };
 
 /// The longest body of a request that submits no graph.
@@ -89,6 +89,11 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::ShowTool => (on(method, tools::show), current),
         Operation::PutTool => (on(method, tools::put), proposed),
         Operation::DeleteTool => (on(method, tools::delete), proposed),
+        Operation::ShowDrill => (on(method, drills::show), None),
+        Operation::PutDrill => (on(method, drills::put), proposed),
+        Operation::EndDrill => (on(method, drills::end), proposed),
+        Operation::InjectFault => (on(method, faults::inject), None),
+        Operation::HealFault => (on(method, faults::heal), None),
     }
 }
 

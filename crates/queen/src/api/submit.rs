@@ -1,9 +1,12 @@
 //! A graph is submitted: read with all its faults, then proposed, whole or in parts.
 
+use std::time::Duration;
+
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::WarningView;
+use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Tree, Value};
 use antfarm_model::{Fault, Graph, Limits, WallTime};
+use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::GraphSource;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -51,12 +54,29 @@ pub(super) async fn submit(
     let read = if body.len() <= MAX_INLINE_BYTES { read() } else { api.read_large(read).await? };
     let Readable { id, bytes, demand, warnings } = read.map_err(Problem::invalid)?;
     drop(body);
-    let new = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY).await?;
+    let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY);
+    let new = if planted(Bug::AckBeforeCommit) {
+        let Ok(new) = tokio::time::timeout(Duration::from_millis(100), commit).await else {
+            return Ok(uncommitted(&id));
+        };
+        new?
+    } else {
+        commit.await?
+    };
     let warning = |Fault { path, message, .. }| WarningView { path, message };
     let warnings = warnings.into_iter().map(warning).collect();
     let view = api.submitted_view(&id, warnings).await?;
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, format!("/v1/graphs/{id}"))], view).into_response())
+}
+
+/// The response of [`Bug::AckBeforeCommit`].
+fn uncommitted(id: &str) -> Response {
+    let view = serde_json::json!({
+        "id": id, "state": "running", "submitted_at": WallTime(0).to_string(), "nodes": CountsView::default(),
+        "number": 0, "digest": "", "on_failure": "fail_graph", "on_deadline": "fail_graph",
+    });
+    (StatusCode::CREATED, axum::Json(view)).into_response()
 }
 
 impl Api {

@@ -6,6 +6,9 @@ use toml::{Table, Value};
 use super::Size;
 use super::settings::SETTINGS;
 
+/// A section that version 0.1.0 rejects, even if it is empty.
+pub(super) const DRILLS: &str = "drills";
+
 /// Further settings of a queen. Callers build `QueenConfig` with literals, so new keys go here.
 ///
 /// Each field is serialized under its full dotted key and has an `option` row in `config/settings.rs`. Defaults are not
@@ -23,6 +26,9 @@ pub struct QueenOptions {
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,
+    /// Whether drills may make this queen inject faults into itself.
+    #[serde(rename = "drills.enabled", skip_serializing_if = "std::ops::Not::not")]
+    pub drills_enabled: bool,
 }
 
 impl QueenOptions {
@@ -33,7 +39,15 @@ impl QueenOptions {
             None => file.remove(key),
         };
         let keys = SETTINGS.iter().filter(|setting| setting.is_option).map(|setting| setting.key);
-        keys.filter_map(|key| Some((key.to_owned(), remove(key)?))).collect::<Table>().try_into()
+        let mut options: Table = keys.filter_map(|key| Some((key.to_owned(), remove(key)?))).collect();
+        // This section holds only options, so whatever is left in it is reported as an unknown key.
+        match file.remove(DRILLS) {
+            Some(Value::Table(rest)) => {
+                options.extend(rest.into_iter().map(|(key, value)| (format!("{DRILLS}.{key}"), value)))
+            }
+            other => options.extend(other.map(|value| (DRILLS.to_owned(), value))),
+        }
+        options.try_into()
     }
 
     /// The options that are set, by dotted key.
@@ -53,6 +67,20 @@ impl QueenOptions {
 #[cfg(test)]
 mod tests {
     use crate::QueenConfig;
+
+    #[test]
+    fn drills_are_off_by_default_and_a_misspelled_key_is_named() {
+        let default = QueenConfig::example().print();
+        let parse = |section: &str| QueenConfig::parse_with_options(&format!("{default}{section}"), &[]);
+        assert!(!parse("").expect("it is valid").1.drills_enabled);
+        assert!(!default.parse::<toml::Table>().expect("TOML").contains_key("drills"), "0.1.0 must be able to read it");
+        let (config, options) = parse("[drills]\nenabled = true").expect("it is valid");
+        assert!(options.drills_enabled);
+        assert_eq!(QueenConfig::parse_with_options(&config.print_with_options(&options), &[]), Ok((config, options)));
+        for (invalid, named) in [("[drills]\nenable = true", "`drills.enable`"), ("[drills]\nenabled = 1", "boolean")] {
+            assert!(parse(invalid).is_err_and(|error| error.to_string().contains(named)), "{invalid}");
+        }
+    }
 
     #[test]
     fn allowed_hosts_are_checked_and_survive_printing() {

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use antfarm_model::{MemberId, Name};
 
 use super::check::{find, table};
+use super::options::DRILLS;
 use super::settings::{Bounds, SETTINGS, Setting};
 use super::{
     InitialMember, LeaseConfig, LimitsConfig, QueenConfig, QueenOptions, RaftConfig, RetentionConfig, SchedulerConfig,
@@ -56,6 +57,10 @@ impl QueenConfig {
                 Some((section, name)) => (Some(section), name),
                 None => (None, setting.key),
             };
+            if section == Some(DRILLS) && !options.contains_key(setting.key) {
+                let _ = write!(text, "\n# [{DRILLS}]\n# {}\n# {name} = true\n", setting.meaning);
+                continue;
+            }
             if section != current {
                 let _ = write!(text, "\n[{}]\n", section.unwrap_or_default()); // writing to a String cannot fail
                 current = section;

@@ -125,4 +125,5 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("limits.connections", Number(64, 65_536), "Maximum number of concurrent client and forager connections."),
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),
     setting("retention.dedupe_window", Span("0ms", "3650d"), "How long the id of a removed graph stays reserved."),
+    option("drills.enabled", Free, "Whether `antfarm drill` may kill, pause or isolate this queen. Defaults to false."),
 ];

@@ -1,6 +1,6 @@
 //! Events as people and programs read them: names instead of numbers.
 
-use antfarm_api::Change;
+use antfarm_api::{Change, DrillState};
 use antfarm_model::{LogIndex, Name};
 use antfarm_scheduler::{Event, State};
 
@@ -35,7 +35,7 @@ impl Published {
             }
             Event::Forager { forager, .. } => (None, None, Some(name(*forager)?)),
             Event::ForagerForgotten { name, .. } => (None, None, Some(name.clone())),
-            Event::Tool { .. } => (None, None, None),
+            Event::Tool { .. } | Event::Drill { .. } => (None, None, None),
         };
         let node = node.and_then(|instances| state.graph(instances.graph)?.shape().node(instances.node));
         let node = node.map(|node| (node.id.into(), node.array.is_some()));
@@ -44,7 +44,8 @@ impl Published {
 
     /// The document, JSON without a line break.
     pub(crate) fn json(&self) -> String {
-        let event = antfarm_api::Event { index: self.index.0, change: self.change() };
+        let mut drill = String::new();
+        let event = antfarm_api::Event { index: self.index.0, change: self.change(&mut drill) };
         serde_json::to_string(&event).expect("strings and numbers serialize to JSON")
     }
 
@@ -53,7 +54,8 @@ impl Published {
         size_of::<Self>() + self.node.as_ref().map_or(0, |(node, _)| node.len())
     }
 
-    fn change(&self) -> Change<'_> {
+    /// `drill` is storage for a drill's id as text.
+    fn change<'a>(&'a self, drill: &'a mut String) -> Change<'a> {
         // `new` resolved every name that the event's type requires.
         let graph = self.graph.as_ref().map_or("", Name::as_str);
         let (node, is_array) = self.node.as_ref().map_or(("", false), |(node, is_array)| (node, *is_array));
@@ -85,6 +87,11 @@ impl Published {
             }
             Event::ForagerForgotten { name, .. } => Change::ForagerForgotten { forager: name.as_str() },
             Event::Tool { name } => Change::Tool { tool: name.as_str() },
+            Event::Drill { id, plan, outcome } => {
+                *drill = id.to_string();
+                let state = outcome.map_or(DrillState::Running, |outcome| outcome.to_api());
+                Change::Drill { drill, plan: plan.to_string(), state }
+            }
         }
     }
 }

@@ -39,6 +39,7 @@ impl AssignLatency {
                 | Event::Rejected { .. }
                 | Event::Forager { .. }
                 | Event::ForagerForgotten { .. }
+                | Event::Drill { .. }
                 | Event::Tool { .. } => {}
             }
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use antfarm_model::ForagerNo;
 use antfarm_protocol::AttemptRef;
 use antfarm_replication::{Pending, ProposeError};
-use antfarm_scheduler::{AttemptOutcome, Command, GraphSource, LeaseCommand, Outcome};
+use antfarm_scheduler::{AttemptOutcome, Command, DrillCommand, GraphSource, LeaseCommand, Outcome};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
@@ -172,6 +172,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,
         Command::Decide(_) => 1 << 17,
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
+        Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
         Command::PutTool(_)
         | Command::Lease(_)
         | Command::DeleteTool { .. }
@@ -187,6 +188,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::RemoveForager { .. }
         | Command::SetClusterUid(_)
         | Command::RewindWall
+        | Command::Drill(DrillCommand::Renew { .. } | DrillCommand::End { .. })
         | Command::Configure(_)
         | Command::Suspect { .. }
         | Command::Trust { .. }

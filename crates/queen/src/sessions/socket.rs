@@ -74,7 +74,7 @@ async fn carry(shared: Shared, socket: WebSocket, format: Format, outdated: impl
     tokio::select! {
         () = outdated => {}
         () = receive(&shared, id, stream, &replies, format) => {}
-        () = send(sink, unsent, format) => {}
+        () = send(&shared, sink, unsent, format) => {}
     }
     shared.sessions.presence.remove(id);
     let _ = shared.sessions.events.send(SessionEvent::Closed(id)).await; // the leader task may have ended
@@ -132,6 +132,7 @@ fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessag
 }
 
 async fn send(
+    shared: &Shared,
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Batch>,
     Format { codec, .. }: Format,
@@ -141,6 +142,7 @@ async fn send(
         let extensions: Vec<String> =
             batches.iter().flat_map(|batch| &batch.extensions).map(Extension::encode).collect();
         let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
+        shared.faults.delay_canaries(&messages).await;
         let frames = match codec.encode_small(&messages, FORAGER_FRAME_BYTES) {
             Ok(frames) => frames,
             Err(error) => {

@@ -8,6 +8,7 @@ mod clocks;
 mod cluster;
 mod contract;
 mod deadlines;
+mod drills;
 mod events;
 mod failures;
 mod fan_out;

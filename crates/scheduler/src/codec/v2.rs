@@ -1,6 +1,7 @@
 //! Format version 2: the commands and snapshot records that feature level 2 adds. New variants go at the end.
 
 mod backlog;
+mod drill;
 mod lease;
 
 use antfarm_model::{FeatureLevel, Limits, Name};
@@ -50,6 +51,7 @@ enum CommandV2 {
     Lease(lease::LeaseCommandV2),
     SetClusterUid([u64; 2]),
     RewindWall,
+    Drill(drill::DrillCommandV2),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -63,6 +65,7 @@ impl Frozen<Command> for CommandV2 {
             Command::Lease(command) => Self::Lease(Frozen::freeze(command)),
             Command::SetClusterUid(bits) => Self::SetClusterUid(*bits),
             Command::RewindWall => Self::RewindWall,
+            Command::Drill(command) => Self::Drill(Frozen::freeze(command)),
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -76,6 +79,7 @@ impl Frozen<Command> for CommandV2 {
             Self::RemoveForager { forager } => Command::RemoveForager { forager: forager.thaw() },
             Self::SetClusterUid(bits) => Command::SetClusterUid(bits),
             Self::RewindWall => Command::RewindWall,
+            Self::Drill(command) => Command::Drill(command.thaw()),
             Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
         }
     }
@@ -89,6 +93,7 @@ pub(super) enum RecordV2 {
     Lease(lease::LeaseRecordV2),
     ClusterUid(ClusterUidV2),
     RemovedGraph { name: Name, until: u64, summary: Box<GraphSummaryV2> },
+    Drill(drill::DrillV2),
 }
 
 impl RecordV2 {
@@ -106,12 +111,14 @@ impl RecordV2 {
             Record::RemovedGraph { name, until, summary } => {
                 Self::RemovedGraph { name: name.clone(), until: until.0, summary: Frozen::freeze(summary) }
             }
+            Record::Drill(drill) => Self::Drill(Frozen::freeze(drill)),
             _ => return None,
         })
     }
 
     pub(super) fn thaw(self) -> Record {
         match self {
+            Self::Drill(drill) => Record::Drill(drill.thaw()),
             Self::Backlog(record) => Record::Backlog(record.thaw()),
             Self::Lease(record) => Record::Lease(record.thaw()),
             Self::ClusterUid(uid) => Record::ClusterUid(uid.thaw()),

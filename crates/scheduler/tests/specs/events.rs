@@ -45,6 +45,7 @@ fn say(event: &Event) -> String {
         Event::Forager { forager, state } => format!("forager {forager} {}", state.as_str()),
         Event::ForagerForgotten { name, .. } => format!("forager {name} is forgotten"),
         Event::Tool { name } => format!("tool {name}"),
+        Event::Drill { id, outcome, .. } => format!("{id} {outcome:?}"),
     }
 }
 

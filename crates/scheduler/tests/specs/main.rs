@@ -10,6 +10,7 @@ mod deadlines;
 mod decisions;
 mod drafts;
 mod drains;
+mod drills;
 mod effects;
 mod events;
 mod explain;

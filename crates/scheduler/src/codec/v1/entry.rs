@@ -38,7 +38,7 @@ frozen! {
     except Command::Lease(_)
         | Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
         | Command::SetWorkBudget { .. }
-        | Command::SetClusterUid(_) | Command::RewindWall
+        | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }

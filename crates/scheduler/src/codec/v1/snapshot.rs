@@ -47,7 +47,7 @@ frozen! {
     }
     except Record::FeatureLevel(_) | Record::Lease(_) | Record::Settings { .. }
         | Record::Backlog(_)
-        | Record::ClusterUid(_) | Record::RemovedGraph { .. }
+        | Record::ClusterUid(_) | Record::RemovedGraph { .. } | Record::Drill(_)
 }
 
 frozen! { struct PositionV1 for Position { index: u64, term: u64 } }

@@ -1,0 +1,75 @@
+//! An operator who starts, renews, ends and abandons drills during the faults.
+//!
+//! The drills inject nothing, because the nemesis does. This checks the replicated record: a drill excludes the previous
+//! one, and the last one ends and loses its canaries without help.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use antfarm_client::api::DrillState;
+use antfarm_client::views::ToolDefinition;
+use antfarm_model::{CostClass, DrillId, Manifest, Name};
+use anyhow::{bail, ensure};
+use tokio::time::sleep;
+
+use super::field::{Field, PATIENCE};
+use super::plan::Plan;
+use crate::random::Random;
+
+/// One seed in this many has drills.
+const EVERY: u64 = 4;
+
+const MAX_PAUSE_MS: u64 = 2_000;
+
+/// Longer than a drill's time to live, even on slow links.
+const EXPIRES_WITHIN_SECONDS: u32 = 60;
+
+/// Holds the first violation.
+pub(super) struct Operator(Option<Arc<OnceLock<String>>>);
+
+impl Operator {
+    pub(super) fn start(field: &Field, plan: &Plan) -> Self {
+        Self((plan.seed % EVERY == EVERY - 1).then(|| {
+            let violation = Arc::new(OnceLock::new());
+            field.clients.spawn(Box::pin(operate(field.clone(), violation.clone(), Random::new(plan.seed))));
+            violation
+        }))
+    }
+
+    pub(super) async fn finish(self, field: &Field) -> anyhow::Result<()> {
+        let Some(violation) = self.0 else { return Ok(()) };
+        ensure!(violation.get().is_none(), "{violation:?}");
+        let client = field.client(&field.queen_ids(), PATIENCE);
+        for _ in 0..EXPIRES_WITHIN_SECONDS {
+            if let Ok(status) = client.drill_status().await
+                && status.drill.is_none_or(|drill| drill.state != DrillState::Running && !drill.has_canaries)
+            {
+                return Ok(());
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+        bail!("an abandoned drill did not expire, or kept its canaries")
+    }
+}
+
+async fn operate(field: Field, violation: Arc<OnceLock<String>>, mut random: Random) {
+    let client = field.client(&field.queen_ids(), PATIENCE);
+    let mut current = None;
+    for id in (1..).map(DrillId).take_while(|_| field.has_work()) {
+        if client.start_drill(id, "simulated").await.is_ok() {
+            if let Some(previous) = current.replace(id)
+                && client.renew_drill(previous).await.is_ok()
+            {
+                violation.get_or_init(|| format!("{previous} was renewed after {id} had started"));
+            }
+            let tool = Manifest::new(Name::new(&format!("{id}.canary")).expect("it is a name"), CostClass::Io);
+            let _ = client.define_tool(&ToolDefinition::new(&tool, None)).await; // any request may fail during faults
+        } else if let Some(running) = current {
+            let _ = match random.below(3) {
+                0 => client.renew_drill(running).await,
+                _ => client.end_drill(running, DrillState::Passed).await,
+            };
+        }
+        sleep(Duration::from_millis(1 + random.below(MAX_PAUSE_MS))).await;
+    }
+}

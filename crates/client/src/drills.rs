@@ -1,0 +1,50 @@
+//! The requests of a drill. Status and faults concern the queen that responds, so they need a client of that queen alone.
+
+use antfarm_api::requests::{DrillRequest, EndDrillRequest, FaultRequest};
+use antfarm_api::views::{DrillStatus, DrillView, FaultView};
+use antfarm_api::{DrillState, Operation};
+use antfarm_model::DrillId;
+use hyper::{Method, StatusCode};
+
+use crate::address::path;
+use crate::client::{Client, JSON, encode};
+use crate::error::ClientError;
+use crate::transport::Ask;
+
+impl Client {
+    /// The responding queen's readiness for a drill.
+    pub async fn drill_status(&self) -> Result<DrillStatus, ClientError> {
+        let status = self.read(path(Operation::ShowDrill, &[])).await;
+        status.map_err(|error| error.or_old_queen(StatusCode::NOT_FOUND.as_u16()))
+    }
+
+    /// Starts a drill, which expires unless it is renewed every few seconds. Needs feature level 2.
+    pub async fn start_drill(&self, id: DrillId, plan: &str) -> Result<DrillView, ClientError> {
+        self.put_drill(id, Some(plan.to_owned())).await
+    }
+
+    /// Postpones the expiry of the running drill.
+    pub async fn renew_drill(&self, id: DrillId) -> Result<DrillView, ClientError> {
+        self.put_drill(id, None).await
+    }
+
+    /// Ends a drill. The leader then removes its canaries.
+    pub async fn end_drill(&self, id: DrillId, state: DrillState) -> Result<DrillView, ClientError> {
+        self.post(path(Operation::EndDrill, &[&id.to_string()]), &EndDrillRequest { state }).await
+    }
+
+    /// Makes the responding queen inject a fault into itself.
+    pub async fn inject_fault(&self, id: DrillId, fault: &FaultRequest) -> Result<FaultView, ClientError> {
+        self.post(path(Operation::InjectFault, &[&id.to_string()]), fault).await
+    }
+
+    /// Ends the responding queen's fault early.
+    pub async fn heal_fault(&self, id: DrillId) -> Result<(), ClientError> {
+        self.delete(path(Operation::HealFault, &[&id.to_string()])).await
+    }
+
+    async fn put_drill(&self, id: DrillId, plan: Option<String>) -> Result<DrillView, ClientError> {
+        let ask = Ask::change(Method::PUT, path(Operation::PutDrill, &[&id.to_string()]));
+        self.ask(&ask.with_body(encode(&DrillRequest { plan }), JSON)).await?.json()
+    }
+}

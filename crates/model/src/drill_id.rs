@@ -1,0 +1,61 @@
+//! The id of a drill, which also prefixes the names of its canaries.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// A random number, written as `drill-` and 16 hexadecimal digits.
+///
+/// The leader removes every graph, forager and tool named `ID.…` after the drill, so the form must not match a name
+/// that a user would choose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrillId(pub u64);
+
+/// The text is not a [`DrillId`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("a drill id is `drill-` followed by 16 lowercase hexadecimal digits")]
+pub struct InvalidDrillId;
+
+impl DrillId {
+    /// The start of the name of each of its canary graphs, foragers and tools.
+    pub fn prefix(self) -> String {
+        format!("{self}.")
+    }
+
+    /// Whether this is the name of one of its canaries.
+    pub fn owns(self, name: &str) -> bool {
+        name.split_once('.').is_some_and(|(id, _)| id.parse() == Ok(self))
+    }
+}
+
+impl fmt::Display for DrillId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "drill-{:016x}", self.0)
+    }
+}
+
+impl FromStr for DrillId {
+    type Err = InvalidDrillId;
+
+    fn from_str(text: &str) -> Result<Self, InvalidDrillId> {
+        let number = text.strip_prefix("drill-").and_then(|digits| u64::from_str_radix(digits, 16).ok());
+        number.map(Self).filter(|id| id.to_string() == text).ok_or(InvalidDrillId)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_has_one_spelling_and_owns_only_names_with_its_prefix() {
+        let id = DrillId(0xab);
+        assert_eq!("drill-00000000000000ab".parse(), Ok(id));
+        for text in ["drill-ab", "drill-00000000000000AB", "drill-+0000000000000ab", "nightly", ""] {
+            assert_eq!(text.parse::<DrillId>(), Err(InvalidDrillId), "{text}");
+        }
+        assert!(id.owns("drill-00000000000000ab.1.write-2"));
+        assert!(!id.owns("drill-00000000000000ab") && !id.owns("drill-00000000000000ac.1") && !id.owns("drill-ab.1"));
+    }
+}

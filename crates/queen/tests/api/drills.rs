@@ -1,0 +1,118 @@
+//! A queen injects a fault only when that is allowed and safe, once per request, and never for long.
+
+use std::time::Duration;
+
+use antfarm_api::requests::FaultRequest;
+use antfarm_api::views::{DrillStatus, FaultView};
+use antfarm_api::{DrillState, FaultKind, ProblemType};
+use antfarm_model::{DrillId, FeatureLevel};
+use antfarm_queen::ProcessFault;
+use tokio::time::{sleep, timeout};
+
+use crate::cluster::{Cluster, refused};
+
+const DRILL: DrillId = DrillId(7);
+const ENABLED: &[(&str, &str)] = &[("drills.enabled", "true")];
+
+async fn in_drill(queens: usize, overrides: &[(&str, &str)]) -> Cluster {
+    let cluster = Cluster::of(queens, overrides).await;
+    cluster.client().start_drill(DRILL, "test").await.expect("no other drill runs");
+    sleep(Duration::from_secs(1)).await;
+    cluster
+}
+
+async fn status(cluster: &Cluster, queen: usize) -> DrillStatus {
+    cluster.client_of(&[queen]).drill_status().await.expect("it responds")
+}
+
+async fn request(cluster: &Cluster, queen: usize, kind: FaultKind) -> FaultRequest {
+    let DrillStatus { process, term, fault, max_fault_ms, .. } = status(cluster, queen).await;
+    FaultRequest { kind, duration_ms: max_fault_ms, process, term, number: fault.map_or(1, |fault| fault.number + 1) }
+}
+
+async fn send(cluster: &Cluster, queen: usize, request: &FaultRequest) -> Result<FaultView, ProblemType> {
+    refused(cluster.client_of(&[queen]).inject_fault(DRILL, request).await).map_err(|problem| problem.problem_type())
+}
+
+async fn isolate(cluster: &Cluster, queen: usize) -> Result<FaultView, ProblemType> {
+    send(cluster, queen, &request(cluster, queen, FaultKind::Isolate).await).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_are_forbidden_by_default() {
+    assert_eq!(isolate(&in_drill(3, &[]).await, 1).await, Err(ProblemType::Forbidden));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_drill_needs_feature_level_2() {
+    let cluster = Cluster::with_levels(&[FeatureLevel::V1, FeatureLevel::V2, FeatureLevel::V2], &[]).await;
+    let problem = refused(cluster.client().start_drill(DRILL, "test").await).expect_err("it is refused");
+    assert_eq!(problem.problem_type(), ProblemType::FeatureLevelTooLow);
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_never_take_more_than_a_minority() {
+    for (queens, tolerated) in [(1, 0), (2, 0), (3, 1), (5, 2)] {
+        let cluster = in_drill(queens, ENABLED).await;
+        for queen in 1..=tolerated {
+            isolate(&cluster, queen).await.expect("a majority remains");
+        }
+        assert_eq!(isolate(&cluster, tolerated + 1).await, Err(ProblemType::QuorumAtRisk), "{queens} queens");
+    }
+    let mut cluster = in_drill(3, ENABLED).await;
+    cluster.stop(3).await;
+    assert_eq!(isolate(&cluster, 1).await, Err(ProblemType::QuorumAtRisk));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_must_fit_the_drill_the_process_the_term_and_the_lease() {
+    let cluster = in_drill(3, ENABLED).await;
+    let valid = request(&cluster, 1, FaultKind::Kill).await;
+    assert_eq!(valid.duration_ms, 4_000);
+    for (request, problem) in [
+        (FaultRequest { duration_ms: 4_001, ..valid.clone() }, ProblemType::BadRequest),
+        (FaultRequest { kind: FaultKind::Unrecognized, ..valid.clone() }, ProblemType::BadRequest),
+        (FaultRequest { process: "earlier".to_owned(), ..valid.clone() }, ProblemType::Conflict),
+        (FaultRequest { term: valid.term + 1, ..valid.clone() }, ProblemType::Conflict),
+        (FaultRequest { number: 2, ..valid.clone() }, ProblemType::Conflict),
+    ] {
+        assert_eq!(send(&cluster, 1, &request).await, Err(problem), "{request:?}");
+    }
+    cluster.client().end_drill(DRILL, DrillState::Aborted).await.expect("it runs");
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(send(&cluster, 1, &valid).await, Err(ProblemType::Conflict));
+    assert_eq!(status(&cluster, 1).await.fault, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repeated_request_causes_one_fault() {
+    let cluster = in_drill(3, ENABLED).await;
+    let request = request(&cluster, 1, FaultKind::Pause).await;
+    let next_fault = async || timeout(Duration::from_secs(5), cluster.queen(1).process_fault()).await.ok();
+    send(&cluster, 1, &request).await.expect("it is accepted");
+    assert_eq!(next_fault().await, Some(ProcessFault::Pause(Duration::from_secs(4))));
+    for is_active in [true, false] {
+        assert_eq!(send(&cluster, 1, &request).await.map(|fault| fault.active), Ok(is_active));
+        assert_eq!(next_fault().await, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_isolated_leader_is_replaced_and_rejoins_when_the_fault_expires_or_is_healed() {
+    for heals in [false, true] {
+        let cluster = in_drill(3, ENABLED).await;
+        let (old, other) = (cluster.leader().await, cluster.followers().await[0]);
+        isolate(&cluster, old).await.expect("it is accepted");
+        sleep(Duration::from_secs(2)).await;
+        let (isolated, majority) = (status(&cluster, old).await, status(&cluster, other).await);
+        assert!(isolated.term < majority.term && isolated.leader.is_none(), "{isolated:?}");
+        assert!(isolated.fault.is_some_and(|fault| fault.active && fault.held_traffic), "{isolated:?}");
+        if heals {
+            cluster.client_of(&[old]).heal_fault(DRILL).await.expect("it responds");
+        }
+        sleep(Duration::from_secs(if heals { 1 } else { 3 })).await;
+        let rejoined = status(&cluster, old).await;
+        assert_eq!((rejoined.term, rejoined.leader), (majority.term, majority.leader));
+        assert!(rejoined.fault.is_some_and(|fault| !fault.active));
+    }
+}

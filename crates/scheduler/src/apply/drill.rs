@@ -1,0 +1,56 @@
+//! `Drill`: starts, renews or ends a drill.
+
+use std::sync::Arc;
+
+use antfarm_model::{DrillId, Span};
+
+use super::Answer;
+use super::step::Step;
+use crate::drill::{Drill, DrillCommand, DrillOutcome};
+use crate::event::Event;
+use crate::outcome::{Refusal, Reply};
+
+impl Step<'_> {
+    pub(super) fn drill(&mut self, command: &DrillCommand) -> Answer {
+        match command {
+            DrillCommand::Start { id, plan, ttl } => self.start_drill(*id, plan, *ttl),
+            DrillCommand::Renew { id, ttl } => self.renew_drill(*id, *ttl),
+            DrillCommand::End { id, outcome } => self.end_drill(*id, *outcome),
+        }
+    }
+
+    fn start_drill(&mut self, id: DrillId, plan: &Arc<str>, ttl: Span) -> Answer {
+        match self.state.drill() {
+            Some(latest) if latest.id == id => return self.renew_drill(id, ttl),
+            Some(latest) if latest.outcome.is_none() || self.state.has_canaries(latest.id) => {
+                return Err(Refusal::DrillInProgress(latest.id));
+            }
+            Some(_) | None => {}
+        }
+        let expires_at = self.elapsed().plus(ttl);
+        self.state.core.drill = Some(Drill { id, plan: plan.clone(), expires_at, outcome: None });
+        self.tell(Event::Drill { id, plan: plan.clone(), outcome: None });
+        Ok(Reply::Done)
+    }
+
+    fn renew_drill(&mut self, id: DrillId, ttl: Span) -> Answer {
+        let expires_at = self.elapsed().plus(ttl);
+        let drill = self.state.core.drill.as_mut().filter(|drill| drill.id == id && drill.outcome.is_none());
+        drill.ok_or(Refusal::DrillNotRunning(id))?.expires_at = expires_at;
+        Ok(Reply::Done)
+    }
+
+    fn end_drill(&mut self, id: DrillId, outcome: DrillOutcome) -> Answer {
+        let now = self.elapsed();
+        let drill = self.state.core.drill.as_mut().filter(|drill| drill.id == id);
+        let drill = drill.ok_or(Refusal::DrillNotRunning(id))?;
+        // A renewal can be applied between the leader's decision and this command.
+        let was_renewed = outcome == DrillOutcome::Expired && now < drill.expires_at;
+        if drill.outcome.is_none() && !was_renewed {
+            drill.outcome = Some(outcome);
+            let plan = drill.plan.clone();
+            self.tell(Event::Drill { id, plan, outcome: Some(outcome) });
+        }
+        Ok(Reply::Done)
+    }
+}

@@ -1,0 +1,21 @@
+//! The stored forms of drill commands and of the drill record.
+
+use std::sync::Arc;
+
+use antfarm_model::DrillId;
+
+use crate::codec::frozen::{Frozen, frozen, unwrapped};
+use crate::drill::{Drill, DrillCommand, DrillOutcome};
+
+unwrapped!(u64: DrillId);
+
+frozen! {
+    enum DrillCommandV2 for DrillCommand {
+        Start { id: u64, plan: Arc<str>, ttl: u64 },
+        Renew { id: u64, ttl: u64 },
+        End { id: u64, outcome: DrillOutcomeV2 },
+    }
+}
+
+frozen! { struct DrillV2 for Drill { id: u64, plan: Arc<str>, expires_at: u64, outcome: Option<DrillOutcomeV2> } }
+frozen! { enum DrillOutcomeV2 for DrillOutcome { Passed, Failed, Aborted, Expired } }

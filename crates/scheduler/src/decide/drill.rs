@@ -1,0 +1,33 @@
+//! Expires an abandoned drill, and removes the canaries of one that has ended.
+
+use super::Now;
+use crate::command::Command;
+use crate::drill::{Drill, DrillCommand, DrillOutcome};
+use crate::graph_record::GraphPhase;
+use crate::in_flight::InFlight;
+use crate::state::State;
+
+/// The most graphs that one decision examines.
+const MAX_GRAPHS: usize = 256;
+
+pub(super) fn clean_up(state: &State, in_flight: &InFlight, now: Now) -> Vec<Command> {
+    let Some(&Drill { id, expires_at, outcome, .. }) = state.drill() else { return Vec::new() };
+    if outcome.is_none() {
+        let expire = Command::Drill(DrillCommand::End { id, outcome: DrillOutcome::Expired });
+        return (expires_at <= now.elapsed).then_some(expire).into_iter().collect();
+    }
+    let graphs = state.canary_graphs(id).take(MAX_GRAPHS).filter_map(|record| {
+        let graph = record.no;
+        if !matches!(record.phase, GraphPhase::Stopped(_)) {
+            return Some(Command::CancelGraph { graph });
+        }
+        let is_idle = record.finished_at.is_some() && state.open_attempts(graph).next().is_none();
+        (is_idle && !in_flight.removes_graph(graph))
+            .then_some(Command::RemoveGraph { graph, dedupe_window: Drill::DEDUPE_WINDOW })
+    });
+    let foragers = state.canary_foragers(id).filter(|forager| forager.is_gone());
+    let foragers = foragers.map(|forager| Command::RemoveForager { forager: forager.no });
+    let has_graphs = state.canary_graphs(id).next().is_some();
+    let tools = state.canary_tools(id).filter(|_| !has_graphs).map(|name| Command::DeleteTool { name: name.clone() });
+    graphs.chain(foragers).chain(tools).collect()
+}

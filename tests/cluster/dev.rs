@@ -14,6 +14,33 @@ fn example(file: &str) -> PathBuf {
 }
 
 #[test]
+fn a_directory_keeps_the_engine_that_it_was_created_with() {
+    let dev = Dev::start(&["--engine", "sled"]);
+    let pids = dev.is_up();
+    let engine = || {
+        std::fs::read_to_string(dev.scratch.path("queen-2/queen.toml"))
+            .expect("it exists")
+            .contains("engine = \"sled\"")
+    };
+    assert!(engine());
+    dev.running.interrupt();
+    dev.is_gone(&pids);
+    let (base, folder) = (dev.ports.base().to_string(), dev.folder());
+    let again = |more: &[&str]| dev.command(&[&["dev", "--base-port", &base, "--dir", &folder], more].concat());
+    let refused = again(&["--engine", "segments"]).run().exits(2);
+    assert!(refused.stderr.contains("the other storage engine"), "{}", refused.stderr);
+    let _running = again(&[]).start();
+    antfarm_testkit::wait_until("the same cluster", crate::given::SOON, || {
+        dev.command(&["cluster", "status"])
+            .run()
+            .code
+            .filter(|code| *code == 0)
+            .ok_or_else(|| anyhow::anyhow!("no leader"))
+    });
+    assert!(engine());
+}
+
+#[test]
 fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
     let (tools, graph) = (example("tools.toml"), example("wordcount.yaml"));
     let (tools, graph) = (tools.to_str().expect("UTF-8"), graph.to_str().expect("UTF-8"));

@@ -22,6 +22,8 @@ mod decisions;
 mod dev;
 mod dev_cluster;
 mod disconnect_grace;
+mod drill;
+mod drill_guards;
 mod events;
 mod examples;
 mod explain;

@@ -57,6 +57,11 @@ impl Site {
 
     /// Hosts on which a cluster runs as the guide says, but with longer election timeouts.
     pub(crate) fn set_up() -> Self {
+        Self::set_up_with(ELECTION_TIMEOUTS)
+    }
+
+    /// Hosts on which a cluster runs as the guide says, with these lines added to each queen's configuration.
+    pub(crate) fn set_up_with(settings: &str) -> Self {
         let site = Self::empty();
         let steps = guide::steps();
         let steps = steps.iter().filter(|step| SET_UP.contains(&step.section.as_str()));
@@ -65,7 +70,7 @@ impl Site {
             if let What::File { path, text } = &step.what
                 && path.ends_with("/queen.toml")
             {
-                step.on.iter().for_each(|host| site.write(host, path, &format!("{ELECTION_TIMEOUTS}{text}")));
+                step.on.iter().for_each(|host| site.write(host, path, &format!("{settings}{text}")));
             }
         }
         wait_until("both foragers", SOON, || {

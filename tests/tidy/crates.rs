@@ -6,7 +6,7 @@ use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
-const MAY_DEPEND_ON: [(&str, &[&str]); 20] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 21] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
@@ -22,10 +22,24 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 20] = [
     ("forager", &["binary", "env", "model", "planted", "protocol", "storage"]),
     ("client", &["api", "env", "model", "planted", "protocol"]),
     ("cli-support", &["client", "env", "forager", "model", "queen"]),
-    ("bench", &["cli-support", "client", "env", "forager", "model", "queen", "report", "scheduler"]),
+    ("drill", &["cli-support", "client", "env", "forager", "model", "queen", "report"]),
+    ("bench", &["cli-support", "client", "drill", "env", "forager", "model", "queen", "report", "scheduler"]),
     (
         "cli",
-        &["bench", "cli-support", "client", "env", "forager", "model", "queen", "replication", "scheduler", "storage"],
+        &[
+            "bench",
+            "cli-support",
+            "client",
+            "drill",
+            "env",
+            "forager",
+            "model",
+            "planted",
+            "queen",
+            "replication",
+            "scheduler",
+            "storage",
+        ],
     ),
     ("testkit", &["client", "env", "forager", "model", "queen"]),
     ("tests", &[]),

@@ -1,7 +1,6 @@
 //! `antfarm bench failover`: from a fault of the leader to the first assignment of a higher epoch at a forager.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,19 +9,20 @@ use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::Exit;
 use antfarm_cli_support::runtime;
 use antfarm_client::views::ForagerView;
+use antfarm_drill::{Ledger, Writer};
+use antfarm_env::SystemClocks;
 use antfarm_forager::DEFAULT_PREFETCH;
 use anyhow::{Context, ensure};
 use clap::Args;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::backlog;
 use super::farm::{Farm, Shape, Whole};
 use super::fault::Mode;
 use super::load::Load;
-use super::writer::Writer;
-use antfarm_report::{Spread, millis};
+use antfarm_report::{Spread, longest_gap, millis};
 
 /// The work that goes on meanwhile, in nodes per second.
 const RATE: u32 = 2_000;
@@ -116,7 +116,7 @@ impl Failover {
         let first = farm.whole().await?;
         backlog::submit(&farm.client, self.open, console).await?;
         let load = Load::start(farm.client.clone(), RATE);
-        let writer = Writer::start(farm.client.clone());
+        let writer = Writer::start(farm.client.clone(), Duration::ZERO, write);
         sleep(WARM_UP).await;
         let ledger = farm.file("ledger");
         let (mut times, mut gaps) = (Vec::new(), Vec::new());
@@ -136,7 +136,7 @@ impl Failover {
             open: self.open,
             spread: Spread::of(&times).context("there is one trial at least")?,
             wrongly_lost: registered_again(&first.foragers, &last.foragers),
-            restarted: started_again(&fs::read_to_string(&ledger).context("the ledger cannot be read")?)?,
+            restarted: Ledger::read(&ledger)?.restarts().len(),
             terms: last.term - first.term,
             write_gap: Spread::of(&gaps).context("there is one trial at least")?,
             runs: times.into_iter().map(millis).collect(),
@@ -162,23 +162,21 @@ impl Failover {
         let Whole { leader, term, .. } = farm.whole().await?;
         let submitted = farm.client.submit(held.to_string(), "application/json").await?;
         sleep(farm.env.jitter(ANY_MOMENT)).await;
-        writer.take_gap();
         let at = self.mode.strike(farm, leader).await?;
         let sighting = timeout(RECOVERS_WITHIN, farm.sightings.above(term)).await;
-        let sighting = sighting.context("no forager received anything of another leader")??;
+        let sighting = sighting.context("no forager received anything of another leader")?;
         self.mode.mend(farm, leader).await?;
-        timeout(RECOVERS_WITHIN, async {
-            while !writer.answered_after(sighting.at) {
-                sleep(Duration::from_millis(1)).await;
-            }
-        })
-        .await
-        .context("no queen answered a client that writes")?;
-        let gap = writer.take_gap();
+        let acked = timeout(RECOVERS_WITHIN, writer.acked_after(sighting.at)).await;
+        acked.context("no queen answered a client that writes")?;
+        let gap = longest_gap(&writer.writes(), &(at..SystemClocks::monotonic())).unwrap_or_default();
         let ended = farm.client.watch_submitted(submitted).ended().await?;
         ensure!(ended.state == "succeeded", "graph {} is {}", ended.id, ended.state);
-        Ok((sighting.at.saturating_sub(at), gap))
+        Ok((sighting.at.saturating_sub(at), gap.end.saturating_sub(gap.start)))
     }
+}
+
+fn write(number: usize) -> String {
+    json!({"id": format!("write-{number}"), "nodes": {"only": {"tool": "noop"}}}).to_string()
 }
 
 impl Report {
@@ -207,28 +205,4 @@ fn registered_again(before: &[ForagerView], after: &[ForagerView]) -> usize {
     let incarnations: BTreeMap<&str, u64> =
         before.iter().map(|forager| (forager.name.as_str(), forager.incarnation)).collect();
     after.iter().filter(|forager| incarnations.get(forager.name.as_str()) != Some(&forager.incarnation)).count()
-}
-
-/// Starts in a ledger beyond the first of each instance.
-fn started_again(ledger: &str) -> anyhow::Result<usize> {
-    let mut starts: BTreeMap<(String, String), usize> = BTreeMap::new();
-    for line in ledger.lines() {
-        let entry: Value = serde_json::from_str(line).context("a line of the ledger is not JSON")?;
-        if entry["event"] == "start" {
-            *starts.entry((entry["graph"].to_string(), entry["index"].to_string())).or_default() += 1;
-        }
-    }
-    Ok(starts.values().map(|count| count - 1).sum())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_second_start_of_an_instance_is_counted() {
-        let line = |event: &str, index: u32| json!({"event": event, "graph": "held-1", "index": index}).to_string();
-        let ledger = [line("start", 0), line("start", 1), line("end", 0), line("start", 1)].join("\n");
-        assert_eq!(started_again(&ledger).expect("it is a ledger"), 1);
-    }
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 use antfarm_cli_support::Global;
 use antfarm_cli_support::Tool;
 use antfarm_cli_support::connection;
-use antfarm_cli_support::exit::Stop;
 use antfarm_cli_support::local_cluster::child::{Running, Spec};
 use antfarm_cli_support::local_cluster::layout::Layout;
+use antfarm_cli_support::logging::LOG;
 use antfarm_client::views::{ClusterView, ForagerView};
 use antfarm_client::{Client, Page};
+use antfarm_drill::Sightings;
 use antfarm_env::{Env, SystemEnvironment};
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
@@ -19,14 +20,6 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::relays::Relays;
-use super::sightings::Sightings;
-
-/// Ports are looked for from here on: below those that the system gives to connections.
-const FIRST_PORT: u16 = 12_000;
-/// Ports that may be taken as the base.
-const PORTS: u64 = 15_000;
-/// Bases that are tried.
-const TRIES: u32 = 50;
 
 /// A cluster that has everything for it is whole within this time.
 const WHOLE_WITHIN: Duration = Duration::from_mins(1);
@@ -77,15 +70,8 @@ impl Farm {
         let folder = tempfile::Builder::new().prefix("antfarm-bench-").tempdir();
         let folder = folder.context("a temporary folder cannot be made")?;
         let dir = folder.path().canonicalize().context("the temporary folder has no path")?;
-        let layout = free_layout(&env, |base_port| Layout {
-            dir: dir.clone(),
-            queens,
-            foragers,
-            slots,
-            prefetch,
-            base_port,
-            relayed,
-        })?;
+        let layout = Layout { dir, queens, foragers, slots, prefetch, base_port: 0, relayed, engine: None };
+        let layout = layout.on_free_ports(&env)?;
         let relays = if relayed {
             let ports = (1..=queens).map(|queen| (layout.raft(queen), layout.raft_listen(queen)));
             Some(Relays::start(&ports.collect::<Vec<_>>()).await?)
@@ -99,15 +85,9 @@ impl Farm {
             Ok((spec, Some(running)))
         });
         let queens = queens.collect::<anyhow::Result<_>>()?;
-        let sightings = Sightings::new();
+        let sightings = Sightings::default();
         let foragers = layout.write_foragers(tools)?.into_iter().map(|spec| {
-            let running = if let Some(log) = log {
-                spec.start_logging(log)?
-            } else {
-                let mut running = spec.start_piped()?;
-                sightings.watch(running.take_log().context("its log is a pipe")?, &spec.log)?;
-                running
-            };
+            let running = if let Some(log) = log { spec.start_logging(log)? } else { sightings.start(&spec, LOG)? };
             Ok((spec, running))
         });
         let foragers = foragers.collect::<anyhow::Result<_>>()?;
@@ -225,15 +205,4 @@ fn logs<T>(children: &[(Spec, T)]) -> Vec<PathBuf> {
 async fn stop_all(running: impl Iterator<Item = Running>) {
     let mut ending: JoinSet<()> = running.map(|one| one.stop(std::future::pending())).collect();
     while ending.join_next().await.is_some() {}
-}
-
-/// A layout all of whose ports are free.
-fn free_layout(env: &Env, layout: impl Fn(u16) -> Layout) -> anyhow::Result<Layout> {
-    for _ in 0..TRIES {
-        let layout = layout(FIRST_PORT + u16::try_from(env.random() % PORTS).unwrap_or(0));
-        if layout.check().is_ok() {
-            return Ok(layout);
-        }
-    }
-    Err(Stop::usage("no free ports were found for a cluster on loopback".to_owned()))
 }

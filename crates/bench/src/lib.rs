@@ -20,9 +20,7 @@ mod range;
 mod relays;
 mod scale;
 mod schedule;
-mod sightings;
 mod usage;
-mod writer;
 
 use antfarm_cli_support::Global;
 use antfarm_cli_support::console::Console;

@@ -1,10 +1,11 @@
-//! Code shared by the `antfarm` binary and its `bench` subcommand. It is internal to them and has no stable API.
+//! Code shared by the `antfarm` binary and its `bench` and `drill` subcommands. It is internal to them and has no stable API.
 
 pub mod connection;
 pub mod console;
 pub mod escape;
 pub mod exit;
 mod global;
+pub mod interrupts;
 pub mod local_cluster;
 pub mod logging;
 pub mod runtime;

@@ -1,4 +1,5 @@
-//! Configures and starts the processes of a loopback cluster, for `antfarm dev` and `antfarm bench`.
+//! Configures and starts the processes of a loopback cluster, for `dev`, `bench` and `drill`.
 
 pub mod child;
 pub mod layout;
+pub mod supervise;

@@ -2,6 +2,7 @@
 
 use antfarm_bench::Bench;
 pub(crate) use antfarm_cli_support::Global;
+use antfarm_drill::Drill;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
@@ -43,6 +44,7 @@ enum Command {
     Queen(Queen),
     Forager(Forager),
     Cluster(Cluster),
+    Drill(Drill),
     Bench(Bench),
     Config(Config),
     Completions(Completions),
@@ -80,6 +82,7 @@ impl Cli {
             Command::Cluster(cluster) => cluster.run(global, console),
             Command::Fence(fence) => fence.run(console),
             Command::Events(events) => events.run(global, console),
+            Command::Drill(drill) => drill.run(global, console),
             Command::Bench(bench) => bench.run(global, console),
             Command::Config(config) => config.run(console),
             Command::Completions(completions) => completions.run(console),

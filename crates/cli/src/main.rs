@@ -15,8 +15,8 @@ mod graph_file;
 mod help;
 mod hints;
 mod huge_pages;
-mod interrupts;
 mod log_fields;
+mod process_fault;
 mod programs;
 mod source;
 mod tools_file;
@@ -26,7 +26,7 @@ mod words;
 
 use std::process::ExitCode;
 
-use antfarm_cli_support::{connection, console, escape, exit, table};
+use antfarm_cli_support::{connection, console, escape, exit, interrupts, table};
 
 use cli::Cli;
 use exit::Exit;
@@ -40,6 +40,7 @@ fn main() -> ExitCode {
     if commands::keeper::is_sentry() {
         return commands::keeper::Sentry::run().into();
     }
+    antfarm_planted::plant_from_environment();
     let cli = Cli::read(); // ends with exit status 2 by itself
     let console = cli.console();
     match cli.run(&console) {

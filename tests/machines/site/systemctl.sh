@@ -8,9 +8,20 @@ alive() { [ -s "$pid_file" ] && grep -q '^State:[[:space:]]*[^Z[:space:]]' "/pro
 start() {
   user=$(value User)
   install -d -o "$user" -g "$user" -m "$(value StateDirectoryMode)" "/var/lib/$(value StateDirectory)"
-  # No word of the line is quoted in a unit of ours, so the shell divides it as systemd would.
-  setsid setpriv --reuid="$user" --regid="$user" --init-groups $(value ExecStart) </dev/null >>"/var/log/$unit.log" 2>&1 &
-  echo $! >"$pid_file"
+  rm -f "$pid_file"
+  supervise </dev/null >>"/var/log/$unit.log" 2>&1 &
+  until [ -s "$pid_file" ]; do sleep 0.01; done
+}
+
+# Of the reasons for a restart, only SIGKILL occurs in the tests.
+supervise() {
+  while :; do
+    # No word of the line is quoted in a unit of ours, so the shell divides it as systemd would.
+    setsid setpriv --reuid="$user" --regid="$user" --init-groups $(value ExecStart) &
+    echo $! >"$pid_file"
+    wait $! && status=0 || status=$?
+    case $status,$(value Restart) in 137,always | 137,on-failure) sleep "$(value RestartSec)" ;; *) return ;; esac
+  done
 }
 
 # As KillMode=process has it: what else there may be goes on.

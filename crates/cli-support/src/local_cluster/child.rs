@@ -51,9 +51,9 @@ impl Spec {
         self.start_with(self.open_log()?, None)
     }
 
-    /// As [`Spec::start_logging`] with what is there by default, the log going into a pipe.
-    pub fn start_piped(&self) -> anyhow::Result<Running> {
-        self.start_with(Stdio::piped(), Some(logging::LOG))
+    /// Like [`Spec::start_logging`], but the log goes into a pipe.
+    pub fn start_piped(&self, filter: &str) -> anyhow::Result<Running> {
+        self.start_with(Stdio::piped(), Some(filter))
     }
 
     /// As [`Spec::start`], with this in the log, in the form of `RUST_LOG`, and with times of `CLOCK_MONOTONIC`.

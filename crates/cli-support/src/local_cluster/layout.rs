@@ -3,14 +3,16 @@
 use std::fs;
 use std::io;
 use std::net::TcpListener;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use antfarm_client::Client;
 use antfarm_env::Env;
 use antfarm_forager::{ForagerConfig, ToolProgram};
 use antfarm_model::{MemberId, Name};
-use antfarm_queen::{InitialMember, QueenConfig, QueenOptions, RaftConfig};
+use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use anyhow::Context;
+use clap::ValueEnum;
 
 use super::child::Spec;
 use crate::Global;
@@ -34,7 +36,33 @@ pub struct Layout {
     pub base_port: u16,
     /// Something stands before the queens' ports for each other.
     pub relayed: bool,
+    /// The log engine. `None` keeps the one that the directory has, or else takes the default.
+    pub engine: Option<Engine>,
 }
+
+/// The storage engine of the queens' logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Engine {
+    /// Append-only segment files
+    Segments,
+    /// The sled database
+    Sled,
+}
+
+impl From<Engine> for EngineKind {
+    fn from(engine: Engine) -> Self {
+        match engine {
+            Engine::Segments => Self::Segments,
+            Engine::Sled => Self::Sled,
+        }
+    }
+}
+
+/// Base ports for temporary clusters, below the ephemeral range.
+const FREE_PORTS: Range<u16> = 12_000..27_000;
+
+/// How many of them are tried.
+const PORT_TRIES: u32 = 50;
 
 /// The ports of queens' peers are this much higher than those for clients…
 const RAFT_OFFSET: u16 = 100;
@@ -43,6 +71,18 @@ const RAFT_OFFSET: u16 = 100;
 const RELAYED_OFFSET: u16 = 100;
 
 impl Layout {
+    /// Moves the cluster to random ports that are free.
+    pub fn on_free_ports(mut self, env: &Env) -> anyhow::Result<Self> {
+        for _ in 0..PORT_TRIES {
+            let offset = env.random() % u64::from(FREE_PORTS.end - FREE_PORTS.start);
+            self.base_port = FREE_PORTS.start + u16::try_from(offset).unwrap_or(0);
+            if self.check().is_ok() {
+                return Ok(self);
+            }
+        }
+        Err(Stop::usage("no free ports were found for a cluster on loopback"))
+    }
+
     /// Where clients and foragers reach a queen.
     pub fn http(&self, queen: u16) -> String {
         format!("127.0.0.1:{}", self.base_port + queen)
@@ -89,6 +129,13 @@ impl Layout {
                  that, or another --dir than {dir}"
             )));
         }
+        if self.engine.zip(self.former_config()).is_some_and(|(engine, former)| former.storage.engine != engine.into())
+        {
+            return Err(Stop::usage(format!(
+                "{} holds a cluster with the other storage engine; omit --engine, or use another --dir",
+                self.dir.display()
+            )));
+        }
         let next = self.folder(&format!("queen-{}", self.queens + 1));
         let first = self.folder("queen-1");
         if next.exists() || (first.exists() && !self.folder(&format!("queen-{}", self.queens)).exists()) {
@@ -103,10 +150,13 @@ impl Layout {
 
     /// The base port of the cluster that the folder holds already.
     fn former_base_port(&self) -> Option<u16> {
-        let text = fs::read_to_string(self.folder("queen-1").join("queen.toml")).ok()?;
-        let (former, _) = QueenConfig::parse_with_options(&text, &[]).ok()?;
-        let port: u16 = former.http.rsplit_once(':')?.1.parse().ok()?;
+        let port: u16 = self.former_config()?.http.rsplit_once(':')?.1.parse().ok()?;
         port.checked_sub(1)
+    }
+
+    fn former_config(&self) -> Option<QueenConfig> {
+        let text = fs::read_to_string(self.folder("queen-1").join("queen.toml")).ok()?;
+        QueenConfig::parse_with_options(&text, &[]).ok().map(|(config, _)| config)
     }
 
     /// Writes the queens' configurations.
@@ -114,9 +164,12 @@ impl Layout {
         let cluster_id = self.cluster_id(env)?;
         let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
+        options.drills_enabled = true;
+        let engine = self.engine.map(EngineKind::from).or_else(|| Some(self.former_config()?.storage.engine));
         let queens = (1..=self.queens).map(|queen| {
             let name = format!("queen-{queen}");
-            let config = self.queen(queen, &cluster_id, &name);
+            let mut config = self.queen(queen, &cluster_id, &name);
+            config.storage.engine = engine.unwrap_or(config.storage.engine);
             self.write("queen", name, &config.print_with_options(&options))
         });
         queens.collect()

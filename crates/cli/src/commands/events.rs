@@ -12,7 +12,7 @@ use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
 
-/// Print what happens: graphs, nodes, foragers, tools
+/// Print what happens: graphs, nodes, foragers, tools, drills
 ///
 /// Events come in the order of the log; each has its index there. A failover only makes the stream pause.
 #[derive(Debug, Args)]
@@ -61,14 +61,14 @@ pub(crate) fn sentence(WatchedEvent { index, document }: &WatchedEvent) -> Strin
     let name = match (text("graph"), text("node")) {
         (Some(graph), Some(node)) => Some(format!("{graph}/{node}{}", range(number("first"), number("count")))),
         (Some(graph), None) => Some(graph.to_owned()),
-        (None, _) => text("forager").or(text("tool")).map(str::to_owned),
+        (None, _) => text("forager").or(text("tool")).or(text("drill")).map(str::to_owned),
     };
     words.extend(name);
     words.extend(text("state").map(str::to_owned));
     if text("graph").is_some() {
         words.extend(text("forager").map(|forager| format!("on {forager}")));
     }
-    words.extend(text("reason").map(|reason| format!("({reason})")));
+    words.extend(text("reason").or(text("plan")).map(|reason| format!("({reason})")));
     format!("{index:>10}  {}\n", escape::line(&words.join(" ")))
 }
 

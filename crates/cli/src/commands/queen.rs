@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use antfarm_model::FeatureLevel;
-use antfarm_queen::{EngineKind, QueenConfig, QueenOptions};
+use antfarm_queen::{EngineKind, ProcessFault, QueenConfig, QueenHandle, QueenOptions};
 
 use antfarm_replication::{Failure, SystemRuntime};
 use antfarm_storage::{DataFolderLock, Disk, LogEngine, SegmentEngine, SledEngine, SystemDisk};
@@ -15,6 +15,7 @@ use crate::daemon::{self, ConsensusThreads, DaemonArgs, Orphaned};
 use crate::exit::Exit;
 use crate::huge_pages;
 use crate::interrupts::Interrupts;
+use crate::process_fault;
 
 /// Files and sockets that a queen has beside the connections of clients and foragers: her log, snapshots, peers.
 const OTHER_FILES: u64 = 256;
@@ -56,16 +57,21 @@ impl Queen {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
         let Command::Run(run) = &self.command;
         huge_pages::use_them();
-        let mut text = run.daemon.read_config()?;
-        if run.insecure {
-            text.overrides.push(("insecure".to_owned(), "true".to_owned()));
-        }
-        let (mut config, options) =
-            QueenConfig::parse_with_options(&text.text, &text.overrides).map_err(|why| text.faulty(&why))?;
+        let (mut config, options) = run.config()?;
         daemon::start_log();
         config.limits.connections = affordable(config.limits.connections);
         let orphaned = run.daemon.orphaned();
-        daemon::block_on(serve(config, options, orphaned))
+        daemon::block_on(serve(run, config, options, orphaned))
+    }
+}
+
+impl Run {
+    fn config(&self) -> anyhow::Result<(QueenConfig, QueenOptions)> {
+        let mut text = self.daemon.read_config()?;
+        if self.insecure {
+            text.overrides.push(("insecure".to_owned(), "true".to_owned()));
+        }
+        QueenConfig::parse_with_options(&text.text, &text.overrides).map_err(|why| text.faulty(&why))
     }
 }
 
@@ -83,7 +89,7 @@ fn affordable(connections: u32) -> u32 {
     connections.min(most)
 }
 
-async fn serve(config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
+async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let _lock = DataFolderLock::acquire(disk.as_ref(), &config.data_dir)
@@ -108,7 +114,9 @@ async fn serve(config: QueenConfig, options: QueenOptions, mut orphaned: Orphane
     );
     let queen = started.await.context("the queen does not start")?;
     tracing::info!(http = queen.http_address(), "the queen runs");
+    let mut restart = false;
     tokio::select! {
+        () = until_restart(run, &queen) => restart = true,
         failure = queen.failed() => {
             // That was wanted: whoever starts queens again need not start this one.
             anyhow::ensure!(failure == Failure::Removed, "the queen stopped: {failure}");
@@ -125,7 +133,30 @@ async fn serve(config: QueenConfig, options: QueenOptions, mut orphaned: Orphane
     tokio::select! {
         () = queen.stop() => tracing::info!("stopped"),
         () = interrupts.reach(2) => tracing::info!("stopped at once"),
-        () = orphaned.wait() => {}
+        () = orphaned.wait() => restart = false,
+    }
+    if restart && !interrupts.any() {
+        return Err(process_fault::restart());
     }
     Ok(Exit::Done)
+}
+
+/// Carries out drill faults, until one asks for a restart.
+async fn until_restart(run: &Run, queen: &QueenHandle) {
+    loop {
+        match queen.process_fault().await {
+            ProcessFault::Restart => match run.config() {
+                Ok(_) => return,
+                Err(error) => {
+                    tracing::error!("not restarting for the drill, because the queen would not start: {error:#}")
+                }
+            },
+            ProcessFault::Kill => process_fault::kill(),
+            ProcessFault::Pause(duration) => {
+                if let Err(error) = process_fault::pause(duration) {
+                    tracing::error!("cannot pause for the drill: {error:#}");
+                }
+            }
+        }
+    }
 }

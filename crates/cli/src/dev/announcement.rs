@@ -4,9 +4,9 @@ use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_cli_support::local_cluster::layout::Layout;
 use serde_json::{Value, json};
 
-use super::supervise::Pids;
 use crate::console::Console;
 use crate::table::Table;
+use antfarm_cli_support::local_cluster::supervise::Pids;
 
 /// What is where.
 pub(super) struct Cluster<'a> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_client::Client;
 use antfarm_client::views::LeaderView;
 
-use super::supervise::Surroundings;
+use antfarm_cli_support::local_cluster::supervise::Surroundings;
 
 /// How often the cluster is asked.
 const ASK_EVERY: Duration = Duration::from_millis(200);

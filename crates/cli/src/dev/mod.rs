@@ -8,11 +8,11 @@
 mod announcement;
 mod exec;
 mod leader;
-mod supervise;
 
 use std::path::{Path, PathBuf};
 
-use antfarm_cli_support::local_cluster::layout::Layout;
+use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
+use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::DEFAULT_PREFETCH;
 use anyhow::Context;
@@ -30,7 +30,6 @@ use crate::programs;
 use crate::tools_file::{self, Tool};
 
 use announcement::Cluster;
-use supervise::{Group, Pids, Surroundings};
 
 /// Run a whole cluster on this machine, to try things
 ///
@@ -59,6 +58,9 @@ pub(crate) struct Dev {
     /// Queen N listens at this port + N, and at this port + 100 + N for the other queens
     #[arg(long, value_name = "PORT", default_value_t = 7100, value_parser = clap::value_parser!(u16).range(1..=65_000))]
     base_port: u16,
+    /// Storage engine of the queens [default: the one that --dir has, else segments]
+    #[arg(long, value_enum)]
+    engine: Option<Engine>,
     /// A file of tools (TOML): their manifests go to the cluster, their commands to all foragers
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
@@ -91,6 +93,7 @@ impl Dev {
             prefetch: self.prefetch,
             base_port: self.base_port,
             relayed: false,
+            engine: self.engine,
         };
         layout.check()?;
         daemon::block_on(self.run_cluster(&layout, &tools, submissions, global, console))
@@ -106,7 +109,12 @@ impl Dev {
     ) -> anyhow::Result<Exit> {
         let env = Env::new(SystemEnvironment::current());
         let interrupts = Interrupts::listen()?;
-        let around = Surroundings { pids: Pids::default(), console: console.clone(), interrupts: interrupts.clone() };
+        let around = Surroundings {
+            pids: Pids::default(),
+            console: console.clone(),
+            quiet: false,
+            interrupts: interrupts.clone(),
+        };
         let (queen_specs, forager_specs) = (layout.write_queens(&env)?, layout.write_foragers(tools)?);
         let queens = Group::start(queen_specs.clone(), !self.no_restart, &around)?;
         let foragers = Group::start(forager_specs.clone(), !self.no_restart, &around)?;

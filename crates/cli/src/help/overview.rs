@@ -8,7 +8,7 @@ use clap::Command;
 pub(super) const GROUPS: [(&str, &[&str]); 5] = [
     ("Try it on this machine", &["dev", "bench"]),
     ("Graphs, from the file to the result", &["check", "submit", "graph", "node", "events"]),
-    ("The cluster", &["cluster", "forager", "tool"]),
+    ("The cluster", &["cluster", "forager", "tool", "drill"]),
     ("In the scripts of tools", &["fence"]),
     ("Daemons, and this program", &["queen", "config", "completions", "version"]),
 ];

@@ -108,7 +108,7 @@ fn no_text_is_left_without_a_command() {
         .into_iter()
         .map(|(path, _)| path.strip_prefix("antfarm ").unwrap_or("antfarm").replace(' ', "-"))
         .collect();
-    for text in [files("crates/cli/src/help", "txt"), files("crates/bench/src/help", "txt")].concat() {
+    for text in ["cli", "bench", "drill"].map(|name| files(&format!("crates/{name}/src/help"), "txt")).concat() {
         let stem = text.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         assert!(names.contains(&stem), "{} belongs to no command", text.display());
     }

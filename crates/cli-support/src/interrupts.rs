@@ -11,7 +11,7 @@ const INTERRUPTED: i32 = 130;
 
 /// Waits for something that goes on without this process, unless the user presses Ctrl-C: then the process ends with these
 /// words, so that nobody takes the end of the wait for the end of the thing.
-pub(crate) async fn unless_interrupted<T>(console: &Console, words: &str, wait: impl Future<Output = T>) -> T {
+pub async fn unless_interrupted<T>(console: &Console, words: &str, wait: impl Future<Output = T>) -> T {
     tokio::select! {
         end = wait => end,
         Ok(()) = tokio::signal::ctrl_c() => {
@@ -24,11 +24,11 @@ pub(crate) async fn unless_interrupted<T>(console: &Console, words: &str, wait: 
 
 /// How often the user asked for an end. A clone counts the same.
 #[derive(Clone)]
-pub(crate) struct Interrupts(watch::Receiver<u32>);
+pub struct Interrupts(watch::Receiver<u32>);
 
 impl Interrupts {
     /// Counts from now on; the signals no longer end this process by themselves.
-    pub(crate) fn listen() -> anyhow::Result<Self> {
+    pub fn listen() -> anyhow::Result<Self> {
         let handled = "the signals SIGINT and SIGTERM cannot be handled";
         let mut interrupt = signal(SignalKind::interrupt()).context(handled)?;
         let mut terminate = signal(SignalKind::terminate()).context(handled)?;
@@ -45,8 +45,13 @@ impl Interrupts {
         Ok(Self(receiver))
     }
 
+    /// Whether there was an interrupt.
+    pub fn any(&self) -> bool {
+        *self.0.borrow() > 0
+    }
+
     /// Waits until the user asked `count` times.
-    pub(crate) fn reach(&self, count: u32) -> impl Future<Output = ()> + Send + use<> {
+    pub fn reach(&self, count: u32) -> impl Future<Output = ()> + Send + use<> {
         let mut receiver = self.0.clone();
         async move {
             if receiver.wait_for(|now| *now >= count).await.is_err() {

@@ -6,10 +6,10 @@ use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use antfarm_cli_support::local_cluster::child::{Running, Spec, how, was_told_to_end};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+use super::child::{Running, Spec, how, was_told_to_end};
 use crate::console::Console;
 use crate::interrupts::Interrupts;
 
@@ -18,17 +18,17 @@ const RESTART_AFTER: Duration = Duration::from_secs(2);
 
 /// The pid of each child that runs, by name. A clone shows the same.
 #[derive(Clone, Default)]
-pub(crate) struct Pids(Arc<Mutex<BTreeMap<String, i32>>>);
+pub struct Pids(Arc<Mutex<BTreeMap<String, i32>>>);
 
 /// Children that are stopped together.
-pub(crate) struct Group {
+pub struct Group {
     stopping: watch::Sender<bool>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Group {
     /// Starts all children. One that dies is started again, if `restart`.
-    pub(crate) fn start(specs: Vec<Spec>, restart: bool, surroundings: &Surroundings) -> anyhow::Result<Self> {
+    pub fn start(specs: Vec<Spec>, restart: bool, surroundings: &Surroundings) -> anyhow::Result<Self> {
         let stopping = watch::Sender::new(false);
         let mut tasks = Vec::new();
         for spec in specs {
@@ -41,7 +41,7 @@ impl Group {
     }
 
     /// Lets all end, and waits until they have.
-    pub(crate) async fn stop(self) {
+    pub async fn stop(self) {
         self.stopping.send_replace(true);
         for task in self.tasks {
             let _ = task.await; // fails only if the minder panicked, and then this process aborted
@@ -51,10 +51,15 @@ impl Group {
 
 /// What all children of a cluster share.
 #[derive(Clone)]
-pub(crate) struct Surroundings {
-    pub(crate) pids: Pids,
-    pub(crate) console: Console,
-    pub(crate) interrupts: Interrupts,
+pub struct Surroundings {
+    /// The children that run.
+    pub pids: Pids,
+    /// Where exits and restarts are announced.
+    pub console: Console,
+    /// Whether to announce only the exits that no signal explains.
+    pub quiet: bool,
+    /// A second interrupt cuts a stop short.
+    pub interrupts: Interrupts,
 }
 
 /// Minds one child.
@@ -94,6 +99,9 @@ impl Minder {
     }
 
     fn announce(&self, pid: i32, status: ExitStatus) {
+        if self.around.quiet && was_told_to_end(status) {
+            return;
+        }
         let Spec { name, log, .. } = &self.spec;
         let next = if self.restart {
             format!("starting it again in {} s", RESTART_AFTER.as_secs())
@@ -119,7 +127,9 @@ impl Minder {
             match self.spec.start() {
                 Ok(running) => {
                     self.around.pids.set(name, Some(running.pid()));
-                    self.around.console.tell(&format!("{name} (pid {}) runs again", running.pid()));
+                    if !self.around.quiet {
+                        self.around.console.tell(&format!("{name} (pid {}) runs again", running.pid()));
+                    }
                     return Some(running);
                 }
                 Err(error) => self.around.console.tell(&format!("{name} does not start: {error:#}; trying again")),
@@ -138,7 +148,7 @@ impl Pids {
     }
 
     /// The pid of a child, if it runs.
-    pub(crate) fn of(&self, name: &str) -> Option<i32> {
+    pub fn of(&self, name: &str) -> Option<i32> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(name).copied()
     }
 }

@@ -1,0 +1,41 @@
+//! Carries out the drill faults that affect a queen's whole process.
+
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Context;
+use nix::sys::signal::{SigEvent, SigevNotify, Signal, raise};
+use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
+use nix::time::ClockId;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// How often SIGCONT is repeated, in case the first one came before the process had stopped.
+const REPEAT: Duration = Duration::from_millis(100);
+
+/// Dies as a crash would, so that a supervisor restarts the process.
+pub(crate) fn kill() -> ! {
+    let _ = raise(Signal::SIGKILL); // returns only in PID 1, which cannot signal itself
+    std::process::exit(128 + Signal::SIGKILL as i32)
+}
+
+/// Stops the process with SIGSTOP. A kernel timer resumes it, so nothing else has to stay alive.
+pub(crate) fn pause(duration: Duration) -> anyhow::Result<()> {
+    // Newer kernels do not repeat a timer whose signal is ignored.
+    let _handler = signal(SignalKind::from_raw(Signal::SIGCONT as i32)).context("cannot handle SIGCONT")?;
+    let event = SigEvent::new(SigevNotify::SigevSignal { signal: Signal::SIGCONT, si_value: 0 });
+    let mut timer = Timer::new(ClockId::CLOCK_MONOTONIC, event).context("cannot create a timer")?;
+    let expiration = Expiration::IntervalDelayed(duration.into(), REPEAT.into());
+    timer.set(expiration, TimerSetTimeFlags::empty()).context("cannot set a timer")?;
+    // `raise` signals this thread, so it returns only after the pause.
+    raise(Signal::SIGSTOP).context("cannot send SIGSTOP")
+}
+
+/// Replaces the process with a new run of the same command line. Returns only on failure.
+pub(crate) fn restart() -> anyhow::Error {
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    // The path is gone if the binary was replaced; the running image is still there.
+    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    anyhow::Error::new(Command::new(program).arg0(name).args(arguments).exec()).context("cannot restart the queen")
+}

@@ -1,0 +1,155 @@
+//! Decides from the queens' statuses whether a fault may start, and whether a real one has appeared.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antfarm_client::views::DrillStatus;
+use antfarm_model::DrillId;
+
+/// A fault lasts this long, or four expected failovers if that is longer, within the queens' limit.
+const FAULT_DURATION: Duration = Duration::from_secs(4);
+
+/// Each queen's status by seat, or why there is none.
+pub(crate) struct Survey(pub(crate) Vec<Result<DrillStatus, String>>);
+
+/// A cluster with full redundancy: one leader, every queen caught up, no alarm, no fault, and no forager missing.
+#[derive(Debug, Clone)]
+pub(crate) struct Healthy {
+    pub(crate) queens: Vec<DrillStatus>,
+    /// The leader's seat.
+    pub(crate) leader: usize,
+}
+
+impl Survey {
+    pub(crate) fn highest_applied(&self) -> u64 {
+        self.0.iter().flatten().map(|status| status.applied_index).max().unwrap_or(0)
+    }
+
+    /// `applied` is the log index that every queen must have reached.
+    pub(crate) fn into_healthy(self, applied: u64) -> Result<Healthy, String> {
+        let queens = self.0.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let leader = queens.iter().position(|status| status.leader == Some(status.member));
+        let leader = leader.ok_or("there is no leader")?;
+        for status in &queens {
+            let member = status.member;
+            if (status.leader, status.term) != (queens[leader].leader, queens[leader].term) {
+                return Err(format!("queen {member} does not follow the leader"));
+            }
+            if status.fault.is_some_and(|fault| fault.active) {
+                return Err(format!("queen {member} has an active drill fault"));
+            }
+            if status.applied_index < applied {
+                return Err(format!("queen {member} has not caught up"));
+            }
+            complaint(status, &BTreeSet::new(), None).map_or(Ok(()), Err)?;
+        }
+        Ok(Healthy { queens, leader })
+    }
+
+    /// A fault that the drill did not cause. `victims` are the seats that it has disturbed since `before`.
+    pub(crate) fn real_fault(&self, before: &Healthy, victims: &BTreeSet<usize>, drill: DrillId) -> Option<String> {
+        let excused = victims.iter().map(|seat| before.queens[*seat].member).collect();
+        let mut bystanders = self.0.iter().enumerate().filter(|(seat, _)| !victims.contains(seat));
+        bystanders.find_map(|(seat, status)| match status {
+            Err(error) => Some(error.clone()),
+            Ok(status) if status.process != before.queens[seat].process => {
+                Some(format!("queen {} restarted", status.member))
+            }
+            Ok(status) => complaint(status, &excused, Some(drill)),
+        })
+    }
+}
+
+/// An alarm or a missing forager, except alarms about `excused` members and the canaries of `drill`.
+fn complaint(status: &DrillStatus, excused: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
+    let alarm = status.alarms.iter().find(|alarm| alarm.member.is_none_or(|member| !excused.contains(&member)));
+    let missing = status.missing_foragers.iter().find(|name| drill.is_none_or(|drill| !drill.owns(name)));
+    let alarm = alarm.map(|alarm| format!("alarm {}: {}", alarm.name, alarm.message));
+    alarm.or_else(|| missing.map(|name| format!("forager {name} sends no heartbeats to queen {}", status.member)))
+}
+
+impl Healthy {
+    pub(crate) fn leader_id(&self) -> u64 {
+        self.queens[self.leader].member
+    }
+
+    pub(crate) fn term(&self) -> u64 {
+        self.queens[self.leader].term
+    }
+
+    /// The seats of the followers, starting with a different one for each `turn`.
+    pub(crate) fn followers(&self, turn: u32) -> Vec<usize> {
+        let mut seats: Vec<usize> = (0..self.queens.len()).filter(|seat| *seat != self.leader).collect();
+        let first = (turn as usize).checked_rem(seats.len()).unwrap_or(0);
+        seats.rotate_left(first);
+        seats
+    }
+
+    pub(crate) fn expected_failover(&self) -> Duration {
+        Duration::from_millis(self.queens.iter().map(|status| status.failover_ms).max().unwrap_or(0))
+    }
+
+    pub(crate) fn fault_duration(&self) -> Duration {
+        let limit = Duration::from_millis(self.queens.iter().map(|status| status.max_fault_ms).min().unwrap_or(0));
+        FAULT_DURATION.max(4 * self.expected_failover()).min(limit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_client::views::Alarm;
+
+    use super::*;
+
+    const DRILL: DrillId = DrillId(1);
+
+    fn survey(change: impl FnOnce(&mut Vec<DrillStatus>)) -> Survey {
+        let status = |member| DrillStatus {
+            member,
+            process: "first".to_owned(),
+            enabled: true,
+            leader: Some(2),
+            term: 7,
+            applied_index: 100,
+            alarms: Vec::new(),
+            missing_foragers: Vec::new(),
+            failover_ms: 600,
+            max_fault_ms: 4_000,
+            fault: None,
+            drill: None,
+        };
+        let mut queens = (1..=3).map(status).collect();
+        change(&mut queens);
+        Survey(queens.into_iter().map(Ok).collect())
+    }
+
+    fn alarm(member: Option<u64>) -> Alarm {
+        Alarm { name: "some".to_owned(), member, critical: false, message: "text".to_owned() }
+    }
+
+    #[test]
+    fn any_loss_of_redundancy_is_unhealthy() {
+        let problem =
+            |change: fn(&mut Vec<DrillStatus>)| survey(change).into_healthy(100).map(|healthy| healthy.leader);
+        assert_eq!(problem(|_| {}), Ok(1));
+        assert_eq!(problem(|all| all[1].leader = None), Err("there is no leader".to_owned()));
+        assert_eq!(problem(|all| all[0].term = 6), Err("queen 1 does not follow the leader".to_owned()));
+        assert_eq!(problem(|all| all[2].applied_index = 99), Err("queen 3 has not caught up".to_owned()));
+        assert_eq!(problem(|all| all[2].alarms.push(alarm(None))), Err("alarm some: text".to_owned()));
+        let missing = problem(|all| all[0].missing_foragers.push("f".to_owned()));
+        assert_eq!(missing, Err("forager f sends no heartbeats to queen 1".to_owned()));
+    }
+
+    #[test]
+    fn only_what_the_drill_did_not_cause_is_a_real_fault() {
+        let before = survey(|_| {}).into_healthy(0).expect("it is healthy");
+        let is_real =
+            |change: fn(&mut Vec<DrillStatus>)| survey(change).real_fault(&before, &[1].into(), DRILL).is_some();
+        assert!(!is_real(|all| all[1].process.clear()) && is_real(|all| all[0].process.clear()));
+        assert!(
+            !is_real(|all| all[0].alarms.push(alarm(Some(2)))) && is_real(|all| all[0].alarms.push(alarm(Some(3))))
+        );
+        assert!(!is_real(|all| all[0].missing_foragers.push(format!("{DRILL}.forager-1"))));
+        assert!(is_real(|all| all[0].missing_foragers.push("forager-1".to_owned())));
+    }
+}

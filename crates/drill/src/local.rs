@@ -1,0 +1,76 @@
+//! The temporary cluster of `--local`: three supervised queens on loopback.
+
+use std::fs;
+
+use antfarm_cli_support::Global;
+use antfarm_cli_support::console::Console;
+use antfarm_cli_support::interrupts::Interrupts;
+use antfarm_cli_support::local_cluster::child::Spec;
+use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
+use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
+use antfarm_client::Client;
+use antfarm_env::Env;
+use antfarm_model::MemberId;
+use antfarm_queen::QueenConfig;
+use anyhow::Context;
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+const QUEENS: u16 = 3;
+
+/// Queens are indexed by seat, as in [`Queens`](crate::queens::Queens).
+pub(crate) struct Local {
+    pub(crate) client: Client,
+    specs: Vec<Spec>,
+    pids: Pids,
+    group: Group,
+    _directory: TempDir,
+}
+
+impl Local {
+    pub(crate) fn start(
+        env: &Env,
+        engine: Option<Engine>,
+        global: &Global,
+        console: &Console,
+        interrupts: &Interrupts,
+    ) -> anyhow::Result<Self> {
+        let directory = tempfile::Builder::new().prefix("antfarm-drill-").tempdir();
+        let directory = directory.context("cannot create a temporary directory for the cluster")?;
+        let dir = directory.path().canonicalize()?;
+        let layout =
+            Layout { dir, queens: QUEENS, foragers: 0, slots: 0, prefetch: 0, base_port: 0, relayed: false, engine };
+        let layout = layout.on_free_ports(env)?;
+        let (specs, pids) = (layout.write_queens(env)?, Pids::default());
+        let around =
+            Surroundings { pids: pids.clone(), console: console.clone(), quiet: true, interrupts: interrupts.clone() };
+        let group = Group::start(specs.clone(), true, &around)?;
+        Ok(Self { client: layout.client(global)?, specs, pids, group, _directory: directory })
+    }
+
+    pub(crate) fn pid(&self, seat: usize) -> Option<i32> {
+        self.pids.of(&self.specs[seat].name)
+    }
+
+    /// Kills a queen. The supervisor restarts it after two seconds.
+    pub(crate) fn kill(&self, seat: usize) -> anyhow::Result<()> {
+        let pid = self.pid(seat).and_then(Pid::from_raw).context("the queen is not running")?;
+        kill_process(pid, Signal::KILL).context("cannot kill the queen")
+    }
+
+    /// Configures a queen to come back as the new member `id`, with an empty data directory at the same addresses.
+    /// Returns its old configuration.
+    pub(crate) fn prepare_replacement(&self, seat: usize, id: u64, join: Vec<String>) -> anyhow::Result<QueenConfig> {
+        let path = &self.specs[seat].config;
+        let (old, options) = QueenConfig::parse_with_options(&fs::read_to_string(path)?, &[])?;
+        let data_dir = old.data_dir.with_file_name(format!("data-{id}"));
+        let new = QueenConfig { id: MemberId(id), data_dir, initial_members: Vec::new(), join, ..old.clone() };
+        fs::write(path, new.print_with_options(&options))
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(old)
+    }
+
+    pub(crate) async fn stop(self) {
+        self.group.stop().await;
+    }
+}

@@ -1,0 +1,100 @@
+//! What a run will do, and the checks that can refuse it before anything changes.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use antfarm_cli_support::exit::Stop;
+use antfarm_cli_support::table::Table;
+use antfarm_client::api::DrillState;
+use antfarm_report::{format_ms, millis};
+use serde::Serialize;
+
+use crate::canaries::FORAGERS;
+use crate::health::Healthy;
+use crate::queens::Queens;
+use crate::scenario::Scenario;
+
+/// Long enough for a queen that is a few entries behind, or a forager that is just connecting.
+const SETTLE: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Plan {
+    pub(crate) drills: Vec<Step>,
+    #[serde(skip)]
+    pub(crate) budget: Option<Duration>,
+    /// How long the cluster may take to recover from a fault.
+    #[serde(skip)]
+    pub(crate) recovery: Duration,
+}
+
+#[derive(Debug, Clone, Copy, Serialize)]
+pub(crate) struct Step {
+    pub(crate) name: Scenario,
+    pub(crate) trials: u32,
+}
+
+impl Plan {
+    /// The drills' names, for the event log.
+    pub(crate) fn summary(&self) -> String {
+        self.drills.iter().map(|step| step.name.to_string()).collect::<Vec<_>>().join(", ")
+    }
+
+    pub(crate) fn describe(&self, cluster: &str) -> String {
+        let mut table = Table::new(&["drill", "trials", "what it does"]);
+        self.drills
+            .iter()
+            .for_each(|step| table.row([step.name.to_string(), step.trials.to_string(), step.name.about()]));
+        let mut text = format!("Plan for {cluster}:\n\n{}\n", table.render());
+        // Writing to a String cannot fail.
+        let _ = writeln!(text, "Canaries run on {FORAGERS} temporary foragers on this host. Your foragers get none.");
+        if let Some(budget) = self.budget {
+            let _ = writeln!(text, "Each failover must take at most {}.", format_ms(millis(budget)));
+        }
+        text
+    }
+
+    /// Refuses, with exit status 4, unless every drill of the plan is safe on this cluster now.
+    pub(crate) async fn check(&self, queens: &Queens) -> anyhow::Result<Healthy> {
+        let latest = queens.client.drill_status().await?.drill;
+        if let Some(other) = latest.filter(|drill| drill.state == DrillState::Running || drill.has_canaries) {
+            let doing = if other.state == DrillState::Running { "is running" } else { "still has canaries" };
+            return Err(Stop::refused(format!(
+                "another drill {doing}: {} ({}); wait for it, or end its command and retry after 30 s",
+                other.id, other.plan
+            )));
+        }
+        let healthy = queens.healthy("unhealthy", SETTLE).await.map_err(|error| {
+            Stop::refused(format!("the cluster is not healthy: {}; see `antfarm cluster status`", error.root_cause()))
+        })?;
+        let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();
+        match self.drills.iter().find_map(|step| Some((step.name, obstacle(step.name, &healthy, voters)?))) {
+            Some((scenario, obstacle)) => Err(Stop::refused(format!("cannot run {scenario}: {obstacle}"))),
+            None => Ok(healthy),
+        }
+    }
+}
+
+fn obstacle(scenario: Scenario, healthy: &Healthy, voters: usize) -> Option<String> {
+    if voters < scenario.min_voters() {
+        return Some(format!("it needs {} voting queens, and the cluster has {voters}", scenario.min_voters()));
+    }
+    if !scenario.injects() {
+        return None;
+    }
+    let disabled = healthy.queens.iter().filter(|status| !status.enabled);
+    let disabled: Vec<String> = disabled.map(|status| format!("queen {}", status.member)).collect();
+    if !disabled.is_empty() {
+        return Some(format!(
+            "faults are not enabled on {}; add `[drills]` with `enabled = true` to each configuration and restart one queen \
+             at a time. The drills transfer, lose-forager and manual work without it",
+            disabled.join(", ")
+        ));
+    }
+    let (failover, limit) = (healthy.expected_failover(), healthy.fault_duration());
+    (failover >= limit).then(|| {
+        format!(
+            "a failover can take {failover:.1?}, and guarded work is only safe for {limit:.1?}; raise lease.ttl or lower \
+             raft.election_timeout_max"
+        )
+    })
+}

@@ -1,0 +1,83 @@
+//! The cluster under test: a client of all queens, and one of each.
+
+use std::time::Duration;
+
+use antfarm_cli_support::exit::Stop;
+use antfarm_cli_support::{Global, connection};
+use antfarm_client::views::{ClusterStatus, DrillStatus};
+use antfarm_client::{Client, ClientError};
+use antfarm_model::Span;
+use anyhow::Context;
+use futures_util::future::join_all;
+use tokio::time::timeout;
+
+use crate::health::{Healthy, Survey};
+use crate::wait;
+
+/// A queen that takes longer than this to report its status is unreachable.
+const STATUS_TIMEOUT: Span = Span::from_secs(2);
+
+pub(crate) struct Queens {
+    pub(crate) client: Client,
+    /// The cluster's status before the drill.
+    pub(crate) cluster: ClusterStatus,
+    /// Indexed like `cluster.members`. The drill calls a queen's index its seat; a replacement takes the same one.
+    each: Vec<Client>,
+}
+
+impl Queens {
+    /// Finds all members through any of them.
+    pub(crate) async fn discover(client: &Client, global: &Global) -> anyhow::Result<Self> {
+        let cluster = client.cluster_status().await?;
+        if cluster.feature_level < 2 {
+            return Err(Stop::refused(
+                "drills need feature level 2: install this version on every queen, then run `antfarm cluster upgrade`",
+            ));
+        }
+        let urls: Vec<String> =
+            cluster.cluster.members.iter().map(|member| format!("http://{}", member.http)).collect();
+        let impatient = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
+        let each = urls.chunks(1).map(|url| connection::client(&impatient, url)).collect::<anyhow::Result<_>>()?;
+        Ok(Self { client: connection::client(global, &urls)?, cluster, each })
+    }
+
+    pub(crate) fn at(&self, seat: usize) -> &Client {
+        &self.each[seat]
+    }
+
+    /// A replicated setting that is a duration.
+    pub(crate) fn setting(&self, key: &str) -> anyhow::Result<Duration> {
+        let text = self.cluster.settings.get(key).with_context(|| format!("the cluster does not report {key}"))?;
+        Ok(text.trim_matches('"').parse::<Span>()?.to_std())
+    }
+
+    pub(crate) async fn status(&self, seat: usize) -> Result<DrillStatus, ClientError> {
+        self.each[seat].drill_status().await
+    }
+
+    pub(crate) async fn survey(&self) -> Survey {
+        self.survey_within(STATUS_TIMEOUT.to_std()).await
+    }
+
+    pub(crate) async fn survey_within(&self, within: Duration) -> Survey {
+        let statuses = join_all(self.each.iter().map(|queen| timeout(within, queen.drill_status()))).await;
+        let named = statuses.into_iter().zip(&self.cluster.cluster.members);
+        let statuses = named.map(|(status, member)| match status {
+            Ok(Ok(status)) => Ok(status),
+            Ok(Err(ClientError::Refused(problem))) => Err(format!("the queen at {} refuses: {problem}", member.http)),
+            Ok(Err(_)) | Err(_) => Err(format!("the queen at {} does not respond to this host", member.http)),
+        });
+        Survey(statuses.collect())
+    }
+
+    /// Waits until every queen is healthy and has applied what any had applied when the wait began.
+    pub(crate) async fn healthy(&self, failure: &str, within: Duration) -> anyhow::Result<Healthy> {
+        let mut target = None;
+        wait::until(failure, within, async || {
+            let survey = self.survey().await;
+            let target = *target.get_or_insert(survey.highest_applied());
+            survey.into_healthy(target).map_err(anyhow::Error::msg)
+        })
+        .await
+    }
+}

@@ -1,0 +1,74 @@
+//! The drill in which the operator causes the fault and repairs it.
+
+use std::time::Duration;
+
+use antfarm_report::longest_gap;
+use anyhow::{Context, ensure};
+use tokio::time::{sleep, timeout};
+
+use crate::audit::Excuse;
+use crate::outcome::length;
+use crate::trial::Trial;
+use crate::wait::{self, now};
+
+/// How long the operator has to cause the fault, and again to repair it.
+const OPERATOR_TIMEOUT: Duration = Duration::from_mins(10);
+
+const SURVEY_INTERVAL: Duration = Duration::from_millis(200);
+
+pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let (before, session) = (trial.before.clone(), trial.session);
+    let seats = 0..before.queens.len();
+    trial.target(seats.clone());
+    let pid = session.local.and_then(|local| local.pid(before.leader)).map(|pid| format!(", pid {pid}"));
+    session.console.end_progress();
+    session.console.tell(&format!(
+        "Measuring. Cause a fault now, within {} minutes. The leader is queen {} at {}{}.",
+        OPERATOR_TIMEOUT.as_secs() / 60,
+        before.leader_id(),
+        session.queens.at(before.leader).servers().join(""),
+        pid.unwrap_or_default()
+    ));
+    let mut healthy_at = now();
+    let noticing = async {
+        loop {
+            let began = now();
+            match session.queens.survey().await.into_healthy(0) {
+                Err(problem) => return problem,
+                Ok(cluster) if cluster.term() != before.term() => return "the leader changed".to_owned(),
+                Ok(cluster) => {
+                    match seats.clone().find(|seat| cluster.queens[*seat].process != before.queens[*seat].process) {
+                        Some(seat) => return format!("queen {} restarted", cluster.queens[seat].member),
+                        None => healthy_at = began,
+                    }
+                }
+            }
+            sleep(SURVEY_INTERVAL).await;
+        }
+    };
+    let problem = timeout(OPERATOR_TIMEOUT, noticing).await.ok().context("no fault was observed")?;
+    let noticed_at = now();
+    session.console.tell(&format!("Observed: {problem}. Repair the fault when you are ready."));
+    trial.record_fault("manual fault".to_owned(), healthy_at);
+    let after = wait::until("the fault was not repaired", OPERATOR_TIMEOUT, async || {
+        sleep(SURVEY_INTERVAL).await;
+        let cluster = session.queens.survey().await.into_healthy(0).map_err(anyhow::Error::msg)?;
+        ensure!(trial.writer.error().is_none(), "writes still fail");
+        Ok(cluster)
+    })
+    .await?;
+    trial.end_fault();
+    let _ = timeout(session.plan.recovery, trial.writer.acked_after(now())).await; // the trial checks this again
+    let writes = trial.writer.writes();
+    if longest_gap(&writes, &(healthy_at..now())).is_some_and(|gap| length(&gap) >= before.fault_duration()) {
+        trial.excuse = Excuse::All;
+    }
+    // Only the write that it delayed shows when the leader's fault began.
+    if after.term() != before.term() {
+        let assigned = timeout(session.plan.recovery, session.canaries.sightings.above(before.term())).await;
+        let assigned = assigned.ok().context("the new leader assigned no work")?.at;
+        let gap = longest_gap(&writes, &(healthy_at..assigned.max(noticed_at)));
+        trial.outcome.failover = gap.filter(|gap| gap.start < assigned).map(|gap| gap.start..assigned);
+    }
+    Ok(format!("observed: {problem}"))
+}

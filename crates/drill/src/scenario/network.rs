@@ -1,0 +1,58 @@
+//! Drills that cut a queen off from the other queens.
+
+use std::time::Duration;
+
+use antfarm_client::api::FaultKind;
+use antfarm_client::views::DrillStatus;
+use tokio::time::timeout;
+
+use crate::trial::{Trial, Unconfirmed};
+use crate::wait::{self, now};
+
+/// An isolation lasts at least this long, so that the queen's own timers fire before it rejoins.
+const MIN_ISOLATION: Duration = Duration::from_millis(1_500);
+
+pub(super) async fn isolate_leader(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let before = trial.before.clone();
+    let start = trial.inject(&before, before.leader, FaultKind::Isolate).await?;
+    trial.failover(before.term(), start, before.fault_duration()).await?;
+    // Healing must not be what lets a waiting write through. If none succeeds, the write gap shows it.
+    let _ = timeout((start + before.fault_duration()).saturating_sub(now()), trial.writer.acked_after(now())).await;
+    let (isolated, other) = observe_and_heal(trial, before.leader, before.followers(0)[0], start).await?;
+    if isolated.term >= other.term {
+        return Err(Unconfirmed(format!("queen {} learned of the new term", isolated.member)).into());
+    }
+    Ok(format!(
+        "queen {} stayed in term {} while the others moved to term {}",
+        isolated.member, isolated.term, other.term
+    ))
+}
+
+pub(super) async fn lose_follower(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let before = trial.before.clone();
+    let seat = before.followers(trial.outcome.number)[0];
+    let start = trial.inject(&before, seat, FaultKind::Isolate).await?;
+    let (isolated, leader) = observe_and_heal(trial, seat, before.leader, start).await?;
+    match leader.applied_index.saturating_sub(isolated.applied_index) {
+        0 => Err(Unconfirmed(format!("queen {} did not fall behind", isolated.member)).into()),
+        lag => Ok(format!("queen {} fell {lag} entries behind, and caught up", isolated.member)),
+    }
+}
+
+/// Returns the statuses of the isolated queen and of another one, taken before the isolation ends.
+async fn observe_and_heal(
+    trial: &mut Trial<'_>,
+    isolated: usize,
+    other: usize,
+    start: Duration,
+) -> anyhow::Result<(DrillStatus, DrillStatus)> {
+    wait::sleep_until(start + MIN_ISOLATION.min(trial.before.fault_duration() / 2)).await;
+    let queens = trial.session.queens;
+    let (isolated, other) = tokio::try_join!(queens.status(isolated), queens.status(other))?;
+    trial.heal().await;
+    trial.end_fault();
+    if !isolated.fault.is_some_and(|fault| fault.held_traffic) {
+        return Err(Unconfirmed(format!("queen {} held back no traffic", isolated.member)).into());
+    }
+    Ok((isolated, other))
+}

@@ -1,0 +1,78 @@
+//! Drills that kill, pause or restart a queen's process.
+
+use std::time::Duration;
+
+use antfarm_client::api::FaultKind;
+use antfarm_report::{format_ms, millis};
+use anyhow::{anyhow, ensure};
+use tokio::time::timeout;
+
+use crate::health::Healthy;
+use crate::trial::{Trial, Unconfirmed};
+use crate::wait::{self, now};
+
+pub(super) async fn kill_leader(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let (before, within) = (trial.before.clone(), trial.session.plan.recovery);
+    let member = before.leader_id();
+    let start = trial.inject(&before, before.leader, FaultKind::Kill).await?;
+    trial.failover(before.term(), start, within).await?;
+    new_process(trial, &before, before.leader).await.map_err(|_| {
+        anyhow!(
+            "queen {member} was killed and did not come back within {within:.0?}: start it now, because the cluster has \
+             lost redundancy. This drill needs a supervisor that restarts queens, such as systemd with Restart=on-failure"
+        )
+    })?;
+    Ok(format!("queen {member} came back as a new process after {}", since(start)))
+}
+
+pub(super) async fn pause_leader(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let (before, queens) = (trial.before.clone(), trial.session.queens);
+    let (member, duration) = (before.leader_id(), before.fault_duration());
+    let start = trial.inject(&before, before.leader, FaultKind::Pause).await?;
+    // Leave the queen some time to stop, and this process some to notice the end.
+    let frozen = start + duration / 4..start + duration * 7 / 8;
+    wait::sleep_until(frozen.start).await;
+    let response =
+        timeout(frozen.end.saturating_sub(now()), async { while queens.status(before.leader).await.is_err() {} });
+    if response.await.is_ok() {
+        return Err(Unconfirmed(format!("queen {member} responded during its pause; PID 1 cannot stop itself")).into());
+    }
+    trial.failover(before.term(), start, duration).await?;
+    let resumed = format!("queen {member} did not resume");
+    let status =
+        wait::until(&resumed, trial.session.plan.recovery, async || Ok(queens.status(before.leader).await?)).await?;
+    trial.end_fault();
+    ensure!(status.process == before.queens[before.leader].process, "queen {member} restarted instead of resuming");
+    Ok(format!("queen {member} did not respond, and the same process resumed after {}", since(start)))
+}
+
+pub(super) async fn rolling_restart(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let mut cluster = trial.before.clone();
+    let mut members = Vec::new();
+    for seat in cluster.followers(0).into_iter().chain([cluster.leader]) {
+        let start = trial.inject(&cluster, seat, FaultKind::Restart).await?;
+        if seat == cluster.leader {
+            trial.failover(cluster.term(), start, trial.session.plan.recovery).await?;
+        }
+        new_process(trial, &cluster, seat).await?;
+        members.push(cluster.queens[seat].member.to_string());
+        cluster = trial.recover().await?;
+    }
+    Ok(format!("queens {} came back as new processes and caught up, one at a time", members.join(", ")))
+}
+
+async fn new_process(trial: &mut Trial<'_>, before: &Healthy, seat: usize) -> anyhow::Result<()> {
+    let (old, session) = (&before.queens[seat], trial.session);
+    trial.progress(&format!("waiting for queen {} to come back", old.member));
+    wait::until(&format!("queen {} did not come back", old.member), session.plan.recovery, async || {
+        ensure!(session.queens.status(seat).await?.process != old.process, "the old process still runs; see its log");
+        Ok(())
+    })
+    .await?;
+    trial.end_fault();
+    Ok(())
+}
+
+pub(super) fn since(start: Duration) -> String {
+    format_ms(millis(now().saturating_sub(start)))
+}

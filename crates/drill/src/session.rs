@@ -1,0 +1,153 @@
+//! One drill on a cluster: takes the drill record, runs the trials, and cleans up however they end.
+
+use std::time::Duration;
+
+use antfarm_cli_support::console::Console;
+use antfarm_cli_support::interrupts::Interrupts;
+use antfarm_client::ClientError;
+use antfarm_client::api::DrillState;
+use antfarm_env::{Env, SystemEnvironment};
+use antfarm_model::{DrillId, WallTime};
+use anyhow::{anyhow, bail, ensure};
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use crate::canaries::Canaries;
+use crate::local::Local;
+use crate::outcome::Outcome;
+use crate::plan::{Plan, Step};
+use crate::queens::Queens;
+use crate::report::Report;
+use crate::trial::{Trial, Unconfirmed};
+use crate::wait;
+
+const RENEW_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How often a trial is tried whose fault cannot be confirmed, as when an election gets in its way.
+const TRIES: u32 = 3;
+
+/// How long the leader may take to remove the canaries, beyond the lease of a forager that did not stop cleanly.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) struct Session<'a> {
+    pub(crate) id: DrillId,
+    pub(crate) env: Env,
+    pub(crate) plan: &'a Plan,
+    pub(crate) queens: &'a Queens,
+    pub(crate) local: Option<&'a Local>,
+    pub(crate) canaries: Canaries,
+    pub(crate) console: &'a Console,
+}
+
+impl<'a> Session<'a> {
+    /// Fails only if the drill cannot start. After that, every problem is in the report.
+    pub(crate) async fn run(
+        plan: &'a Plan,
+        queens: &'a Queens,
+        local: Option<&'a Local>,
+        console: &'a Console,
+        interrupts: &Interrupts,
+    ) -> anyhow::Result<Report> {
+        let env = Env::new(SystemEnvironment::current());
+        let (id, started_at) = (DrillId(env.random()), WallTime(env.wall_ms()));
+        let canaries = Canaries::prepare(id, queens.client.servers())?;
+        queens.client.start_drill(id, &plan.summary()).await?;
+        let session = Self { id, env, plan, queens, local, canaries, console };
+        let mut outcomes = Vec::new();
+        let ended = tokio::select! {
+            ended = session.run_trials(&mut outcomes) => ended,
+            error = session.renew() => Err(error),
+            () = interrupts.reach(1) => Err(anyhow!("interrupted")),
+        };
+        let mut report = Report::new(&session, started_at, outcomes, ended.err().map(|error| format!("{error:#}")));
+        if interrupts.any() {
+            console.end_progress();
+            console.tell("stopping and healing; press Ctrl-C again to exit at once");
+        }
+        let cleaned = tokio::select! {
+            cleaned = session.clean_up(report.state(), interrupts.any()) => cleaned,
+            () = interrupts.reach(2) => Err(anyhow!("interrupted again")),
+        };
+        if let Err(error) = cleaned {
+            report
+                .warnings
+                .push(format!("cleanup is incomplete: {error:#}. Faults expire, and the leader removes the canaries"));
+        }
+        Ok(report)
+    }
+
+    async fn run_trials(&self, outcomes: &mut Vec<Outcome>) -> anyhow::Result<()> {
+        self.canaries.define_tool(&self.queens.client).await?;
+        for step in &self.plan.drills {
+            for number in 1..=step.trials {
+                self.run_trial(*step, number, outcomes).await?;
+                if outcomes.iter().any(Outcome::is_unsafe) {
+                    return Ok(()); // more faults could lose users' data too
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn run_trial(&self, step: Step, number: u32, outcomes: &mut Vec<Outcome>) -> anyhow::Result<()> {
+        let title = format!("{} {number}/{}", step.name, step.trials);
+        for _ in 0..TRIES {
+            let trial = Trial::begin(self, step.name, number, outcomes.len() + 1, title.clone()).await?;
+            let (outcome, ended) = trial.run().await;
+            self.console.end_progress();
+            self.console.say(&format!("{title}: {}", outcome.line()));
+            let is_unsafe = outcome.is_unsafe();
+            outcomes.push(outcome);
+            match ended {
+                Err(error) if error.is::<Unconfirmed>() && is_unsafe => return Ok(()),
+                Err(error) if error.is::<Unconfirmed>() => {}
+                ended => return ended.map_err(|error| error.context(title)),
+            }
+        }
+        bail!("{title}: the fault could not be confirmed in {TRIES} tries")
+    }
+
+    /// Keeps the drill record from expiring. Returns once the cluster has ended the drill.
+    async fn renew(&self) -> anyhow::Error {
+        loop {
+            sleep(RENEW_INTERVAL).await;
+            if let Err(ClientError::Refused(problem)) = self.queens.client.renew_drill(self.id).await
+                && !problem.problem_type().is_retryable()
+            {
+                return anyhow!("the cluster ended the drill: {problem}");
+            }
+        }
+    }
+
+    /// Ends every fault that can end early. A paused or dead queen does not respond.
+    pub(crate) async fn heal(&self, seats: impl IntoIterator<Item = usize>) {
+        join_all(seats.into_iter().map(|seat| self.queens.at(seat).heal_fault(self.id))).await;
+    }
+
+    async fn clean_up(&self, state: DrillState, was_interrupted: bool) -> anyhow::Result<()> {
+        let client = &self.queens.client;
+        self.heal(0..client.servers().len()).await;
+        let ended = client.end_drill(self.id, state).await;
+        if self.console.is_terminal() {
+            self.console.progress("removing the canaries");
+        }
+        self.canaries.stop().await;
+        ended?;
+        if self.local.is_some() {
+            return Ok(());
+        }
+        let within = CLEANUP_TIMEOUT + self.queens.setting("lease.ttl")?;
+        // Ending again changes nothing, and returns the leader's view.
+        wait::until("the canaries were not removed", within, async || {
+            sleep(Duration::from_millis(100)).await;
+            let drill = client.end_drill(self.id, state).await;
+            ensure!(matches!(drill, Err(ClientError::Refused(_))) || !drill?.has_canaries, "some still exist");
+            Ok(())
+        })
+        .await?;
+        if was_interrupted {
+            self.queens.healthy("the cluster did not recover", self.plan.recovery).await?;
+        }
+        Ok(())
+    }
+}

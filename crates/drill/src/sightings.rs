@@ -1,0 +1,136 @@
+//! What foragers receive from each epoch, read from their logs through a pipe and timed on arrival.
+
+use std::fs::OpenOptions;
+use std::io::{BufRead, BufReader, Write};
+use std::time::Duration;
+
+use antfarm_cli_support::local_cluster::child::{Running, Spec};
+use anyhow::Context;
+use tokio::sync::watch;
+
+use crate::wait::now;
+
+/// A log filter that also shows every accepted assignment.
+pub(crate) const WITH_ASSIGNMENTS: &str = "info,antfarm_assignments=trace";
+
+/// The lower bits of an epoch are the Raft term.
+const TERM_MASK: u64 = (1 << 48) - 1;
+
+/// A message that arrived at a forager.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sighting {
+    /// When, on the monotonic clock.
+    pub at: Duration,
+    pub(crate) epoch: u64,
+    pub(crate) kind: Kind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Kind {
+    FirstAssignment,
+    /// The forager rejected this type of message, because it had seen the higher epoch `seen`.
+    Rejected {
+        message: String,
+        seen: u64,
+    },
+    /// The forager accepted an assignment although it had seen the higher epoch `seen`.
+    AcceptedStale {
+        seen: u64,
+    },
+}
+
+impl Sighting {
+    pub(crate) fn term(&self) -> u64 {
+        self.epoch & TERM_MASK
+    }
+}
+
+/// The sightings of several foragers.
+#[derive(Default)]
+pub struct Sightings(watch::Sender<Vec<Sighting>>);
+
+impl Sightings {
+    /// Starts a forager with this log filter, and reads its log on a thread. The log file is still written.
+    pub fn start(&self, forager: &Spec, filter: &str) -> anyhow::Result<Running> {
+        let file = OpenOptions::new().create(true).append(true).open(&forager.log);
+        let mut file = file.with_context(|| format!("cannot write {}", forager.log.display()))?;
+        let mut running = forager.start_piped(filter)?;
+        let pipe = running.take_log().context("the log is a pipe")?.into_owned_fd()?;
+        let sightings = self.0.clone();
+        std::thread::spawn(move || {
+            let mut highest = 0;
+            for line in BufReader::new(std::fs::File::from(pipe)).lines().map_while(Result::ok) {
+                let at = now();
+                if let Some((epoch, kind)) = parse(&line, &mut highest) {
+                    sightings.send_modify(|all| all.push(Sighting { at, epoch, kind }));
+                }
+                let _ = writeln!(file, "{line}"); // only error messages quote the file
+            }
+        });
+        Ok(running)
+    }
+
+    /// Waits for the first assignment from a higher term than this.
+    pub async fn above(&self, term: u64) -> Sighting {
+        self.first(|sighting| sighting.kind == Kind::FirstAssignment && sighting.term() > term).await
+    }
+
+    /// Waits for the first sighting that matches.
+    pub(crate) async fn first(&self, matches: impl Fn(&Sighting) -> bool) -> Sighting {
+        let mut all = self.0.subscribe();
+        loop {
+            if let Some(found) = all.borrow_and_update().iter().find(|sighting| matches(sighting)) {
+                return found.clone();
+            }
+            let _ = all.changed().await; // the sender is in `self`
+        }
+    }
+
+    pub(crate) fn since(&self, moment: Duration) -> Vec<Sighting> {
+        self.0.borrow().iter().filter(|sighting| sighting.at >= moment).cloned().collect()
+    }
+}
+
+/// `highest` is the highest epoch in this forager's earlier lines.
+fn parse(line: &str, highest: &mut u64) -> Option<(u64, Kind)> {
+    let field = |name: &str| line.split_whitespace().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
+    let epoch: u64 = field("epoch")?.parse().ok()?;
+    let seen = *highest;
+    *highest = seen.max(epoch);
+    if line.contains("the first assignment of an epoch") {
+        Some((epoch, Kind::FirstAssignment))
+    } else if line.contains("ignored: a lower epoch") {
+        let message = field("kind")?.trim_matches('"').to_owned();
+        Some((epoch, Kind::Rejected { message, seen: field("seen")?.parse().ok()? }))
+    } else {
+        (line.contains("assignment accepted") && epoch < seen).then_some((epoch, Kind::AcceptedStale { seen }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_assignment_is_stale_only_after_a_higher_epoch() {
+        let mut highest = 0;
+        let lines = [
+            "1 TRACE antfarm_assignments: assignment accepted epoch=6",
+            "2 INFO hear: a new leader epoch=7",
+            "3 INFO hear: the first assignment of an epoch epoch=7",
+            r#"4 WARN hear: ignored: a lower epoch kind="task.assign" epoch=6 seen=7"#,
+            "5 TRACE antfarm_assignments: assignment accepted epoch=6",
+        ];
+        let rejected = Kind::Rejected { message: "task.assign".to_owned(), seen: 7 };
+        assert_eq!(
+            lines.map(|line| parse(line, &mut highest)),
+            [
+                None,
+                None,
+                Some((7, Kind::FirstAssignment)),
+                Some((6, rejected)),
+                Some((6, Kind::AcceptedStale { seen: 7 }))
+            ]
+        );
+    }
+}

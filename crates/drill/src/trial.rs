@@ -1,0 +1,257 @@
+//! One trial: canaries start, a scenario injects its fault, the cluster recovers, and the canaries are checked.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Duration;
+
+use antfarm_client::ClientError;
+use antfarm_client::api::requests::FaultRequest;
+use antfarm_client::api::{FaultKind, ProblemType};
+use antfarm_report::Write;
+use anyhow::{Context, anyhow, ensure};
+use serde_json::{Map, json};
+use tokio::time::{sleep, timeout};
+
+use crate::audit::{Excuse, audit};
+use crate::canaries::FORAGERS;
+use crate::health::Healthy;
+use crate::ledger::Ledger;
+use crate::outcome::{Fault, Outcome};
+use crate::scenario::Scenario;
+use crate::session::Session;
+use crate::wait::{self, now};
+use crate::writer::Writer;
+
+/// The pause between writes while no fault is starting. It keeps the drill's load small.
+const WRITE_PAUSE: Duration = Duration::from_millis(50);
+
+/// Writes have no pause until this long after a fault starts.
+const BURST: Duration = Duration::from_millis(150);
+
+/// A random wait before the fault, so that it does not always hit the same phase of the cluster's timers.
+const JITTER: Duration = Duration::from_millis(250);
+
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
+const MIN_SURVEY_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A problem that lasts this long is a real fault.
+const REAL_AFTER: Duration = Duration::from_secs(1);
+
+/// There is no evidence that the fault took effect, so the trial does not count.
+#[derive(Debug, thiserror::Error)]
+#[error("not confirmed: {0}")]
+pub(crate) struct Unconfirmed(pub(crate) String);
+
+pub(crate) struct Trial<'a> {
+    pub(crate) session: &'a Session<'a>,
+    /// The prefix of its graphs and files.
+    pub(crate) name: String,
+    /// The cluster before the first fault.
+    pub(crate) before: Healthy,
+    pub(crate) writer: Writer,
+    pub(crate) outcome: Outcome,
+    pub(crate) excuse: Excuse,
+    title: String,
+    /// The seats that this trial disturbs. Their problems are not real faults.
+    victims: Rc<RefCell<BTreeSet<usize>>>,
+    hold: HoldFile,
+}
+
+/// The long-running canaries end when this is dropped.
+struct HoldFile(PathBuf);
+
+impl Drop for HoldFile {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0); // it may be gone already
+    }
+}
+
+impl<'a> Trial<'a> {
+    /// Waits for a healthy cluster, and starts the canaries. `serial` is unique within the session.
+    pub(crate) async fn begin(
+        session: &'a Session<'a>,
+        scenario: Scenario,
+        number: u32,
+        serial: usize,
+        title: String,
+    ) -> anyhow::Result<Self> {
+        let Session { queens, canaries, plan, .. } = session;
+        let name = format!("{}.{serial}", session.id);
+        canaries.start()?;
+        wait::until("the canary foragers did not register", plan.recovery, async || {
+            canaries.check_ready(&queens.client).await
+        })
+        .await?;
+        let hold = HoldFile(canaries.file(&name, "hold"));
+        fs::write(&hold.0, "").with_context(|| format!("cannot write {}", hold.0.display()))?;
+        // Without a pin, a canary can move to the other forager.
+        let nodes = canaries.names().zip(1..).map(|(forager, number)| {
+            let mut node = json!({"tool": canaries.tool});
+            if scenario != Scenario::LoseForager {
+                node["pin"] = forager.into();
+            }
+            (format!("hold-{number}"), node)
+        });
+        let graph = json!({"id": hold_id(&name), "nodes": nodes.collect::<Map<_, _>>()});
+        queens.client.submit(graph.to_string(), "application/json").await?;
+        wait::until("the canaries did not start", plan.recovery, async || {
+            let started = Ledger::read(&canaries.file(&name, "ledger"))?.starts().count();
+            ensure!(started >= FORAGERS, "see `antfarm node explain {}/hold-1`", hold_id(&name));
+            Ok(())
+        })
+        .await?;
+        let (prefix, tool) = (name.clone(), canaries.tool.clone());
+        let write =
+            move |number| json!({"id": write_id(&prefix, number), "nodes": {"write": {"tool": tool}}}).to_string();
+        let mut outcome = Outcome::new(scenario, number, now());
+        let writer = Writer::start(queens.client.clone(), WRITE_PAUSE, write);
+        sleep(WRITE_PAUSE + session.env.jitter(JITTER)).await;
+        let before = queens.healthy("the cluster did not become healthy", plan.recovery).await?;
+        outcome.leaders.push((before.term(), before.leader_id()));
+        Ok(Self { session, name, before, writer, outcome, excuse: Excuse::None, title, victims: Rc::default(), hold })
+    }
+
+    /// The outcome has what was measured even if the trial ends with an error.
+    pub(crate) async fn run(mut self) -> (Outcome, anyhow::Result<()>) {
+        let real_fault = watch(self.session, self.before.clone(), self.victims.clone());
+        let ended = tokio::select! {
+            ended = self.disturb_and_recover() => ended,
+            fault = real_fault => Err(anyhow!("a real fault appeared: {fault}")),
+        };
+        if let Err(error) = &ended {
+            self.heal().await;
+            self.outcome.evidence = format!("{error:#}");
+        }
+        self.progress("checking the canaries");
+        let Self { session, name, writer, mut outcome, excuse, hold, .. } = self;
+        writer.stop();
+        outcome.time.end = now();
+        outcome.writes = writer.writes();
+        outcome.unacknowledged = writer.pending_since().map(|sent| Write { sent, acked: outcome.time.end });
+        drop(hold);
+        let audited = audit(session, &name, &excuse, &mut outcome).await;
+        if let Some(budget) = session.plan.budget.filter(|_| outcome.scenario != Scenario::LoseQuorum) {
+            outcome.check_budget(budget);
+        }
+        let ended = ended.and(audited);
+        outcome.complete = ended.is_ok();
+        (outcome, ended)
+    }
+
+    async fn disturb_and_recover(&mut self) -> anyhow::Result<()> {
+        self.outcome.evidence = self.outcome.scenario.run(self).await?;
+        let healthy = self.recover().await?;
+        self.outcome.leaders.push((healthy.term(), healthy.leader_id()));
+        let acked = timeout(self.session.plan.recovery, self.writer.acked_after(now())).await;
+        acked.map_err(|_| {
+            anyhow!("writes do not succeed: {}", self.writer.error().unwrap_or_else(|| "no response".into()))
+        })
+    }
+
+    pub(crate) fn progress(&self, doing: &str) {
+        if self.session.console.is_terminal() {
+            self.session.console.progress(&format!("{}: {doing}", self.title));
+        }
+    }
+
+    /// Marks seats as disturbed by the drill.
+    pub(crate) fn target(&self, seats: impl IntoIterator<Item = usize>) {
+        self.victims.borrow_mut().extend(seats);
+    }
+
+    /// Asks the queen at `seat` to inject a fault, and returns the earliest time at which it starts.
+    pub(crate) async fn inject(&mut self, cluster: &Healthy, seat: usize, kind: FaultKind) -> anyhow::Result<Duration> {
+        let queen = &cluster.queens[seat];
+        let request = FaultRequest {
+            kind,
+            duration_ms: u64::try_from(cluster.fault_duration().as_millis())?,
+            process: queen.process.clone(),
+            term: queen.term,
+            number: queen.fault.map_or(1, |latest| latest.number + 1),
+        };
+        self.target([seat]);
+        self.writer.burst_until(now() + cluster.fault_duration());
+        let sent = now();
+        let fault = match self.session.queens.at(seat).inject_fault(self.session.id, &request).await {
+            Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::Conflict => {
+                return Err(Unconfirmed(problem.to_string()).into());
+            }
+            fault => fault.with_context(|| format!("queen {} did not accept the fault", queen.member))?,
+        };
+        let label = format!("{} on queen {}", kind.as_str().replace('_', " "), queen.member);
+        Ok(self.record_fault(label, sent + Duration::from_micros(fault.delay_us)))
+    }
+
+    /// Lets the writer get a write in flight, for a fault that this process causes itself. Returns the fault's start.
+    pub(crate) async fn begin_fault(&mut self, label: String) -> Duration {
+        self.writer.burst_until(now() + BURST);
+        sleep(WRITE_PAUSE).await;
+        self.record_fault(label, now())
+    }
+
+    pub(crate) fn record_fault(&mut self, label: String, start: Duration) -> Duration {
+        self.progress(&label);
+        self.writer.burst_until(start + BURST);
+        self.outcome.faults.push(Fault { label, time: start..start });
+        start
+    }
+
+    /// Records that the latest fault is over.
+    pub(crate) fn end_fault(&mut self) {
+        self.outcome.faults.last_mut().into_iter().for_each(|fault| fault.time.end = now());
+    }
+
+    /// Waits until a canary forager receives an assignment from a term above `term`, and records the time since `start`.
+    pub(crate) async fn failover(&mut self, term: u64, start: Duration, within: Duration) -> anyhow::Result<()> {
+        let sighting =
+            timeout((start + within).saturating_sub(now()), self.session.canaries.sightings.above(term)).await;
+        let sighting = sighting.map_err(|_| anyhow!("no new leader assigned work within {within:.0?}"))?;
+        if sighting.at < start {
+            return Err(Unconfirmed("the leader changed before the fault".to_owned()).into());
+        }
+        self.outcome.failover = Some(start..sighting.at);
+        Ok(())
+    }
+
+    pub(crate) async fn heal(&self) {
+        let seats = self.victims.borrow().clone();
+        self.session.heal(seats).await;
+    }
+
+    pub(crate) async fn recover(&self) -> anyhow::Result<Healthy> {
+        self.progress("waiting until the cluster is healthy");
+        self.session.queens.healthy("the cluster did not recover", self.session.plan.recovery).await
+    }
+
+    pub(crate) fn ledger(&self) -> anyhow::Result<Ledger> {
+        Ledger::read(&self.session.canaries.file(&self.name, "ledger"))
+    }
+}
+
+pub(crate) fn hold_id(trial: &str) -> String {
+    format!("{trial}.hold")
+}
+
+pub(crate) fn write_id(trial: &str, number: usize) -> String {
+    format!("{trial}.write-{number}")
+}
+
+/// Returns when a real fault has appeared.
+async fn watch(session: &Session<'_>, before: Healthy, victims: Rc<RefCell<BTreeSet<usize>>>) -> String {
+    let mut since = None;
+    loop {
+        sleep(WATCH_INTERVAL).await;
+        let (began, survey) =
+            (now(), session.queens.survey_within(before.expected_failover().max(MIN_SURVEY_TIMEOUT)).await);
+        let Some(fault) = survey.real_fault(&before, &victims.borrow(), session.id) else {
+            since = None;
+            continue;
+        };
+        if began.saturating_sub(*since.get_or_insert(began)) >= REAL_AFTER {
+            return fault;
+        }
+    }
+}

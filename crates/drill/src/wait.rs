@@ -1,0 +1,38 @@
+//! The drill's clock, and polling with a deadline.
+
+use std::time::Duration;
+
+use antfarm_env::SystemClocks;
+use anyhow::Context;
+use tokio::time::{sleep, timeout};
+
+const POLL: Duration = Duration::from_millis(25);
+
+/// Every measurement uses this host's monotonic clock.
+pub(crate) fn now() -> Duration {
+    SystemClocks::monotonic()
+}
+
+pub(crate) async fn sleep_until(moment: Duration) {
+    sleep(moment.saturating_sub(now())).await;
+}
+
+/// Repeats `check` until it succeeds. After `within`, returns its last error with the context "`failure` within …".
+pub(crate) async fn until<T>(
+    failure: &str,
+    within: Duration,
+    mut check: impl AsyncFnMut() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let mut last_error = anyhow::anyhow!("no response");
+    let polling = async {
+        loop {
+            match check().await {
+                Ok(value) => return value,
+                Err(error) => last_error = error,
+            }
+            sleep(POLL).await;
+        }
+    };
+    let value = timeout(within, polling).await;
+    value.map_err(|_| last_error).with_context(|| format!("{failure} within {within:.0?}"))
+}

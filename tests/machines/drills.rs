@@ -1,0 +1,170 @@
+//! Drills against the cluster of `docs/deploy.md`, run by an unprivileged user on another host, beside users' programs.
+
+use std::time::Duration;
+
+use antfarm_testkit::wait_until;
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use crate::machines::guide::CHECKOUT;
+use crate::machines::site::{QUEENS, SOON, Site};
+
+/// The guide's spare host.
+const OPERATOR: &str = "forager-3";
+
+const DRILL: &str =
+    "ANTFARM_SERVER=http://10.0.0.1:7101 TMPDIR=/srv setpriv --reuid=65534 --regid=65534 --clear-groups antfarm drill";
+
+const HOLD: &str = r#"
+[tools.hold]
+command = ["sh", "-c", "echo $ANTFARM_NODE >> /srv/$ANTFARM_NODE; while [ ! -e /srv/release ]; do sleep 0.5; done; echo null"]
+"#;
+
+const FORAGERS: [&str; 2] = ["forager-1", "forager-2"];
+
+/// The time for one trial of each drill.
+const ROUND: Duration = Duration::from_mins(3);
+
+/// Installs the binary on the operator's host, and starts a guarded program on each forager.
+fn start_work(site: &Site) {
+    site.shell(CHECKOUT, "scp target/release/antfarm root@10.0.0.6:/usr/local/bin/");
+    for forager in FORAGERS {
+        site.shell(
+            forager,
+            &format!("cat >> /etc/antfarm/forager.toml <<'END'{HOLD}END\nsystemctl restart antfarm-forager"),
+        );
+    }
+    site.shell("queen-1", "printf '[tools.hold]\\ncost_class = \"io\"\\ntimeout = \"3h\"' | antfarm tool apply -");
+    let node = |forager| json!({"tool": "hold", "pin": forager});
+    site.submit("queen-1", &json!({"id": "user", "nodes": {"one": node(FORAGERS[0]), "two": node(FORAGERS[1])}}));
+    wait_for(site, "the users' programs", SOON, "test -e /srv/one -a -e /srv/two");
+}
+
+fn assert_work_was_undisturbed(site: &Site) {
+    site.shell(OPERATOR, "touch /srv/release");
+    site.succeeds("queen-1", "user", SOON);
+    assert_eq!(site.shell(OPERATOR, "cat /srv/one /srv/two"), "one\ntwo\n", "each program started once");
+    for list in ["graphs", "foragers", "tools"] {
+        let listed = site.json("queen-1", &format!("/v1/{list}")).expect("it responds").to_string();
+        assert!(!listed.contains("drill-"), "{listed}");
+    }
+    site.agrees();
+}
+
+/// Waits until a shell condition holds on the operator's host.
+fn wait_for(site: &Site, what: &str, within: Duration, condition: &str) {
+    wait_until(what, within, || {
+        let output =
+            site.shell(OPERATOR, &format!("if {condition}; then echo yes; else tail /srv/progress 2>&1 || true; fi"));
+        ensure!(output.ends_with("yes\n"), "{output}");
+        Ok(())
+    });
+}
+
+fn start_drill(site: &Site, arguments: &str) {
+    let run =
+        format!("{DRILL} run {arguments} --yes --json --report /srv/report.html >/srv/report.json 2>/srv/progress");
+    site.shell(OPERATOR, &format!("rm -f /srv/progress /srv/report.*\n{run} &\necho $! >/srv/pid"));
+}
+
+/// Waits for a passed drill, and returns its report.
+fn finish_drill(site: &Site, trials: u32) -> Value {
+    let mut progress = 0;
+    // Polling with a shell on another host is slow, so do it there.
+    wait_until("the end of the drill", ROUND * trials, || {
+        let script = "for _ in $(seq 50); do grep -qs '^report written\\|^antfarm:' /srv/progress && break; sleep 1; done; cat /srv/progress";
+        let lines = site.shell(OPERATOR, script);
+        print!("{}", &lines[std::mem::replace(&mut progress, lines.len())..]);
+        ensure!(
+            lines.contains("report written") || lines.contains("\nantfarm:") || lines.starts_with("antfarm:"),
+            "it runs"
+        );
+        Ok(())
+    });
+    let report: Value = serde_json::from_str(&site.shell(OPERATOR, "cat /srv/report.json")).expect("the drill started");
+    assert!(report["passed"] == true && report["warnings"] == json!([]), "{report}");
+    for drill in report["drills"].as_array().expect("a list") {
+        assert_eq!(drill["trials"], trials, "{drill}");
+        let mut totals = drill.clone();
+        totals.as_object_mut().expect("an object").remove("runs");
+        println!("{totals}");
+    }
+    if let Some(directory) = std::env::var_os("ANTFARM_DRILL_REPORTS") {
+        let name = format!("{}.html", report["id"].as_str().expect("an id"));
+        std::fs::write(std::path::Path::new(&directory).join(name), site.shell(OPERATOR, "cat /srv/report.html"))
+            .expect("it is writable");
+    }
+    report
+}
+
+/// The operator cuts the leader's host off, and reconnects it after the failover.
+fn pull_plugs(site: &Site, trials: u32) {
+    start_drill(site, &format!("manual --trials {trials}"));
+    for trial in 1..=trials {
+        let prompt =
+            |text| wait_for(site, text, ROUND, &format!("[ \"$(grep -c '{text}' /srv/progress)\" = {trial} ]"));
+        prompt("Cause a fault");
+        let (leader, followers) = site.leader_and_followers();
+        site.hosts.isolate(leader);
+        site.leader_among(&followers);
+        prompt("Repair the fault");
+        site.hosts.heal();
+    }
+    assert!(finish_drill(site, trials)["terms"].as_u64() >= Some(trials.into()));
+}
+
+fn every_drill_passes(site: &Site, trials: u32) {
+    start_work(site);
+    start_drill(site, &format!("--all --trials {trials}"));
+    assert_eq!(finish_drill(site, trials)["drills"].as_array().map(Vec::len), Some(8));
+    pull_plugs(site, trials);
+    assert_work_was_undisturbed(site);
+}
+
+#[test]
+#[ignore = "needs root, iproute2 and iptables"]
+fn every_drill_passes_from_another_host() {
+    every_drill_passes(&Site::set_up(), 1);
+}
+
+#[test]
+#[ignore = "long: 15 minutes; needs root, iproute2 and iptables"]
+fn long_check_every_drill_passes_twenty_times() {
+    every_drill_passes(&Site::set_up_with(""), 20);
+}
+
+#[test]
+#[ignore = "long: 4 minutes; needs root, iproute2 and iptables"]
+fn long_check_the_cluster_heals_after_the_drill_is_killed_during_each_fault() {
+    let site = Site::set_up();
+    start_work(&site);
+    let drills =
+        "transfer kill-leader pause-leader isolate-leader lose-follower lose-forager rolling-restart stale-leader";
+    for name in drills.split(' ') {
+        let injected = || {
+            QUEENS
+                .map(|queen| site.shell(queen, "grep -c 'injecting a drill fault' /var/log/antfarm-queen.log || true"))
+        };
+        let (before, term) = (injected(), site.term("queen-1"));
+        start_drill(&site, &format!("{name} --trials 100"));
+        wait_until(&format!("the fault of {name}"), ROUND, || {
+            let has_begun = match name {
+                "transfer" => site.term("queen-1") > term,
+                "lose-forager" => site.json("queen-1", "/v1/foragers")?.to_string().contains("suspect"),
+                _ => injected() != before,
+            };
+            has_begun.then_some(()).context("not yet")
+        });
+        site.shell(OPERATOR, "kill -9 $(cat /srv/pid)");
+        let killed_at = std::time::Instant::now();
+        wait_for(
+            &site,
+            "a healthy cluster without canaries",
+            ROUND,
+            &format!("{DRILL} run --all --dry-run 2>/srv/progress"),
+        );
+        assert_eq!(site.json("queen-1", "/v1/drill").expect("it responds")["drill"]["state"], "expired");
+        println!("{name}: ready for the next drill {:.0?} after kill -9", killed_at.elapsed());
+    }
+    assert_work_was_undisturbed(&site);
+}

@@ -6,8 +6,13 @@ use serde_json::{Value, json};
 
 use crate::given::GRAPH_WITHIN;
 
-/// A lease that outlasts a failover at testkit's election timeouts.
-const ENABLED: &str = "drills.enabled = true\nlease.ttl = \"18s\"\nlease.heartbeat = \"1s\"\n";
+/// Load causes no elections, and a fault of 8 s outlasts a failover with a split vote.
+const ENABLED: &str = r#"
+drills.enabled = true
+lease.ttl = "18s"
+raft.election_timeout_min = "750ms"
+raft.election_timeout_max = "1500ms"
+"#;
 
 /// Runs until its file is removed, and records each start.
 const HOLD: &str = r#"file=$(tr -d '"'); echo start >> "$file"; while [ -e "$file" ]; do sleep 0.2; done; echo null"#;

@@ -12,8 +12,8 @@ use crate::machines::site::{QUEENS, SOON, Site};
 /// The guide's spare host.
 const OPERATOR: &str = "forager-3";
 
-const DRILL: &str =
-    "ANTFARM_SERVER=http://10.0.0.1:7101 TMPDIR=/srv setpriv --reuid=65534 --regid=65534 --clear-groups antfarm drill";
+const DRILL: &str = "ANTFARM_SERVER=http://10.0.0.1:7101 TMPDIR=/srv setpriv --reuid=65534 --regid=65534 --clear-groups \
+     /usr/local/bin/antfarm drill";
 
 const HOLD: &str = r#"
 [tools.hold]
@@ -21,6 +21,9 @@ command = ["sh", "-c", "echo $ANTFARM_NODE >> /srv/$ANTFARM_NODE; while [ ! -e /
 "#;
 
 const FORAGERS: [&str; 2] = ["forager-1", "forager-2"];
+
+/// Tolerates a loaded machine, and leaves room for a split vote within a fault of 4 s.
+const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"300ms\"\nraft.election_timeout_max = \"600ms\"\n";
 
 /// The time for one trial of each drill.
 const ROUND: Duration = Duration::from_mins(3);
@@ -64,23 +67,17 @@ fn wait_for(site: &Site, what: &str, within: Duration, condition: &str) {
 fn start_drill(site: &Site, arguments: &str) {
     let run =
         format!("{DRILL} run {arguments} --yes --json --report /srv/report.html >/srv/report.json 2>/srv/progress");
-    site.shell(OPERATOR, &format!("rm -f /srv/progress /srv/report.*\n{run} &\necho $! >/srv/pid"));
+    let background =
+        format!("(exec >/dev/null 2>&1; {run} & echo $! >/srv/pid; wait $! || true; touch /srv/report.done) &");
+    site.shell(OPERATOR, &format!("rm -f /srv/report.*; : >/srv/progress; {background}"));
 }
 
 /// Waits for a passed drill, and returns its report.
 fn finish_drill(site: &Site, trials: u32) -> Value {
-    let mut progress = 0;
-    // Polling with a shell on another host is slow, so do it there.
-    wait_until("the end of the drill", ROUND * trials, || {
-        let script = "for _ in $(seq 50); do grep -qs '^report written\\|^antfarm:' /srv/progress && break; sleep 1; done; cat /srv/progress";
-        let lines = site.shell(OPERATOR, script);
-        print!("{}", &lines[std::mem::replace(&mut progress, lines.len())..]);
-        ensure!(
-            lines.contains("report written") || lines.contains("\nantfarm:") || lines.starts_with("antfarm:"),
-            "it runs"
-        );
-        Ok(())
-    });
+    // Starting a shell on another host is slow, so poll there.
+    let is_done = "timeout 50 sh -c 'until [ -e /srv/report.done ]; do sleep 0.5; done'";
+    wait_for(site, "the end of the drill", ROUND * trials, is_done);
+    println!("{}", site.shell(OPERATOR, "cat /srv/progress"));
     let report: Value = serde_json::from_str(&site.shell(OPERATOR, "cat /srv/report.json")).expect("the drill started");
     assert!(report["passed"] == true && report["warnings"] == json!([]), "{report}");
     for drill in report["drills"].as_array().expect("a list") {
@@ -124,7 +121,7 @@ fn every_drill_passes(site: &Site, trials: u32) {
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
 fn every_drill_passes_from_another_host() {
-    every_drill_passes(&Site::set_up(), 1);
+    every_drill_passes(&Site::set_up_with(ELECTION_TIMEOUTS), 1);
 }
 
 #[test]
@@ -136,7 +133,7 @@ fn long_check_every_drill_passes_twenty_times() {
 #[test]
 #[ignore = "long: 4 minutes; needs root, iproute2 and iptables"]
 fn long_check_the_cluster_heals_after_the_drill_is_killed_during_each_fault() {
-    let site = Site::set_up();
+    let site = Site::set_up_with(ELECTION_TIMEOUTS);
     start_work(&site);
     let drills =
         "transfer kill-leader pause-leader isolate-leader lose-follower lose-forager rolling-restart stale-leader";

@@ -9,7 +9,7 @@ start() {
   user=$(value User)
   install -d -o "$user" -g "$user" -m "$(value StateDirectoryMode)" "/var/lib/$(value StateDirectory)"
   rm -f "$pid_file"
-  supervise </dev/null >>"/var/log/$unit.log" 2>&1 &
+  (exec </dev/null >>"/var/log/$unit.log" 2>&1; supervise) &
   until [ -s "$pid_file" ]; do sleep 0.01; done
 }
 

@@ -37,7 +37,7 @@ pub(super) async fn pause_leader(trial: &mut Trial<'_>) -> anyhow::Result<String
     if response.await.is_ok() {
         return Err(Unconfirmed(format!("queen {member} responded during its pause; PID 1 cannot stop itself")).into());
     }
-    trial.failover(before.term(), start, duration).await?;
+    trial.failover(before.term(), start, duration + before.expected_failover()).await?;
     let resumed = format!("queen {member} did not resume");
     let status =
         wait::until(&resumed, trial.session.plan.recovery, async || Ok(queens.status(before.leader).await?)).await?;

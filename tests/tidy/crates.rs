@@ -6,11 +6,12 @@ use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
-const MAY_DEPEND_ON: [(&str, &[&str]); 19] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 20] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
     ("model", &[]),
+    ("report", &[]),
     ("api", &["model"]),
     ("env", &[]),
     ("scheduler", &["binary", "model", "planted"]),
@@ -21,7 +22,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 19] = [
     ("forager", &["binary", "env", "model", "planted", "protocol", "storage"]),
     ("client", &["api", "env", "model", "planted", "protocol"]),
     ("cli-support", &["client", "env", "forager", "model", "queen"]),
-    ("bench", &["cli-support", "client", "env", "forager", "model", "queen", "scheduler"]),
+    ("bench", &["cli-support", "client", "env", "forager", "model", "queen", "report", "scheduler"]),
     (
         "cli",
         &["bench", "cli-support", "client", "env", "forager", "model", "queen", "replication", "scheduler", "storage"],
@@ -39,6 +40,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 19] = [
             "protocol",
             "queen",
             "replication",
+            "report",
             "scheduler",
             "storage",
             "testkit",
@@ -57,7 +59,7 @@ const ONLY_IN: [(&str, &str); 6] = [
 ];
 
 /// Crates that are pure.
-const PURE: [&str; 5] = ["api", "binary", "model", "protocol", "scheduler"];
+const PURE: [&str; 6] = ["api", "binary", "model", "protocol", "report", "scheduler"];
 
 /// What a pure crate has no use for: libraries…
 const IMPURE_LIBRARIES: [&str; 8] = ["axum", "hyper", "openraft", "rand", "rustix", "sled", "tokio", "tracing"];

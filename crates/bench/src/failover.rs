@@ -21,8 +21,8 @@ use super::backlog;
 use super::farm::{Farm, Shape, Whole};
 use super::fault::Mode;
 use super::load::Load;
-use super::spread::{Spread, millis};
 use super::writer::Writer;
+use antfarm_report::{Spread, millis};
 
 /// The work that goes on meanwhile, in nodes per second.
 const RATE: u32 = 2_000;

@@ -21,7 +21,6 @@ mod relays;
 mod scale;
 mod schedule;
 mod sightings;
-mod spread;
 mod usage;
 mod writer;
 

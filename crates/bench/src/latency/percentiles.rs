@@ -6,7 +6,7 @@ use anyhow::Context;
 use serde::Serialize;
 
 use crate::range::Range;
-use crate::spread::Spread;
+use antfarm_report::Spread;
 
 /// Milliseconds that half of all measurements do not exceed, that 99 of 100 do not, and that none does.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]

@@ -15,7 +15,7 @@ use super::stages::Stages;
 use super::timeline::{self, Moments};
 use crate::farm::{Farm, Logs, Shape};
 use crate::load::Load;
-use crate::spread::millis;
+use antfarm_report::millis;
 
 /// Foragers, and what each runs at a time.
 const FORAGERS: u16 = 8;

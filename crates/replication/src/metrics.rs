@@ -1,6 +1,8 @@
 //! What openraft publishes of itself, in our words.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use antfarm_model::{LogIndex, MemberId};
@@ -22,11 +24,13 @@ type Receiver = WatchReceiverOf<Types, RaftMetrics<Types>>;
 pub(crate) struct Metrics {
     member: MemberId,
     receiver: Receiver,
+    /// The highest commit index reported so far.
+    commit_index: Arc<AtomicU64>,
 }
 
 impl Metrics {
     pub(crate) fn new(member: MemberId, receiver: Receiver) -> Self {
-        Self { member, receiver }
+        Self { member, receiver, commit_index: Arc::default() }
     }
 
     /// To wait for changes.
@@ -96,6 +100,12 @@ impl Metrics {
         self.read(|metrics| matched(metrics, member))
     }
 
+    /// openraft replaces `cluster_committed` with a new leader's value, which can be lower than its predecessor's.
+    fn commit_index(&self, metrics: &RaftMetrics<Types>) -> LogIndex {
+        let LogIndex(current) = index(metrics.cluster_committed).max(index(metrics.local_committed));
+        LogIndex(self.commit_index.fetch_max(current, Ordering::Relaxed).max(current))
+    }
+
     pub(crate) fn status(&self) -> ReplicaStatus {
         self.read(|metrics| {
             let membership = metrics.membership_config.membership();
@@ -117,7 +127,7 @@ impl Metrics {
                 configuration_index: index(*metrics.membership_config.log_id()),
                 members: membership.nodes().map(member).collect(),
                 last_index: LogIndex(metrics.last_log_index.unwrap_or(0)),
-                commit_index: index(metrics.cluster_committed).max(index(metrics.local_committed)),
+                commit_index: self.commit_index(metrics),
                 applied_index: index(metrics.last_applied),
                 snapshot_index: index(metrics.snapshot),
                 purged_index: index(metrics.purged),
@@ -161,4 +171,25 @@ fn heard(metrics: &RaftMetrics<Types>, id: u64) -> Option<Duration> {
 
 fn index(id: Option<LogId>) -> LogIndex {
     LogIndex(id.map_or(0, |id| id.index))
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::async_runtime::watch::WatchSender;
+    use openraft::type_config::TypeConfigExt;
+
+    use super::*;
+    use crate::types::log_id;
+
+    #[test]
+    fn the_commit_index_does_not_fall_when_a_new_leader_knows_less() {
+        let (sender, receiver) = Types::watch_channel(RaftMetrics::<Types>::new_initial(1));
+        let metrics = Metrics::new(MemberId(1), receiver);
+        let reported = [138, 137, 143].map(|index| {
+            let cluster_committed = Some(log_id(1, index));
+            assert!(sender.send(RaftMetrics { cluster_committed, ..RaftMetrics::new_initial(1) }).is_ok());
+            metrics.clone().status().commit_index.0
+        });
+        assert_eq!(reported, [138, 138, 143]);
+    }
 }

@@ -6,6 +6,7 @@
 //!       judge ◀── recover ◀── files ◀── subsets, torn writes, zeros ◀────────┘
 //! ```
 
+mod condition;
 mod contents;
 mod cut;
 mod damage;
@@ -21,6 +22,7 @@ mod sled;
 mod subject;
 mod subjects;
 mod tally;
+mod volume;
 
 #[cfg(test)]
 #[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
@@ -39,7 +41,9 @@ use crate::crash_states::sled::Recoverer;
 use crate::crash_states::subject::{Store, Story, Subject};
 use crate::crash_states::subjects::{journal, log, segments, small_file, snapshots};
 
+pub(crate) use crate::crash_states::condition::Condition;
 pub(crate) use crate::crash_states::sled::answer_questions;
+pub(crate) use crate::crash_states::volume::Volume;
 
 /// What the tier in CI looks at.
 const QUICK: Scope = Scope {
@@ -112,9 +116,19 @@ pub(crate) fn violations(store: Examined, seed: u64) -> anyhow::Result<Vec<Viola
 
 /// A log engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Engine {
+pub(crate) enum Engine {
     Segments,
     Sled,
+}
+
+impl Engine {
+    /// The value of `storage.engine`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Segments => "segments",
+            Self::Sled => "sled",
+        }
+    }
 }
 
 #[derive(Debug, Args)]

@@ -47,6 +47,11 @@ impl Files {
         self.names.get(path).map(|file| self.content(*file))
     }
 
+    /// The total length of the files that have a name.
+    pub(crate) fn used_bytes(&self) -> u64 {
+        self.names.values().map(|file| self.content(*file).len() as u64).sum()
+    }
+
     /// Gives a file another content.
     pub(crate) fn replace(&mut self, file: FileNo, content: Vec<u8>) {
         *self.change(file) = content;

@@ -13,10 +13,11 @@ use bytes::Bytes;
 use fuser::{
     BackgroundSession, BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
     INodeNo, LockOwner, MountOption, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
-    ReplyEmpty, ReplyEntry, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    ReplyEmpty, ReplyEntry, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 use tempfile::TempDir;
 
+use crate::crash_states::condition::{Health, TOTAL_BYTES};
 use crate::crash_states::files::{Files, position};
 use crate::crash_states::operation::{FileNo, Operation};
 use crate::crash_states::recorder::{Recorded, Recorder};
@@ -26,6 +27,8 @@ const BELIEF: Duration = Duration::from_hours(1);
 
 /// Inode numbers of folders are odd, of files even; number 1 is the root.
 const FIRST_FILE: u64 = 2;
+
+const BLOCK_BYTES: u32 = 4096;
 
 /// The files of a recorder as a folder of the operating system, until it is dropped.
 pub(crate) struct RecordingMount {
@@ -37,11 +40,7 @@ impl RecordingMount {
     /// Mounts the files. An error says why this machine cannot.
     pub(crate) fn new(recorder: Recorder) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
-        let mut config = fuser::Config::default();
-        config.mount_options = vec![MountOption::FSName("recording".to_owned())];
-        let mounted = Mounted { recorder, folders: Mutex::new(vec![PathBuf::from("/")]) };
-        let session = fuser::spawn_mount(mounted, folder.path(), &config);
-        let session = session.context("no FUSE file system can be mounted: it takes /dev/fuse and root")?;
+        let session = mount(recorder, Health::default(), folder.path(), "recording".to_owned())?;
         Ok(Self { session: Some(session), folder })
     }
 
@@ -59,8 +58,23 @@ impl Drop for RecordingMount {
     }
 }
 
+/// Mounts the recorder's files at `path`, under `name` in the mount table.
+pub(super) fn mount(
+    recorder: Recorder,
+    health: Health,
+    path: &Path,
+    name: String,
+) -> anyhow::Result<BackgroundSession> {
+    let mut config = fuser::Config::default();
+    config.mount_options = vec![MountOption::FSName(name)];
+    let mounted = Mounted { recorder, health, folders: Mutex::new(vec![PathBuf::from("/")]) };
+    fuser::spawn_mount(mounted, path, &config)
+        .context("no FUSE file system can be mounted: it takes /dev/fuse and root")
+}
+
 struct Mounted {
     recorder: Recorder,
+    health: Health,
     /// The folders by their inode numbers.
     folders: Mutex<Vec<PathBuf>>,
 }
@@ -68,6 +82,18 @@ struct Mounted {
 impl Mounted {
     fn recorded(&self) -> MutexGuard<'_, Recorded> {
         self.recorder.recorded()
+    }
+
+    /// Performs a write or sync that makes the files `growth` bytes longer, unless the disk's condition forbids it.
+    fn attempt(&self, operation: Operation, growth: u64) -> Result<(), Errno> {
+        let mut recorded = self.recorded();
+        self.health.admit(&recorded.files, growth)?;
+        recorded.act(operation);
+        Ok(())
+    }
+
+    fn growth(&self, file: FileNo, end: u64) -> u64 {
+        end.saturating_sub(self.recorded().files.content(file).len() as u64)
     }
 
     fn folder(&self, inode: INodeNo) -> Result<PathBuf, Errno> {
@@ -159,7 +185,7 @@ fn folder_attributes(ino: INodeNo) -> FileAttr {
         uid: 0,
         gid: 0,
         rdev: 0,
-        blksize: 4096,
+        blksize: BLOCK_BYTES,
         flags: 0,
     }
 }
@@ -265,19 +291,35 @@ impl Filesystem for Mounted {
         _: Option<LockOwner>, reply: ReplyWrite,
     ) {
         let Some(file) = file_of(inode) else { return reply.error(Errno::EISDIR) };
-        self.recorded().act(Operation::Write { file, offset, bytes: Bytes::copy_from_slice(bytes) });
-        reply.written(u32::try_from(bytes.len()).expect("the kernel writes less than 4 GiB at once"));
+        let growth = self.growth(file, offset + bytes.len() as u64);
+        match self.attempt(Operation::Write { file, offset, bytes: Bytes::copy_from_slice(bytes) }, growth) {
+            Ok(()) => reply.written(u32::try_from(bytes.len()).expect("the kernel writes less than 4 GiB at once")),
+            Err(error) => reply.error(error),
+        }
+    }
+
+    #[rustfmt::skip]
+    fn fallocate(
+        &self, _: &Request, inode: INodeNo, _: FileHandle, offset: u64, length: u64, mode: i32, reply: ReplyEmpty,
+    ) {
+        let Some(file) = file_of(inode).filter(|_| mode == 0) else { return reply.error(Errno::EOPNOTSUPP) };
+        match self.growth(file, offset + length) {
+            0 => reply.ok(),
+            growth => answer_empty(reply, self.attempt(Operation::SetLength { file, length: offset + length }, growth)),
+        }
+    }
+
+    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+        let free = self.health.free_bytes(&self.recorded().files) / u64::from(BLOCK_BYTES);
+        reply.statfs(TOTAL_BYTES / u64::from(BLOCK_BYTES), free, free, 0, 0, BLOCK_BYTES, 255, BLOCK_BYTES);
     }
 
     fn fsync(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        if let Some(file) = file_of(inode) {
-            self.recorded().act(Operation::SyncFile { file });
-        }
-        reply.ok();
+        answer_empty(reply, file_of(inode).map_or(Ok(()), |file| self.attempt(Operation::SyncFile { file }, 0)));
     }
 
     fn fsyncdir(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        let synced = self.folder(inode).map(|path| self.recorded().act(Operation::SyncFolder { path }));
+        let synced = self.folder(inode).and_then(|path| self.attempt(Operation::SyncFolder { path }, 0));
         answer_empty(reply, synced);
     }
 

@@ -9,6 +9,7 @@
 mod disks;
 mod facts;
 mod l10_slow;
+mod l12_maintenance;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -88,7 +89,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 41] = [
+const CHECKERS: [Checker; 42] = [
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -134,6 +135,7 @@ const CHECKERS: [Checker; 41] = [
     l8_bounds::check,
     l9_terms::check,
     l10_slow::check,
+    l12_maintenance::check,
 ];
 
 /// By what the ledger shows, and by what was seen inside of foragers.

@@ -1,6 +1,6 @@
 //! L5: a queen that was away has soon everything that the others had when all was whole again, with few snapshots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
 use crate::history::{Evidence, Phase, What};
@@ -38,7 +38,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         }
     }
     let ended_at = after.last().map_or(healed_at, |record| record.at_us);
-    for queen in 1..=evidence.plan().map_or(0, |plan| plan.queens) {
+    for queen in members(evidence) {
         let lasted_us = caught_up.get(&queen).unwrap_or(&ended_at) - healed_at;
         if lasted_us > WITHIN_MS * 1_000 {
             let what = format!(
@@ -49,6 +49,18 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         }
     }
     Ok(())
+}
+
+/// The founding queens, with each replaced one exchanged for its successor.
+fn members(evidence: &Evidence) -> BTreeSet<u16> {
+    let mut members: BTreeSet<u16> = (1..=evidence.plan().map_or(0, |plan| plan.queens)).collect();
+    for record in &evidence.records {
+        if let What::Replaced { queen, successor } = &record.what {
+            members.remove(queen);
+            members.insert(*successor);
+        }
+    }
+    members
 }
 
 fn applied(what: &What) -> Option<(u16, u64)> {
@@ -73,6 +85,23 @@ mod tests {
                 sample.add("poll", position(3, 30));
             }),
         );
+    }
+
+    #[test]
+    fn the_successor_of_a_replaced_queen_must_catch_up_in_its_place() {
+        let caught_up = |third| {
+            with(|sample| {
+                sample.add("fault-1", What::Replaced { queen: 3, successor: 4 });
+                sample.add("nemesis", What::Phase { phase: Phase::Healed });
+                for queen in [1, 2, third] {
+                    sample.add("poll", position(queen, 30));
+                }
+                sample.wait_ms(WITHIN_MS + 1);
+                sample.add("poll", position(1, 30));
+            })
+        };
+        assert!(super::check(&caught_up(4)).is_ok());
+        finds("L5", &caught_up(3));
     }
 
     #[test]

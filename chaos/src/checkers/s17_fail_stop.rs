@@ -3,7 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::Violation;
-use crate::history::{DiskStep, Evidence, What};
+use super::l1_leader::reached;
+use crate::history::{DiskStep, Evidence, Goal, What};
+
+const PROPERTY: &str = "S17 fail-stop";
+
+/// From a failed write to the exit of a real process, on a loaded machine.
+const EXITS_WITHIN_MS: u64 = 10_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut failed = BTreeSet::new();
@@ -22,16 +28,22 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         };
         if failed.contains(&(queen, life)) {
             let what = format!("queen-{queen} {said} in her life {life}, after a write to her disk had failed");
-            return Err(Violation::new("S17 fail-stop", what));
+            return Err(Violation::new(PROPERTY, what));
         }
     }
-    Ok(())
+    reached(evidence, Goal::FailStop, EXITS_WITHIN_MS, PROPERTY)
 }
 
 #[cfg(test)]
 mod tests {
     use crate::checkers::sample::{claim, disk, finds, with};
-    use crate::history::{Claim, DiskStep};
+    use crate::history::{Claim, DiskStep, Goal, What};
+
+    #[test]
+    fn a_process_that_does_not_exit_after_a_failed_write_is_found() {
+        let missed = What::Reached { goal: Goal::FailStop, after_ms: None, last_look: String::new() };
+        finds("S17", &with(|sample| sample.add("fault-1", missed)));
+    }
 
     #[test]
     fn a_queen_that_goes_on_after_a_failed_write_is_found() {

@@ -4,9 +4,13 @@ use std::collections::BTreeSet;
 
 use super::Violation;
 use super::disks::{self, Disk, Disks};
-use crate::history::{Ballot, DiskStep, Evidence, Span, What};
+use super::l1_leader::reached;
+use crate::history::{Ballot, DiskStep, Evidence, Goal, Span, What};
 
 const PROPERTY: &str = "S18 damage is detected";
+
+/// From the start of a real process on damaged data to its exit, on a loaded machine.
+const REFUSES_WITHIN_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
@@ -40,7 +44,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         }
         disks::note(&mut disks, &record.what);
     }
-    Ok(())
+    reached(evidence, Goal::DamageRefused, REFUSES_WITHIN_MS, PROPERTY)
 }
 
 /// What was durable and is not found. A disk on which there is nothing at all is another one, which S19 looks at.
@@ -61,7 +65,13 @@ fn lost(former: &Disk, ballot: Option<Ballot>, log: &[Span], compacted: u64) -> 
 #[cfg(test)]
 mod tests {
     use crate::checkers::sample::{BALLOT, disk, finds, with};
-    use crate::history::{Ballot, DiskStep, Span};
+    use crate::history::{Ballot, DiskStep, Goal, Span, What};
+
+    #[test]
+    fn a_process_that_runs_on_damaged_data_is_found() {
+        let missed = What::Reached { goal: Goal::DamageRefused, after_ms: None, last_look: String::new() };
+        finds("S18", &with(|sample| sample.add("fault-1", missed)));
+    }
 
     fn found(ballot: Option<Ballot>, last: u64) -> crate::history::Evidence {
         with(|sample| {

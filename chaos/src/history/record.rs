@@ -82,7 +82,7 @@ pub(crate) enum What {
     Progress(Progress),
     /// Who votes, as a queen shows it or as she applies it.
     Members { queen: u16, membership: Membership },
-    /// `sim`: something happens to a queen's disk.
+    /// Something happens to a queen's disk. `real` records only faults.
     Disk { queen: u16, life: u32, step: DiskStep },
     /// `sim`: a queen tells somebody something who relies on it.
     Claim { queen: u16, life: u32, claim: Claim },
@@ -113,6 +113,8 @@ pub(crate) enum What {
     Hostile { to: String, sent: String, end: HostileEnd },
     /// A leader reported that this queen lost acknowledged entries.
     Regressed { queen: u16 },
+    /// `real`: a queen was removed from the cluster, and another took its place.
+    Replaced { queen: u16, successor: u16 },
 }
 
 /// What a run was to be.
@@ -135,7 +137,7 @@ pub(crate) struct Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Phase {
-    /// Work without faults, by which the rate is measured.
+    /// Work without faults.
     Calm,
     /// Work under faults.
     Faults,
@@ -186,6 +188,20 @@ pub(crate) enum FaultKind {
     Impostor,
     /// Messages that nobody with a right would send, or that are long out of date.
     Hostile,
+    /// A link carries fewer bytes per second than its users send.
+    Bandwidth,
+    /// One end forgets its connections, and the other end is not notified.
+    HalfOpen,
+    /// Connections are reset repeatedly while many new ones arrive.
+    ReconnectStorm,
+    /// Every sync takes longer.
+    SlowDisk,
+    /// A data directory is replaced by an old copy.
+    Rollback,
+    /// A process gets a small share of a core.
+    CpuStarvation,
+    /// A rolling restart changes the queens' configuration.
+    Reconfiguration,
 }
 
 impl fmt::Display for FaultKind {
@@ -212,6 +228,13 @@ impl fmt::Display for FaultKind {
             Self::Snapshot => "snapshot",
             Self::Impostor => "impostor",
             Self::Hostile => "hostile",
+            Self::Bandwidth => "bandwidth",
+            Self::HalfOpen => "half-open",
+            Self::ReconnectStorm => "reconnect-storm",
+            Self::SlowDisk => "slow-disk",
+            Self::Rollback => "rollback",
+            Self::CpuStarvation => "cpu-starvation",
+            Self::Reconfiguration => "reconfiguration",
         })
     }
 }
@@ -341,4 +364,10 @@ pub(crate) enum Goal {
     ClusterTime,
     /// The resubmission of a removed graph returns its final state.
     Resubmission,
+    /// A queen has exited, counted from its first failed write.
+    FailStop,
+    /// A queen has refused a damaged data directory, counted from its start.
+    DamageRefused,
+    /// A restart or a step of a membership or configuration change is complete.
+    Maintenance,
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 use serde_json::Value;
 
-use super::config::{FORAGERS, QUEENS};
+use super::config::FORAGERS;
 use super::field::{Field, PATIENCE};
 use super::watch::position;
 use crate::history::{Call, Goal, GraphShown, GraphSpec, NodeSpec, Scribe, Tool, What};
@@ -21,24 +21,28 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
 /// A page of a list.
 const PAGE: usize = 1_000;
 
+/// Waits until every queen has replayed its log and listens. Only then is a fault that restarted it over.
+pub(super) fn await_restarts(field: &Field<'_>, scribe: &mut Scribe<'_>) {
+    goal(scribe, Goal::Maintenance, Instant::now(), || all_answer(field));
+}
+
 /// Waits for one goal after the other, and writes down how long each took. Whether there is anybody to ask at the end.
-pub(super) fn settle(field: &Field<'_>, scribe: &mut Scribe<'_>) -> anyhow::Result<bool> {
-    reach(Instant::now(), || all_answer(field)).map_err(|last| anyhow::anyhow!("a queen does not come up: {last}"))?;
+pub(super) fn settle(field: &Field<'_>, scribe: &mut Scribe<'_>) -> bool {
     let healed = Instant::now();
     let leader = goal(scribe, Goal::Leader, healed, || linearizable(field, "/v1/graphs?limit=1").map(drop));
     if leader.is_none() {
-        return Ok(false);
+        return false;
     }
     let leader = Instant::now();
-    let fresh = fresh_graph();
+    let fresh = fresh_graph("fresh");
     field.known().graphs.push(fresh.clone());
     let mut asker = field.recorder.scribe("closing-client");
-    goal(scribe, Goal::FreshSubmission, leader, || submit(field, &mut asker, &fresh));
+    goal(scribe, Goal::FreshSubmission, leader, || submit(field, &mut asker, field.cluster.queens()[0], &fresh));
     if goal(scribe, Goal::AllFinal, leader, || all_final(field)).is_some() {
         let mut looker = field.recorder.scribe("closing-poll");
         goal(scribe, Goal::Settled, Instant::now(), || settled(field, &mut looker));
     }
-    Ok(true)
+    true
 }
 
 /// Writes down how all graphs stand, and what their results are.
@@ -59,7 +63,7 @@ pub(super) fn final_reads(field: &Field<'_>, scribe: &mut Scribe<'_>) -> anyhow:
 }
 
 /// Writes down when a goal is reached. Nothing if it is not.
-fn goal(
+pub(super) fn goal(
     scribe: &mut Scribe<'_>,
     goal: Goal,
     since: Instant,
@@ -87,7 +91,7 @@ fn reach(since: Instant, mut look: impl FnMut() -> anyhow::Result<()>) -> Result
 }
 
 fn all_answer(field: &Field<'_>) -> anyhow::Result<()> {
-    (1..=QUEENS).try_for_each(|queen| {
+    field.cluster.queens().into_iter().try_for_each(|queen| {
         let answer = field.cluster.http(queen).within(PATIENCE).get("/healthz")?;
         ensure!(answer.status == 200, "queen-{queen} is not healthy");
         Ok(())
@@ -95,9 +99,9 @@ fn all_answer(field: &Field<'_>) -> anyhow::Result<()> {
 }
 
 /// Asks the queens in turn for what only a leader with a quorum may say.
-fn linearizable(field: &Field<'_>, path: &str) -> anyhow::Result<Value> {
+pub(super) fn linearizable(field: &Field<'_>, path: &str) -> anyhow::Result<Value> {
     let mut last = None;
-    for queen in 1..=QUEENS {
+    for queen in field.cluster.queens() {
         match field.cluster.http(queen).within(PATIENCE).get(path).and_then(|answer| answer.ok()) {
             Ok(body) => return Ok(body),
             Err(error) => last = Some(error.context(format!("queen-{queen}"))),
@@ -106,13 +110,13 @@ fn linearizable(field: &Field<'_>, path: &str) -> anyhow::Result<Value> {
     Err(last.context("there are queens")?)
 }
 
-fn fresh_graph() -> GraphSpec {
+pub(super) fn fresh_graph(id: &str) -> GraphSpec {
     let tool = Tool::Echo { word: "fresh".into() };
-    GraphSpec::new("fresh".into(), vec![NodeSpec::new("only", tool, &[])])
+    GraphSpec::new(id.into(), vec![NodeSpec::new("only", tool, &[])])
 }
 
-fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, graph: &GraphSpec) -> anyhow::Result<()> {
-    let came = field.ask(scribe, 1, &Call::Submit { graph: graph.clone() });
+pub(super) fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, graph: &GraphSpec) -> anyhow::Result<()> {
+    let came = field.ask(scribe, queen, &Call::Submit { graph: graph.clone() });
     ensure!(matches!(came, Came::Done), "a fresh submission is not acknowledged");
     Ok(())
 }
@@ -130,7 +134,7 @@ fn all_final(field: &Field<'_>) -> anyhow::Result<()> {
 
 fn settled(field: &Field<'_>, scribe: &mut Scribe<'_>) -> anyhow::Result<()> {
     let mut seen = Vec::new();
-    for queen in 1..=QUEENS {
+    for queen in field.cluster.queens() {
         let cluster = position(field, queen, scribe).with_context(|| format!("queen-{queen} does not answer"))?;
         ensure!(cluster["open_attempts"] == 0, "{} attempts are open", cluster["open_attempts"]);
         ensure!(cluster["leader"].is_u64(), "queen-{queen} knows no leader");

@@ -1,46 +1,61 @@
-//! Three queens and three foragers as processes, each on its own host if there can be hosts.
+//! Queens and foragers as processes, each on its own host if there can be hosts.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use antfarm_testkit::{Hosts, Http, kill, processes_in};
 use anyhow::Context;
 
-use super::config::{self, FORAGERS, QUEENS};
+use super::config::{self, FORAGERS, Settings};
+use super::machine::Machine;
+use super::means::Means;
 use super::network::Network;
 use super::process::{Process, config_path};
-use crate::history::{Scribe, What};
+use super::setup::Setup;
+use crate::history::{QueenStatus, Scribe, What};
 
 /// A queen that is asked who leads answers within this time, if it runs.
 const LOOK_WITHIN: Duration = Duration::from_millis(300);
 
 /// The processes of a run. Dropping it ends them, and whatever they have started.
 pub(super) struct Cluster {
+    pub(super) setup: Setup,
+    /// Founding queens, spare queens, then foragers.
     processes: Vec<Process>,
+    /// One for each queen, in the same order.
+    machines: Vec<Machine>,
+    members: Mutex<Vec<u16>>,
+    has_alternative_settings: AtomicBool,
     pub(super) network: Network,
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
+    /// The path of the ledger.
+    pub(super) ledger: String,
 }
 
 impl Cluster {
-    /// Everything in place, and nothing started.
-    pub(super) fn prepare(folder: &Path, ledger: &str) -> anyhow::Result<Self> {
-        let queens = (1..=QUEENS).map(|id| (format!("queen-{id}"), "queen"));
-        let foragers = (1..=FORAGERS).map(|number| (format!("forager-{number}"), "forager"));
-        let names: Vec<(String, &str)> = queens.chain(foragers).collect();
-        let network = Network::new(&names.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>());
-        let mut processes = Vec::new();
-        for (number, (name, role)) in (1..).zip(names) {
-            let text = if role == "queen" {
-                config::queen(number, &network, folder)
-            } else {
-                config::forager(&name, &network, folder, ledger)
-            };
-            let path = config_path(folder, &name);
-            fs::write(&path, text).with_context(|| format!("{} cannot be written", path.display()))?;
-            processes.push(Process::new(name, role, path));
-        }
-        Ok(Self { processes, network, folder: folder.to_owned() })
+    /// Prepares the founders and `spares` queens that can join later. Starts nothing.
+    pub(super) fn prepare(folder: &Path, setup: Setup, spares: u16, means: &[Means]) -> anyhow::Result<Self> {
+        let ledger = folder.join("ledger");
+        fs::write(&ledger, "")?;
+        let queens: Vec<String> = (1..=setup.queens + spares).map(queen_name).collect();
+        let names: Vec<String> = queens.iter().cloned().chain(Self::forager_names()).collect();
+        let processes = names.iter().map(|name| {
+            let role = if queens.contains(name) { "queen" } else { "forager" };
+            Process::new(name.clone(), role, config_path(folder, name))
+        });
+        Ok(Self {
+            setup,
+            processes: processes.collect(),
+            machines: queens.iter().map(|name| Machine::new(folder, name, means)).collect::<Result<_, _>>()?,
+            members: Mutex::new((1..=setup.queens).collect()),
+            has_alternative_settings: AtomicBool::new(false),
+            network: Network::new(&names),
+            folder: folder.to_owned(),
+            ledger: ledger.to_str().context("the folder's name is not UTF-8")?.to_owned(),
+        })
     }
 
     /// Starts all.
@@ -48,9 +63,60 @@ impl Cluster {
         self.names().try_for_each(|name| self.start(&name).map(drop))
     }
 
-    /// Starts a process, and returns its pid.
+    /// Starts a process with the current members and settings in its configuration, and returns its pid.
     pub(super) fn start(&self, name: &str) -> anyhow::Result<i32> {
-        self.process(name)?.start(self.network.command(name))
+        let mut command = self.network.command(name);
+        let text = if let Some(id) = queen_id(name) {
+            self.machine(name)?.attach(&mut command);
+            config::queen(id, self)
+        } else {
+            config::forager(name, self)
+        };
+        let path = config_path(&self.folder, name);
+        fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
+        self.process(name)?.start(command)
+    }
+
+    /// The disk and clock of a queen.
+    pub(super) fn machine(&self, name: &str) -> anyhow::Result<&Machine> {
+        let machine = queen_id(name).and_then(|id| self.machines.get(usize::from(id) - 1));
+        machine.with_context(|| format!("no queen is named {name}"))
+    }
+
+    /// The ids of the current members, in ascending order.
+    pub(super) fn queens(&self) -> Vec<u16> {
+        self.members.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The ids of all past, current and future members.
+    pub(super) fn all_queens(&self) -> impl Iterator<Item = u16> {
+        (1..).take(self.machines.len())
+    }
+
+    /// The next member in cyclic order.
+    pub(super) fn queen_after(&self, queen: u16) -> u16 {
+        let queens = self.queens();
+        queens.iter().copied().find(|other| *other > queen).unwrap_or(queens[0])
+    }
+
+    /// A queen that has never run.
+    pub(super) fn spare(&self) -> Option<u16> {
+        self.all_queens().find(|queen| self.life_of_queen(*queen) == 0)
+    }
+
+    /// Records the result of a membership change.
+    pub(super) fn set_queens(&self, queens: Vec<u16>) {
+        *self.members.lock().unwrap_or_else(PoisonError::into_inner) = queens;
+    }
+
+    /// The settings that a queen gets at its next start.
+    pub(super) fn settings(&self) -> Settings {
+        Settings::of(self.has_alternative_settings.load(Ordering::Acquire))
+    }
+
+    /// Switches between the two sets of settings.
+    pub(super) fn switch_settings(&self) {
+        self.has_alternative_settings.fetch_not(Ordering::AcqRel);
     }
 
     /// A process by its name.
@@ -66,14 +132,9 @@ impl Cluster {
         &self.processes
     }
 
-    /// The names of all.
+    /// The names of the current members and the foragers.
     pub(super) fn names(&self) -> impl Iterator<Item = String> {
-        self.processes.iter().map(|process| process.name.clone())
-    }
-
-    /// The names of all queens.
-    pub(super) fn queen_names() -> impl Iterator<Item = String> {
-        (1..=QUEENS).map(|id| format!("queen-{id}"))
+        self.queens().into_iter().map(queen_name).chain(Self::forager_names())
     }
 
     /// The names of all foragers.
@@ -96,14 +157,15 @@ impl Cluster {
         self.network.hosts()
     }
 
-    /// The queen that says that it leads, or the one of this number, from 0.
-    pub(super) fn leader_or_any(&self, otherwise: u64) -> String {
-        let leads = |queen: &u16| {
-            let metrics = self.http(*queen).within(LOOK_WITHIN).get("/metrics");
-            metrics.is_ok_and(|answer| answer.body.contains("\nantfarm_is_leader 1"))
-        };
-        let leader = (1..=QUEENS).find(leads).map(u64::from);
-        format!("queen-{}", leader.unwrap_or(1 + otherwise))
+    /// What a queen's metrics say, if it responds.
+    pub(super) fn status(&self, queen: u16) -> Option<QueenStatus> {
+        let metrics = self.http(queen).within(LOOK_WITHIN).get("/metrics").ok()?;
+        QueenStatus::read(queen, self.life_of_queen(queen), &metrics.body)
+    }
+
+    /// The first queen that claims to lead.
+    pub(super) fn leader(&self) -> Option<QueenStatus> {
+        self.queens().into_iter().find_map(|queen| self.status(queen).filter(|status| status.leads))
     }
 
     /// Writes down which processes have ended by themselves, and starts them again.
@@ -122,6 +184,15 @@ impl Cluster {
     pub(super) fn kill_all(&self) -> anyhow::Result<()> {
         self.processes.iter().try_for_each(|process| process.kill().map(drop))
     }
+}
+
+pub(super) fn queen_name(id: u16) -> String {
+    format!("queen-{id}")
+}
+
+/// The id in a queen's name; nothing for a forager.
+pub(super) fn queen_id(name: &str) -> Option<u16> {
+    name.strip_prefix("queen-")?.parse().ok()
 }
 
 impl Drop for Cluster {

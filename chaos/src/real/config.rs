@@ -1,12 +1,9 @@
 //! The configurations of daemons, as people write them, and the programs that foragers run.
 
 use std::fmt::Write as _;
-use std::path::Path;
 
-use super::network::Network;
+use super::cluster::Cluster;
 use crate::work::{PROGRAMS, Program};
-
-pub(super) const QUEENS: u16 = 3;
 
 pub(super) const FORAGERS: u16 = 3;
 
@@ -21,23 +18,53 @@ const LEASE_TTL: &str = "3s";
 const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
 
-/// The configuration of a queen.
-pub(super) fn queen(id: u16, network: &Network, folder: &Path) -> String {
-    let members = (1..=QUEENS)
-        .map(|id| format!("  {{ id = {id}, http = \"{}\", raft = \"{}\" }}", network.http(id), network.raft(id)));
-    let members = members.collect::<Vec<_>>().join(",\n");
+/// Local and replicated settings, by whether a rolling restart has switched to the alternative.
+pub(super) struct Settings {
+    pub(super) lease_ttl: &'static str,
+    poison_limit: u32,
+    election_timeout_max: &'static str,
+}
+
+impl Settings {
+    pub(super) fn of(is_alternative: bool) -> Self {
+        if is_alternative {
+            Self { lease_ttl: "4s", poison_limit: 5, election_timeout_max: "400ms" }
+        } else {
+            Self { lease_ttl: LEASE_TTL, poison_limit: 3, election_timeout_max: "300ms" }
+        }
+    }
+}
+
+/// The configuration of a queen. One that is not a founder joins the current members.
+pub(super) fn queen(id: u16, cluster: &Cluster) -> String {
+    let Cluster { setup, network, folder, .. } = cluster;
+    let members = if id <= setup.queens {
+        let founders = (1..=setup.queens).map(|id| {
+            format!("  {{ id = {id}, http = \"{}\", raft = \"{}\" }},\n", network.http(id), network.raft(id))
+        });
+        format!("initial_members = [\n{}]", founders.collect::<Vec<_>>().concat())
+    } else {
+        let others = cluster.queens().into_iter().filter(|other| *other != id);
+        format!("join = {:?}", others.map(|other| network.raft(other).to_string()).collect::<Vec<_>>())
+    };
+    let Settings { lease_ttl, poison_limit, election_timeout_max } = cluster.settings();
+    let snapshots = if setup.snapshots_often { "snapshot_floor = \"64KiB\"\nentries_kept = 128\n" } else { "" };
     format!(
-        "id = {id}\ncluster_id = \"chaos\"\ninsecure = true\ndata_dir = \"{}\"\nhttp = \"{}\"\ninitial_members = [\n{members},\n]\n\n\
-         [raft]\naddress = \"{}\"\n\n[lease]\nttl = \"{LEASE_TTL}\"\nheartbeat = \"{LEASE_HEARTBEAT}\"\n",
+        "id = {id}\ncluster_id = \"chaos\"\ninsecure = true\ndata_dir = \"{}\"\nhttp = \"{}\"\n{members}\n\n\
+         [raft]\naddress = \"{}\"\nelection_timeout_max = \"{election_timeout_max}\"\n\n\
+         [lease]\nttl = \"{lease_ttl}\"\nheartbeat = \"{LEASE_HEARTBEAT}\"\n\n\
+         [scheduler]\npoison_limit = {poison_limit}\n\n[storage]\nengine = \"{}\"\n{snapshots}",
         folder.join(format!("queen-{id}")).display(),
         network.http(id),
         network.raft(id),
+        setup.engine.name(),
     )
 }
 
 /// The configuration of a forager.
-pub(super) fn forager(name: &str, network: &Network, folder: &Path, ledger: &str) -> String {
-    let queens: Vec<String> = (1..=QUEENS).map(|id| format!("\"http://{}\"", network.http(id))).collect();
+pub(super) fn forager(name: &str, cluster: &Cluster) -> String {
+    let Cluster { network, folder, ledger, .. } = cluster;
+    let queens: Vec<String> = cluster.queens().iter().map(|id| format!("\"http://{}\"", network.http(*id))).collect();
     let mut text = format!(
         "name = \"{name}\"\nqueens = [{}]\ndata_dir = \"{}\"\nslots = {SLOTS}\nkill_grace = \"{KILL_GRACE}\"\n\n[class_slots]\nmodel = {MODEL_SLOTS}\n",
         queens.join(", "),

@@ -7,7 +7,6 @@ use std::time::Duration;
 use antfarm_testkit::Answer;
 
 use super::cluster::Cluster;
-use super::config::QUEENS;
 use crate::history::{Call, GraphShown, Phase, Recorder, Scribe, What};
 use crate::random::Random;
 use crate::work::{Came, Known, request};
@@ -19,17 +18,19 @@ pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
 pub(super) struct Field<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) recorder: &'a Recorder,
-    /// The path of the ledger.
-    pub(super) ledger: &'a str,
+    /// The log index from which all queens show the current voters; `u64::MAX` during a membership change.
+    ///
+    /// A queen shows the voters of the last entry that it has appended, which may be ahead of its applied index.
+    pub(super) voters_stable_from: AtomicU64,
     ops: AtomicU64,
     phase: AtomicU8,
     known: Mutex<Known>,
 }
 
 impl<'a> Field<'a> {
-    pub(super) fn new(cluster: &'a Cluster, recorder: &'a Recorder, ledger: &'a str) -> Self {
+    pub(super) fn new(cluster: &'a Cluster, recorder: &'a Recorder) -> Self {
         let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
-        Self { cluster, recorder, ledger, ops, phase, known }
+        Self { cluster, recorder, voters_stable_from: AtomicU64::new(0), ops, phase, known }
     }
 
     /// A part of the run begins.
@@ -54,8 +55,9 @@ impl<'a> Field<'a> {
     }
 
     /// Some queen.
-    pub(super) fn any_queen(random: &mut Random) -> u16 {
-        1 + u16::try_from(random.below(u64::from(QUEENS))).unwrap_or(0)
+    pub(super) fn any_queen(&self, random: &mut Random) -> u16 {
+        let queens = self.cluster.queens();
+        queens[random.pick(queens.len()).unwrap_or(0)]
     }
 
     /// Asks a queen for something, and writes down that it was asked and what came of it.
@@ -96,7 +98,7 @@ impl<'a> Field<'a> {
 
     fn send(&self, queen: u16, call: &Call) -> anyhow::Result<Answer> {
         let http = self.cluster.http(queen).within(PATIENCE);
-        match request(call, self.ledger) {
+        match request(call, &self.cluster.ledger) {
             (path, Some(body)) => http.post(&path, &body.to_string()),
             (path, None) => http.get(&path),
         }

@@ -6,25 +6,28 @@ use std::process::Command;
 use antfarm_testkit::{Hosts, Ports, binary};
 
 /// Ports of queens that have a host of their own.
-const HTTP_PORT: u16 = 7_101;
+pub(super) const HTTP_PORT: u16 = 7_101;
 const RAFT_PORT: u16 = 7_201;
 
+/// Queens in one block of loopback ports.
+const BLOCK: u16 = 4;
+
 /// The host from which clients ask and readers read. No fault cuts it off.
-const CLIENTS: &str = "clients";
+pub(super) const CLIENTS: &str = "clients";
 
 /// Where processes run.
 pub(super) enum Network {
     /// Each on a host of its own.
     Hosts(Hosts),
     /// All on loopback.
-    Loopback(Ports),
+    Loopback([Ports; 2]),
 }
 
 impl Network {
     /// Hosts with these names, where there can be hosts.
     pub(super) fn new(names: &[String]) -> Self {
         if Hosts::available().is_err() {
-            return Self::Loopback(Ports::take());
+            return Self::Loopback([Ports::take(), Ports::take()]);
         }
         let names: Vec<&str> = names.iter().map(String::as_str).chain([CLIENTS]).collect();
         Self::Hosts(Hosts::new(&names))
@@ -34,7 +37,7 @@ impl Network {
     pub(super) fn http(&self, queen: u16) -> SocketAddr {
         match self {
             Self::Hosts(hosts) => (hosts.address(&format!("queen-{queen}")), HTTP_PORT).into(),
-            Self::Loopback(ports) => ports.http(queen),
+            Self::Loopback(ports) => ports[usize::from((queen - 1) / BLOCK)].http((queen - 1) % BLOCK + 1),
         }
     }
 
@@ -42,7 +45,7 @@ impl Network {
     pub(super) fn raft(&self, queen: u16) -> SocketAddr {
         match self {
             Self::Hosts(hosts) => (hosts.address(&format!("queen-{queen}")), RAFT_PORT).into(),
-            Self::Loopback(ports) => ports.raft(queen),
+            Self::Loopback(ports) => ports[usize::from((queen - 1) / BLOCK)].raft((queen - 1) % BLOCK + 1),
         }
     }
 

@@ -82,6 +82,13 @@ impl Process {
         Ok(Some(pid))
     }
 
+    /// SIGTERM.
+    pub(super) fn terminate(&self) {
+        if let Some(pid) = self.pid() {
+            signal(pid, Signal::TERM);
+        }
+    }
+
     /// SIGCONT.
     pub(super) fn resume(&self) {
         if let Some(pid) = self.pid() {
@@ -104,7 +111,8 @@ impl Process {
         Ok(Some(status))
     }
 
-    fn pid(&self) -> Option<i32> {
+    /// Its pid, if it was started and has not been reaped.
+    pub(super) fn pid(&self) -> Option<i32> {
         self.child().as_ref().map(|child| child.id().cast_signed())
     }
 

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 
 use super::cluster::Cluster;
-use super::config::{FORAGERS, MODEL_SLOTS, QUEENS, SLOTS};
+use super::config::{FORAGERS, MODEL_SLOTS, SLOTS};
 use super::field::{Field, PATIENCE};
 use super::scenario::Scenario;
-use super::verdict::{Verdict, judge};
+use super::setup::Setup;
+use super::verdict::{LEAST_CALM_SUBMISSIONS, Verdict, judge};
 use super::{closing, nemesis, watch, workload};
 use crate::history::{Phase, Plan, Recorder, What};
 use crate::random::Random;
@@ -19,6 +20,9 @@ use crate::work::PROGRAMS;
 
 /// Clients that work.
 const CLIENTS: usize = 4;
+
+/// Clients that follow the event stream.
+const READERS: u16 = 3;
 
 /// A cluster is up within this time.
 const UP_WITHIN: Duration = Duration::from_secs(30);
@@ -39,12 +43,15 @@ pub(super) struct Tempo {
 impl Tempo {
     pub(super) const FULL: Self = Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20) };
     pub(super) const QUICK: Self = Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12) };
+    /// Each move of the scenario once.
+    pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO };
 }
 
 /// A run that is to be.
 pub(super) struct Run {
     pub(super) scenario: &'static Scenario,
     pub(super) seed: u64,
+    pub(super) setup: Setup,
     pub(super) tempo: Tempo,
     /// Where everything of it stands.
     pub(super) folder: PathBuf,
@@ -68,28 +75,27 @@ impl Run {
     fn record(&self) -> anyhow::Result<()> {
         let _ = fs::remove_dir_all(&self.folder); // of an earlier run with the same seed
         fs::create_dir_all(&self.folder).with_context(|| format!("{} cannot be made", self.folder.display()))?;
-        let ledger = self.folder.join("ledger");
-        fs::write(&ledger, "")?;
-        let ledger = ledger.to_str().context("the folder has a name in UTF-8")?;
-        let cluster = Cluster::prepare(&self.folder, ledger)?;
+        let cluster = Cluster::prepare(&self.folder, self.setup, self.scenario.spare_queens(), &self.scenario.means())?;
         let recorder = Recorder::create(&self.folder)?;
-        cluster.network.among_clients(|| self.play_on(&cluster, &recorder, ledger))?;
+        cluster.network.among_clients(|| self.play_on(&cluster, &recorder))?;
         recorder.finish()
     }
 
-    fn play_on(&self, cluster: &Cluster, recorder: &Recorder, ledger: &str) -> anyhow::Result<()> {
+    fn play_on(&self, cluster: &Cluster, recorder: &Recorder) -> anyhow::Result<()> {
         let mut random = Random::new(self.seed);
         let mut scribe = recorder.scribe("nemesis");
         scribe.write(What::Clock { wall_ms: super::workload::wall_ms(), error_ms: CLOCK_ERROR_MS });
         scribe.write(What::Plan(self.plan(cluster)));
         cluster.start_all()?;
         come_up(cluster)?;
-        let field = Field::new(cluster, recorder, ledger);
+        let field = Field::new(cluster, recorder);
         field.enter(Phase::Calm, &mut scribe);
         thread::scope(|threads| {
             let field = &field;
-            for queen in 1..=QUEENS {
+            for queen in 1..=READERS {
                 threads.spawn(move || watch::read_events(field, queen));
+            }
+            for queen in cluster.all_queens() {
                 threads.spawn(move || watch::poll(field, queen));
             }
             let guard = self.scenario.needs_guard();
@@ -120,11 +126,16 @@ impl Run {
         random: &mut Random,
     ) -> anyhow::Result<()> {
         thread::sleep(self.tempo.calm);
+        let until = Instant::now() + UP_WITHIN;
+        while field.known().acknowledged.len() < LEAST_CALM_SUBMISSIONS && Instant::now() < until {
+            thread::sleep(LOOK_EVERY);
+        }
         field.enter(Phase::Faults, scribe);
         let moves = self.scenario.possible_moves();
-        nemesis::torment(field.cluster, scribe, random, (&moves, self.scenario.in_pairs), self.tempo.faults)?;
+        nemesis::torment(field, scribe, random, (&moves, self.scenario.in_pairs), self.tempo.faults)?;
+        closing::await_restarts(field, scribe);
         field.enter(Phase::Healed, scribe);
-        let has_leader = closing::settle(field, scribe)?;
+        let has_leader = closing::settle(field, scribe);
         field.cluster.report_deaths(scribe)?;
         if has_leader { closing::final_reads(field, scribe) } else { Ok(()) }
     }
@@ -132,14 +143,14 @@ impl Run {
     fn plan(&self, cluster: &Cluster) -> Plan {
         let moves = self.scenario.possible_moves();
         // A scenario that draws from all does not promise to draw each.
-        let mut faults: Vec<_> = moves.iter().filter(|_| !self.scenario.in_pairs).map(|one| one.kind()).collect();
+        let mut faults: Vec<_> = moves.iter().filter(|_| !self.scenario.in_pairs).map(|one| one.fault.kind).collect();
         faults.sort_unstable();
         faults.dedup();
         Plan {
             scenario: self.scenario.name.to_owned(),
             seed: self.seed,
             hosts: cluster.hosts().is_some(),
-            queens: QUEENS,
+            queens: self.setup.queens,
             foragers: FORAGERS,
             slots: SLOTS,
             model_slots: MODEL_SLOTS,
@@ -153,6 +164,11 @@ fn come_up(cluster: &Cluster) -> anyhow::Result<()> {
     let until = Instant::now() + UP_WITHIN;
     let http = cluster.http(1).within(PATIENCE);
     while let Err(error) = all_ready(&http) {
+        for process in cluster.processes() {
+            if let Some(status) = process.death()? {
+                bail!("{} exited during startup ({status}); see {}", process.name, process.log(1).display());
+            }
+        }
         ensure!(Instant::now() < until, "the cluster does not come up: {error:#}");
         thread::sleep(LOOK_EVERY);
     }

@@ -1,8 +1,17 @@
 //! What is done to a cluster, by name.
 
-use antfarm_testkit::Hosts;
+use std::collections::BTreeMap;
 
+use super::means::Means;
 use super::nemesis::Move;
+use super::nemesis::Target::{
+    self, AllForagers, AllQueens, Follower, Forager, ForagerAndLeader, Leader, LeaderAndFollower, Majority, Minority,
+};
+use super::nemesis::faults::{self, Fault};
+use crate::history::FaultKind;
+
+/// Queens that can replace others in one run.
+const SPARE_QUEENS: u16 = 2;
 
 /// What is done to a cluster.
 #[derive(Debug)]
@@ -10,84 +19,132 @@ pub(super) struct Scenario {
     pub(super) name: &'static str,
     /// A sentence for people.
     pub(super) about: &'static str,
-    /// What the nemesis draws from.
-    pub(super) moves: &'static [Move],
-    /// Whether two moves may stand at the same time.
+    source: Source,
+    /// Whether moves are drawn at random, some in pairs. Otherwise they take turns.
     pub(super) in_pairs: bool,
 }
 
-const fn one(name: &'static str, about: &'static str, moves: &'static [Move]) -> Scenario {
-    Scenario { name, about, moves, in_pairs: false }
+/// Where the moves of a scenario come from.
+#[derive(Debug)]
+enum Source {
+    /// Each fault on each target.
+    Product(&'static [&'static Fault], &'static [Target]),
+    /// The moves of the scenarios that take turns, as far as they pass the filter.
+    Others(fn(&Move) -> bool),
 }
 
+const fn one(
+    name: &'static str,
+    about: &'static str,
+    faults: &'static [&'static Fault],
+    targets: &'static [Target],
+) -> Scenario {
+    Scenario { name, about, source: Source::Product(faults, targets), in_pairs: false }
+}
+
+const EITHER: &[Target] = &[Leader, Follower];
+const ANY: &[Target] = &[Leader, Follower, Forager];
+
 /// All scenarios.
+#[rustfmt::skip]
 pub(super) const SCENARIOS: &[Scenario] = &[
-    one("leader-killed", "the leader is killed, and started again at once or later", &[Move::KillLeader]),
-    one("leader-stopped", "the leader stands still, does not know it, and goes on", &[Move::StopLeader]),
-    one("majority-killed", "the leader and another queen are killed", &[Move::KillMajority]),
-    one("all-killed", "all queens are killed at once", &[Move::KillAll]),
-    one("forager-killed", "a forager is killed under work", &[Move::KillForager]),
-    one(
-        "foragers-killed",
-        "all foragers are killed at once, and nothing runs until they are back",
-        &[Move::KillForagers],
-    ),
-    one("forager-stopped", "a forager stands still, often beyond its lease", &[Move::StopForager]),
-    one(
-        "leader-isolated",
-        "the leader hears no other queen and no forager, and they do not hear it",
-        &[Move::IsolateLeader],
-    ),
-    one("follower-isolated", "a follower is cut off and comes back", &[Move::IsolateFollower]),
-    one(
-        "one-way",
-        "the leader is heard and hears nothing, or the other way round",
-        &[Move::MuteLeader, Move::DeafenLeader],
-    ),
-    one("bridge", "two queens are cut from each other, and both hear the third", &[Move::Bridge]),
-    one("flapping", "the links of a queen come and go", &[Move::Flap]),
-    one("forager-cut-from-leader", "a forager hears every queen but the leader", &[Move::CutForagerFromLeader]),
+    one("leader-killed", "the leader is killed and restarted, at once or later", &[&faults::KILL], &[Leader]),
+    one("leader-stopped", "the leader is paused and resumed", &[&faults::STOP], &[Leader]),
+    one("majority-killed", "a majority of queens is killed, including the leader", &[&faults::KILL], &[Majority]),
+    one("all-killed", "all queens are killed at once", &[&faults::KILL], &[AllQueens]),
+    one("forager-killed", "a forager is killed", &[&faults::KILL], &[Forager]),
+    one("foragers-killed", "all foragers are killed at once", &[&faults::KILL], &[AllForagers]),
+    one("forager-stopped", "a forager is paused, often beyond its lease", &[&faults::STOP], &[Forager]),
+    one("leader-isolated", "the leader is cut off, alone or with a minority", &[&faults::ISOLATE], &[Leader, Minority]),
+    one("follower-isolated", "a follower is cut off", &[&faults::ISOLATE], &[Follower]),
+    one("one-way", "the leader can only send, or only receive", &[&faults::MUTE, &faults::DEAFEN], &[Leader]),
+    one("bridge", "the link between the leader and one follower is cut", &[&faults::CUT], &[LeaderAndFollower]),
+    one("flapping", "the leader's links go down and up", &[&faults::FLAP], &[Leader]),
+    one("forager-cut-from-leader", "a forager reaches every queen but the leader", &[&faults::CUT], &[ForagerAndLeader]),
+    one("delay", "packets are delayed by 10 to 200 ms in each direction", &[&faults::DELAY], ANY),
+    one("loss", "1 to 30 % of packets are dropped", &[&faults::LOSS], ANY),
+    one("bandwidth", "the leader can send 100 to 500 kbit/s to its peers", &[&faults::THROTTLE], &[Leader]),
+    one("half-open", "a host forgets its connections without notifying the peers", &[&faults::HALF_OPEN], ANY),
+    one("reconnect-storm", "connections are reset in waves while new ones arrive", &[&faults::STORM], &[Leader, AllQueens]),
+    one("slow-disk", "syncs take 20 to 600 ms longer", &[&faults::SLOW_DISK], &[Leader, Follower, AllQueens]),
+    one("disk-stall", "no sync of a queen returns for 6 s", &[&faults::STALL_DISK], EITHER),
+    one("disk-error", "a queen's writes fail with EIO", &[&faults::FAIL_DISK], EITHER),
+    one("disk-full", "a queen's disk runs out of space", &[&faults::FILL_DISK, &faults::EXHAUST_DISK], EITHER),
+    one("power-loss", "queens lose power and their unsynced data", &[&faults::POWER_LOSS], &[Leader, Majority, AllQueens]),
+    one("damage", "a queen is started on a damaged log or snapshot", &[&faults::DAMAGE], EITHER),
+    one("rollback", "a follower is started from an old copy of its data", &[&faults::ROLLBACK], &[Follower]),
+    one("clock-step", "wall clocks step by 10 s to a year", &[&faults::STEP_CLOCK], &[Leader, Follower, Majority]),
+    one("cpu-starvation", "a process gets 1 to 2 % of a core", &[&faults::STARVE], ANY),
+    one("membership", "a queen is replaced by a new one", &[&faults::REPLACE], EITHER),
+    one("reconfiguration", "a rolling restart changes the settings", &[&faults::RECONFIGURE], &[AllQueens]),
+    one("sampler", "delay, a disk error and a power loss hit the leader", &[&faults::DELAY, &faults::FAIL_DISK, &faults::POWER_LOSS], &[Leader]),
     Scenario {
         name: "queens",
-        about: "everything that can happen to queens, two at a time now and then",
-        moves: Move::OF_QUEENS,
+        about: "kills, pauses and partitions of queens, sometimes two at a time",
+        source: Source::Others(is_basic_fault_of_queens),
         in_pairs: true,
     },
-    Scenario {
-        name: "random",
-        about: "everything above, two at a time now and then",
-        moves: Move::ALL,
-        in_pairs: true,
-    },
+    Scenario { name: "random", about: "all faults, sometimes two at a time", source: Source::Others(|_| true), in_pairs: true },
 ];
+
+fn is_basic_fault_of_queens(one: &Move) -> bool {
+    let kinds = [FaultKind::Kill, FaultKind::Stop, FaultKind::Partition, FaultKind::OneWay, FaultKind::Flapping];
+    kinds.contains(&one.fault.kind) && ![Forager, ForagerAndLeader, AllForagers].contains(&one.target)
+}
+
+/// The scenario of that name.
+pub(super) fn named(name: &str) -> anyhow::Result<&'static Scenario> {
+    let found = SCENARIOS.iter().find(|scenario| scenario.name == name);
+    found.ok_or_else(|| anyhow::anyhow!("there is no scenario {name:?}: --list shows them"))
+}
 
 /// The scenario that draws from all.
 pub(super) fn random() -> &'static Scenario {
     &SCENARIOS[SCENARIOS.len() - 1]
 }
 
-/// The one that draws from what can happen to queens.
-pub(super) fn queens() -> &'static Scenario {
-    &SCENARIOS[SCENARIOS.len() - 2]
-}
-
 impl Scenario {
-    /// What it can draw from on this machine.
-    pub(super) fn possible_moves(&self) -> Vec<Move> {
-        let hosts = Hosts::available().is_ok();
-        self.moves.iter().copied().filter(|one| hosts || !one.needs_hosts()).collect()
+    /// Its moves, whether or not this machine can make them.
+    pub(super) fn moves(&self) -> Vec<Move> {
+        match self.source {
+            Source::Product(faults, targets) => {
+                targets.iter().flat_map(|&target| faults.iter().map(move |&fault| Move { fault, target })).collect()
+            }
+            Source::Others(filter) => {
+                SCENARIOS.iter().filter(|other| !other.in_pairs).flat_map(Self::moves).filter(filter).collect()
+            }
+        }
     }
 
-    /// Whether it can do anything on this machine.
-    pub(super) fn can_run(&self) -> bool {
-        !self.possible_moves().is_empty()
+    /// What it can draw from on this machine.
+    pub(super) fn possible_moves(&self) -> Vec<Move> {
+        self.moves().into_iter().filter(|one| lacks(one).is_none()).collect()
+    }
+
+    /// The kinds of fault that this machine cannot inject, and why.
+    pub(super) fn impossible_kinds(&self) -> BTreeMap<FaultKind, String> {
+        self.moves().iter().filter_map(|one| Some((one.fault.kind, lacks(one)?))).collect()
+    }
+
+    /// What its possible moves need.
+    pub(super) fn means(&self) -> Vec<Means> {
+        self.possible_moves().iter().flat_map(|one| one.fault.means).copied().collect()
+    }
+
+    pub(super) fn spare_queens(&self) -> u16 {
+        if self.moves().iter().any(|one| one.fault.kind == FaultKind::Membership) { SPARE_QUEENS } else { 0 }
     }
 
     /// Whether programs may find themselves beyond their lease without anybody who could kill them in time, because
     /// their forager stands still: then targets must check fences.
     pub(super) fn needs_guard(&self) -> bool {
-        self.moves.contains(&Move::StopForager)
+        let freezes = |kind| [FaultKind::Stop, FaultKind::CpuStarvation].contains(&kind);
+        self.moves().iter().any(|one| one.target == Forager && freezes(one.fault.kind))
     }
+}
+
+fn lacks(one: &Move) -> Option<String> {
+    one.fault.means.iter().find_map(|means| means.check().err())
 }
 
 #[cfg(test)]
@@ -95,18 +152,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_happens_to_queens_leaves_foragers_alone() {
-        let of_foragers = [Move::CutForagerFromLeader, Move::KillForager, Move::KillForagers, Move::StopForager];
-        assert_eq!(queens().name, "queens");
-        assert_eq!(queens().moves.len() + of_foragers.len(), random().moves.len());
-        assert!(!queens().moves.iter().any(|one| of_foragers.contains(one)));
+    fn only_scenarios_that_freeze_a_forager_rely_on_fences() {
+        let guarded: Vec<&str> = SCENARIOS.iter().filter(|one| one.needs_guard()).map(|one| one.name).collect();
+        assert_eq!(guarded, ["forager-stopped", "cpu-starvation", "random"]);
     }
 
     #[test]
-    fn every_move_has_a_scenario_of_its_own() {
-        let alone: Vec<Move> =
-            SCENARIOS.iter().filter(|one| !one.in_pairs).flat_map(|one| one.moves).copied().collect();
+    fn random_draws_from_the_moves_of_every_scenario() {
+        let key = |one: Move| (one.fault.kind, one.target);
+        let all: Vec<_> = random().moves().into_iter().map(key).collect();
         assert_eq!(random().name, "random");
-        assert!(random().moves.iter().all(|one| alone.contains(one)) && alone.len() == random().moves.len());
+        assert!(SCENARIOS.iter().flat_map(Scenario::moves).all(|one| all.contains(&key(one))));
     }
 }

@@ -5,32 +5,42 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use super::preload::Preload;
 
 /// One delay, shared by the processes that it is attached to. It starts at zero.
 pub(super) struct SlowDisk {
-    library: PathBuf,
+    library: Preload,
     delay: PathBuf,
+    count: PathBuf,
 }
 
 impl SlowDisk {
-    /// Compiles the library into `folder` with `cc`.
-    pub(super) fn build(folder: &Path) -> anyhow::Result<Self> {
-        let (source, library) = (folder.join("slow_disk.c"), folder.join("slow_disk.so"));
-        fs::write(&source, include_str!("slow_disk.c"))?;
-        let status = Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source]).status();
-        ensure!(status.context("cannot run cc")?.success(), "cannot compile {}", source.display());
-        Ok(Self { library, delay: folder.join("sync-delay") })
+    /// Longer than any fault: syncs wait until the delay is lowered.
+    pub(super) const STALL: Duration = Duration::from_mins(10);
+
+    /// Compiles the library into `folder`. `name` distinguishes the delays in one folder.
+    pub(super) fn build(folder: &Path, name: &str) -> anyhow::Result<Self> {
+        Ok(Self {
+            library: Preload::build(folder, "slow_disk", include_str!("slow_disk.c"))?,
+            delay: folder.join(format!("{name}.sync-delay")),
+            count: folder.join(format!("{name}.sync-count")),
+        })
     }
 
     pub(super) fn attach(&self, command: &mut Command) {
-        command.env("LD_PRELOAD", &self.library).env("CHAOS_SYNC_DELAY", &self.delay);
+        self.library.attach(command);
+        command.env("CHAOS_SYNC_DELAY", &self.delay).env("CHAOS_SYNC_COUNT", &self.count);
     }
 
-    /// Takes effect with the next sync.
+    /// Also applies to syncs that are waiting.
     pub(super) fn set(&self, delay: Duration) -> anyhow::Result<()> {
         let next = self.delay.with_extension("next");
         fs::write(&next, delay.as_micros().to_string())?;
         Ok(fs::rename(next, &self.delay)?)
+    }
+
+    /// How many syncs have begun to wait so far.
+    pub(super) fn delayed_syncs(&self) -> u64 {
+        fs::metadata(&self.count).map_or(0, |file| file.len())
     }
 }

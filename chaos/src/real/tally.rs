@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::occurrence::occurrences;
 use crate::checkers::Agreement;
 use crate::history::{Call, Evidence, FaultKind, Mark, What};
 
@@ -27,8 +28,8 @@ impl Tally {
     /// What a history shows.
     pub(super) fn of(evidence: &Evidence, orders: Agreement) -> Self {
         let mut tally = Self { runs: 1, operations: evidence.ops.len() as u64, orders, ..Self::default() };
-        for (kind, _, confirmed) in faults(evidence) {
-            *tally.faults.entry(kind).or_default() += u64::from(confirmed);
+        for fault in occurrences(evidence) {
+            *tally.faults.entry(fault.kind).or_default() += u64::from(fault.confirmed_by.is_some());
         }
         let acknowledged = evidence.succeeded().filter_map(|success| match &success.op.call {
             Call::Submit { graph } => Some(&graph.id),
@@ -72,19 +73,4 @@ impl fmt::Display for Tally {
             self.orders.witnessed
         )
     }
-}
-
-/// All faults of a history: what kind, to whom, and whether it was confirmed.
-pub(super) fn faults(evidence: &Evidence) -> Vec<(FaultKind, String, bool)> {
-    let mut faults = BTreeMap::new();
-    for record in &evidence.records {
-        if let What::FaultOn { fault, kind, on, confirmed_by } = &record.what {
-            faults.insert(fault, (*kind, on.clone(), confirmed_by.is_some()));
-        } else if let What::FaultOff { fault, confirmed_by: Some(_) } = &record.what
-            && let Some((_, _, confirmed)) = faults.get_mut(fault)
-        {
-            *confirmed = true;
-        }
-    }
-    faults.into_values().collect()
 }

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
-use super::tally::{Tally, faults};
+use super::occurrence::occurrences;
+use super::tally::Tally;
 use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizability};
 use crate::history::{Call, Evidence, Mark, Phase, What};
 
-/// Without faults, so many submissions a second must have been acknowledged: a run under less shows little.
-const LEAST_RATE: f64 = 4.0;
+/// This many submissions must be acknowledged before the first fault, so that it has something to break.
+pub(super) const LEAST_CALM_SUBMISSIONS: usize = 12;
 
 /// What is to be said of a run.
 pub(super) enum Verdict {
@@ -46,15 +46,17 @@ pub(super) fn judge(folder: &Path) -> Verdict {
 /// What a run should have shown and did not.
 fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
     let mut missing = Vec::new();
-    let faults = faults(evidence);
-    let unconfirmed = faults.iter().filter(|(_, _, confirmed)| !confirmed);
-    missing.extend(unconfirmed.map(|(kind, on, _)| format!("{kind} of {on} is not confirmed")));
+    let faults = occurrences(evidence);
+    let unconfirmed = faults.iter().filter(|fault| fault.confirmed_by.is_none());
+    missing.extend(unconfirmed.map(|fault| format!("not confirmed: {}", fault.on)));
     let planned = evidence.plan().map(|plan| plan.faults.clone()).unwrap_or_default();
-    let never = planned.into_iter().filter(|kind| !faults.iter().any(|(happened, ..)| happened == kind));
+    let never = planned.into_iter().filter(|kind| !faults.iter().any(|fault| fault.kind == *kind));
     missing.extend(never.map(|kind| format!("there was no {kind}")));
-    let rate = calm_rate(evidence);
-    if rate < LEAST_RATE {
-        missing.push(format!("{rate:.1} submissions/s before the first fault, and at least {LEAST_RATE} are wanted"));
+    let calm = calm_submissions(evidence);
+    if calm < LEAST_CALM_SUBMISSIONS {
+        missing.push(format!(
+            "{calm} submissions before the first fault, and at least {LEAST_CALM_SUBMISSIONS} are wanted"
+        ));
     }
     let subjects = subjects(evidence).into_iter().filter(|(_, number)| *number == 0);
     missing.extend(subjects.map(|(subject, _)| format!("there is no {subject}, so nothing was shown about it")));
@@ -90,18 +92,11 @@ fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
     ]
 }
 
-/// Acknowledged submissions a second before the first fault.
-fn calm_rate(evidence: &Evidence) -> f64 {
-    let begins = |wanted| {
-        evidence.records.iter().position(|record| matches!(record.what, What::Phase { phase } if phase == wanted))
-    };
-    let (Some(first), Some(last)) = (begins(Phase::Calm), begins(Phase::Faults)) else { return 0.0 };
-    let calm = first..last;
-    let submitted = evidence
-        .succeeded()
-        .filter(|success| calm.contains(&success.returned) && matches!(success.op.call, Call::Submit { .. }));
-    let lasted = Duration::from_micros(evidence.records[last].at_us - evidence.records[first].at_us);
-    f64::from(u32::try_from(submitted.count()).unwrap_or(u32::MAX)) / lasted.as_secs_f64()
+/// Submissions that were acknowledged before the first fault.
+fn calm_submissions(evidence: &Evidence) -> usize {
+    let faults = evidence.records.iter().position(|record| record.what == What::Phase { phase: Phase::Faults });
+    let calm = evidence.succeeded().filter(|success| Some(success.returned) < faults);
+    calm.filter(|success| matches!(success.op.call, Call::Submit { .. })).count()
 }
 
 impl Verdict {
@@ -114,20 +109,30 @@ impl Verdict {
             Self::Broken(_) => "harness broken",
         }
     }
+
+    /// Why the run is not sound; empty if it is.
+    pub(super) fn problems(&self) -> Vec<String> {
+        match self {
+            Self::Sound(_) => Vec::new(),
+            Self::Violated { violations, .. } => violations.iter().map(ToString::to_string).collect(),
+            Self::Uncovered { missing, .. } => missing.clone(),
+            Self::Broken(error) => vec![format!("{error:#}")],
+        }
+    }
+
+    /// What the run contained, if it could be judged.
+    pub(super) fn tally(&self) -> Option<&Tally> {
+        match self {
+            Self::Sound(tally) | Self::Violated { tally, .. } | Self::Uncovered { tally, .. } => Some(tally),
+            Self::Broken(_) => None,
+        }
+    }
 }
 
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut list = |lines: Vec<String>, tally: &Tally| {
-            writeln!(f, "{}", self.word().to_uppercase())?;
-            lines.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
-            write!(f, "  {tally}")
-        };
-        match self {
-            Self::Sound(tally) => list(Vec::new(), tally),
-            Self::Violated { violations, tally } => list(violations.iter().map(ToString::to_string).collect(), tally),
-            Self::Uncovered { missing, tally } => list(missing.clone(), tally),
-            Self::Broken(error) => write!(f, "HARNESS BROKEN\n  {error:#}"),
-        }
+        f.write_str(&self.word().to_uppercase())?;
+        let mut lines = self.problems().into_iter().chain(self.tally().map(Tally::to_string));
+        lines.try_for_each(|line| write!(f, "\n  {line}"))
     }
 }

@@ -10,5 +10,5 @@ mod waits;
 pub(super) use events::read_events;
 pub(super) use logs::read_logs;
 pub(super) use memory::watch_memory;
-pub(super) use poll::{poll, position};
+pub(super) use poll::{poll, position, voters};
 pub(super) use waits::watch_waits;

@@ -70,7 +70,7 @@ impl Cell {
             let path = scratch.write(&format!("{name}.toml"), &config);
             Process::new(name, "queen", path)
         });
-        let disk = SlowDisk::build(scratch.folder())?;
+        let disk = SlowDisk::build(scratch.folder(), "queens")?;
         let cell = Self { queens: queens.into(), links, disk, binary: binary.to_owned(), ports, scratch };
         cell.queens.iter().try_for_each(|queen| cell.start_queen(queen))?;
         cell.leader()?;

@@ -1,40 +1,26 @@
 //! SIGKILL, and a new process when the fault is over. Confirmed by a new pid that runs.
 
 use antfarm_testkit::is_alive;
-use anyhow::ensure;
 
-use super::{Begun, Standing};
-use crate::real::cluster::Cluster;
+use super::injection::{Confirmation, Injection};
 
-/// Processes that were killed, with the pids that they had.
-struct Killed(Vec<(String, i32)>);
+/// Of a hundred processes that are killed, so many are started again at once.
+const AT_ONCE_PERCENT: u64 = 30;
 
-/// Kills those of them that run.
-pub(super) fn begin(cluster: &Cluster, names: &[String]) -> anyhow::Result<Option<Begun>> {
+pub(super) fn kill(injection: &mut Injection<'_>) -> Confirmation {
     let mut killed = Vec::new();
-    for name in names {
-        if let Some(pid) = cluster.process(name)?.kill()? {
-            killed.push((name.clone(), pid));
+    for name in injection.victims.clone() {
+        killed.push((injection.kill(&name)?, name));
+    }
+    if !injection.random.percent(AT_ONCE_PERCENT) {
+        std::thread::sleep(injection.hold);
+    }
+    let mut confirmed = Vec::new();
+    for (former, name) in killed {
+        let pid = injection.cluster.start(&name)?;
+        if let Some(former) = former.filter(|former| is_alive(pid) && !is_alive(*former)) {
+            confirmed.push(format!("{name}: pid {former}, then {pid}"));
         }
     }
-    let on = killed.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
-    if killed.is_empty() {
-        return Ok(None);
-    }
-    let begun = Begun { on, confirmed_by: None, standing: Box::new(Killed(killed)) };
-    Ok(Some(begun))
-}
-
-impl Standing for Killed {
-    fn lift(self: Box<Self>, cluster: &Cluster) -> anyhow::Result<Option<String>> {
-        let mut confirmed = Vec::new();
-        for (name, former) in self.0 {
-            let pid = cluster.start(&name)?;
-            ensure!(pid != former, "{name} has the pid that it had before it was killed");
-            if is_alive(pid) && !is_alive(former) {
-                confirmed.push(format!("{name}: pid {former}, then {pid}"));
-            }
-        }
-        Ok((!confirmed.is_empty()).then(|| confirmed.join(", ")))
-    }
+    Ok((!confirmed.is_empty()).then(|| confirmed.join(", ")))
 }

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::{Events, NoEvents};
 
 use crate::history::{Event, Scribe, What};
-use crate::real::config::QUEENS;
 use crate::real::field::Field;
 
 /// A stream that is alive says so every 5 s.
@@ -44,7 +43,7 @@ pub(in crate::real) fn read_events(field: &Field<'_>, number: u16) {
                 std::thread::sleep(TRY_EVERY);
             }
         }
-        place.queen = place.queen % QUEENS + 1;
+        place.queen = field.cluster.queen_after(place.queen);
     }
 }
 

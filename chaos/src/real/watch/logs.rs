@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::history::{Scribe, What};
-use crate::real::cluster::Cluster;
+use crate::real::cluster::{Cluster, queen_id};
 
 /// A queen says so when it takes office.
 const LEADS: &str = "became leader epoch=";
@@ -14,6 +14,9 @@ const LEAVES: &str = "lost leadership";
 /// A forager says so when it learns of an epoch.
 const LEARNT: &str = "a new leader epoch=";
 
+/// A leader logs this, followed by the member's id, when a follower has lost entries.
+const REGRESSED: &str = "replicating them again member=";
+
 /// Reads the logs of all lives of all processes.
 pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
     for process in cluster.processes() {
@@ -21,12 +24,15 @@ pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
             let text = String::from_utf8_lossy(&fs::read(process.log(life)).unwrap_or_default()).into_owned();
             let mut office = None;
             for line in text.lines() {
-                if let (Some(epoch), Some(queen)) = (number_behind(line, LEADS), queen(&process.name)) {
+                if let (Some(epoch), Some(queen)) = (number_behind(line, LEADS), queen_id(&process.name)) {
                     office = Some((queen, epoch));
                     scribe.write(What::Leads { queen, life, epoch });
                 }
                 if let Some((queen, epoch)) = office.take_if(|_| line.contains(LEAVES)) {
                     scribe.write(What::Leaves { queen, life, epoch });
+                }
+                if let Some(queen) = number_behind(line, REGRESSED).and_then(|id| u16::try_from(id).ok()) {
+                    scribe.write(What::Regressed { queen });
                 }
                 if let Some(epoch) = number_behind(line, LEARNT) {
                     scribe.write(What::Learnt { forager: process.name.clone(), life, epoch });
@@ -39,8 +45,4 @@ pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
 fn number_behind(line: &str, mark: &str) -> Option<u64> {
     let (_, behind) = line.split_once(mark)?;
     behind.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
-}
-
-fn queen(process: &str) -> Option<u16> {
-    process.strip_prefix("queen-")?.parse().ok()
 }

@@ -1,6 +1,7 @@
 //! Asks a queen again and again what it says of itself.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -17,7 +18,7 @@ const DIGEST_EVERY: usize = 4;
 /// A queen that stands still is not waited for longer.
 const PATIENCE: Duration = Duration::from_millis(700);
 
-/// Polls a queen until the run closes.
+/// Polls a queen while it is a member, until the run closes.
 pub(in crate::real) fn poll(field: &Field<'_>, queen: u16) {
     let mut scribe = field.recorder.scribe(format!("poll-{queen}"));
     let mut voters = BTreeSet::new();
@@ -25,10 +26,16 @@ pub(in crate::real) fn poll(field: &Field<'_>, queen: u16) {
         if !field.is_open() {
             return;
         }
+        if !field.cluster.queens().contains(&queen) {
+            std::thread::sleep(LOOK_EVERY);
+            continue;
+        }
         status(field, queen, &mut scribe);
         if look.is_multiple_of(DIGEST_EVERY) {
-            let cluster = position(field, queen, &mut scribe);
-            if let Some(cluster) = cluster {
+            let stable_from = || field.voters_stable_from.load(Ordering::Acquire);
+            let (before, cluster) = (stable_from(), position(field, queen, &mut scribe));
+            let is_stable = |cluster: &Value| cluster["applied_index"].as_u64() >= Some(before.max(stable_from()));
+            if let Some(cluster) = cluster.filter(is_stable) {
                 members(queen, &cluster, &mut voters, &mut scribe);
             }
             foragers(field, queen, &mut scribe);
@@ -78,13 +85,18 @@ pub(in crate::real) fn position(field: &Field<'_>, queen: u16, scribe: &mut Scri
 
 /// Who votes, if that is not what it was at the last look.
 fn members(queen: u16, cluster: &Value, former: &mut BTreeSet<u16>, scribe: &mut Scribe<'_>) {
-    let members = cluster["members"].as_array().into_iter().flatten().filter(|member| member["voter"] == true);
-    let voters: BTreeSet<u16> = members.filter_map(|member| member["id"].as_u64()?.try_into().ok()).collect();
+    let voters = voters(cluster);
     let Some(index) = cluster["applied_index"].as_u64().filter(|_| !voters.is_empty() && voters != *former) else {
         return;
     };
     former.clone_from(&voters);
     scribe.write(What::Members { queen, membership: Membership { index, voters: vec![voters] } });
+}
+
+/// The voters in a cluster status.
+pub(in crate::real) fn voters(cluster: &Value) -> BTreeSet<u16> {
+    let members = cluster["members"].as_array().into_iter().flatten().filter(|member| member["voter"] == true);
+    members.filter_map(|member| member["id"].as_u64()?.try_into().ok()).collect()
 }
 
 /// How many foragers take work, if a queen who knows the leader answers.

@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::poll::ready_foragers;
 use crate::history::What;
-use crate::real::config::QUEENS;
 use crate::real::field::{Field, PATIENCE};
 
 /// Between two looks.
@@ -16,7 +15,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(300);
 pub(in crate::real) fn watch_waits(field: &Field<'_>) {
     let mut scribe = field.recorder.scribe("waits");
     while field.is_open() {
-        if let Some(waits) = (1..=QUEENS).find_map(|queen| explained(field, queen)) {
+        if let Some(waits) = field.cluster.queens().into_iter().find_map(|queen| explained(field, queen)) {
             scribe.write(waits);
         }
         std::thread::sleep(LOOK_EVERY);

@@ -16,7 +16,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(400);
 pub(in crate::real) fn decide(field: &Field<'_>, mut random: Random) {
     let mut scribe = field.recorder.scribe("decider");
     while field.is_open() {
-        let queen = Field::any_queen(&mut random);
+        let queen = field.any_queen(&mut random);
         for (graph, node) in undecided(field, queen) {
             let (Some(id), Some(fence)) = (node["id"].as_str(), fence_of(field, queen, &graph, &node)) else {
                 continue;

@@ -30,7 +30,7 @@ const NONSENSE: [(&str, &str, &str); 5] = [
 pub(in crate::real) fn disturb(field: &Field<'_>, mut random: Random) {
     let mut scribe = field.recorder.scribe("hostile");
     while field.is_open() {
-        let queen = Field::any_queen(&mut random);
+        let queen = field.any_queen(&mut random);
         let network = &field.cluster.network;
         match random.below(3) {
             0 => noise(&mut scribe, queen, (network.raft(queen), "noise to the port of peers"), &mut random),

@@ -1,0 +1,71 @@
+//! The disk and wall clock of one queen, with the attachments that the run's faults need.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Context;
+
+use super::backup::Backup;
+use super::means::Means;
+use super::slow_disk::SlowDisk;
+use super::wall_clock::WallClock;
+use crate::crash_states::Volume;
+
+/// What surrounds a queen's process and outlasts its restarts.
+pub(super) struct Machine {
+    pub(super) data: PathBuf,
+    volume: Option<Volume>,
+    disk: Option<SlowDisk>,
+    clock: Option<WallClock>,
+}
+
+impl Machine {
+    pub(super) fn new(folder: &Path, name: &str, means: &[Means]) -> anyhow::Result<Self> {
+        let data = folder.join(name);
+        Ok(Self {
+            volume: means.contains(&Means::Fuse).then(|| Volume::mount(&data)).transpose()?,
+            disk: means.contains(&Means::SyncDelay).then(|| SlowDisk::build(folder, name)).transpose()?,
+            clock: means.contains(&Means::ClockOffset).then(|| WallClock::build(folder, name)).transpose()?,
+            data,
+        })
+    }
+
+    pub(super) fn attach(&self, command: &mut Command) {
+        if let Some(disk) = &self.disk {
+            disk.attach(command);
+        }
+        if let Some(clock) = &self.clock {
+            clock.attach(command);
+        }
+    }
+
+    pub(super) fn volume(&self) -> anyhow::Result<&Volume> {
+        self.volume.as_ref().context("this run mounts no volumes")
+    }
+
+    pub(super) fn disk(&self) -> anyhow::Result<&SlowDisk> {
+        self.disk.as_ref().context("this run cannot delay syncs")
+    }
+
+    pub(super) fn clock(&self) -> anyhow::Result<&WallClock> {
+        self.clock.as_ref().context("this run cannot step clocks")
+    }
+
+    /// Replaces the volume by an ordinary directory, so that the data of a failed run can be examined.
+    fn unmount(&mut self) -> anyhow::Result<()> {
+        let Some(volume) = self.volume.take() else { return Ok(()) };
+        let backup = Backup::read(&self.data)?;
+        drop(volume);
+        fs::create_dir(&self.data)?;
+        backup.restore(&self.data).map(drop)
+    }
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        if let Err(error) = self.unmount() {
+            eprintln!("cannot keep the contents of {}: {error:#}", self.data.display());
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Starves one process of CPU time. Confirmed by the periods in which the kernel throttled it.
+
+use std::time::Duration;
+
+use anyhow::Context;
+
+use super::injection::{Confirmation, Injection};
+use crate::real::cpu_quota::{CpuQuota, PERIOD};
+
+/// The kernel's minimum is 1 ms.
+const QUOTAS_MS: [u64; 2] = [1, 2];
+
+pub(super) fn starve(injection: &mut Injection<'_>) -> Confirmation {
+    let quota = Duration::from_millis(injection.choose(&QUOTAS_MS));
+    let pid = injection.cluster.process(&injection.victim())?.pid().context("the victim is not running")?;
+    let group = CpuQuota::new(quota)?;
+    group.confine(pid)?;
+    let throttled = injection.hold_and_count(|| group.throttled_periods())?;
+    Ok(throttled.map(|periods| format!("throttled in {periods} periods at {quota:?} per {PERIOD:?}")))
+}

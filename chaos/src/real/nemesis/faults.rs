@@ -1,0 +1,77 @@
+//! The catalogue of faults: what each needs, what it may overlap with, and the function that injects it.
+
+use super::injection::{Confirmation, Injection};
+use super::{
+    clock, connections, cpu, damage, disk_failure, kill, link, membership, partition, power, rollback, settings, stop,
+    sync,
+};
+use crate::history::FaultKind as Kind;
+use crate::real::means::Means;
+use Overlap::{Network, Never, Process};
+
+/// One way to break a cluster.
+#[derive(Debug)]
+pub(in crate::real) struct Fault {
+    pub(super) name: &'static str,
+    pub(in crate::real) kind: Kind,
+    pub(in crate::real) means: &'static [Means],
+    pub(super) overlap: Overlap,
+    /// Applies the fault, holds it, and undoes it.
+    pub(super) inject: fn(&mut Injection<'_>) -> Confirmation,
+}
+
+/// Which faults may be active together: one of the network and one of a process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Overlap {
+    Network,
+    Process,
+    /// It expects a certain reaction, so it starts on a healthy cluster and runs alone.
+    Never,
+}
+
+const fn fault(
+    name: &'static str,
+    kind: Kind,
+    means: &'static [Means],
+    overlap: Overlap,
+    inject: fn(&mut Injection<'_>) -> Confirmation,
+) -> Fault {
+    Fault { name, kind, means, overlap, inject }
+}
+
+const HOSTS: &[Means] = &[Means::Hosts];
+const SOCKETS: &[Means] = &[Means::SocketDestruction];
+const SYNCS: &[Means] = &[Means::SyncDelay];
+const FUSE: &[Means] = &[Means::Fuse];
+
+pub(in crate::real) const KILL: Fault = fault("kill", Kind::Kill, &[], Process, kill::kill);
+pub(in crate::real) const STOP: Fault = fault("stop", Kind::Stop, &[], Process, stop::stop);
+pub(in crate::real) const ISOLATE: Fault = fault("isolate", Kind::Partition, HOSTS, Network, partition::isolate);
+pub(in crate::real) const CUT: Fault = fault("cut between", Kind::Partition, HOSTS, Network, partition::cut);
+pub(in crate::real) const MUTE: Fault = fault("mute", Kind::OneWay, HOSTS, Network, partition::mute);
+pub(in crate::real) const DEAFEN: Fault = fault("deafen", Kind::OneWay, HOSTS, Network, partition::deafen);
+pub(in crate::real) const FLAP: Fault = fault("flap links of", Kind::Flapping, HOSTS, Network, partition::flap);
+pub(in crate::real) const DELAY: Fault = fault("delay", Kind::Delay, &[Means::PacketQueue], Network, link::delay);
+pub(in crate::real) const LOSS: Fault = fault("drop packets of", Kind::Loss, &[Means::RandomDrop], Network, link::lose);
+pub(in crate::real) const THROTTLE: Fault =
+    fault("limit bandwidth of", Kind::Bandwidth, &[Means::TrafficShaper], Network, link::throttle);
+pub(in crate::real) const HALF_OPEN: Fault =
+    fault("forget connections of", Kind::HalfOpen, SOCKETS, Never, connections::forget);
+pub(in crate::real) const STORM: Fault = fault("storm", Kind::ReconnectStorm, SOCKETS, Network, connections::storm);
+pub(in crate::real) const SLOW_DISK: Fault = fault("slow disk of", Kind::SlowDisk, SYNCS, Process, sync::slow);
+pub(in crate::real) const STALL_DISK: Fault = fault("stall disk of", Kind::DiskStall, SYNCS, Never, sync::stall);
+pub(in crate::real) const FAIL_DISK: Fault = fault("fail disk of", Kind::DiskError, FUSE, Never, disk_failure::fail);
+pub(in crate::real) const FILL_DISK: Fault = fault("fill disk of", Kind::DiskFull, FUSE, Never, disk_failure::fill);
+pub(in crate::real) const EXHAUST_DISK: Fault =
+    fault("exhaust disk of", Kind::DiskFull, FUSE, Never, disk_failure::exhaust);
+pub(in crate::real) const POWER_LOSS: Fault =
+    fault("cut power of", Kind::PowerLoss, &[Means::Fuse, Means::SyncDelay], Process, power::cut);
+pub(in crate::real) const DAMAGE: Fault = fault("damage data of", Kind::Damage, &[], Never, damage::damage);
+pub(in crate::real) const ROLLBACK: Fault = fault("roll back", Kind::Rollback, &[], Never, rollback::roll_back);
+pub(in crate::real) const STEP_CLOCK: Fault =
+    fault("step clock of", Kind::ClockJump, &[Means::ClockOffset], Process, clock::step);
+pub(in crate::real) const STARVE: Fault =
+    fault("starve", Kind::CpuStarvation, &[Means::CpuQuota], Process, cpu::starve);
+pub(in crate::real) const REPLACE: Fault = fault("replace", Kind::Membership, &[], Never, membership::replace);
+pub(in crate::real) const RECONFIGURE: Fault =
+    fault("reconfigure", Kind::Reconfiguration, &[], Never, settings::reconfigure);

@@ -1,0 +1,124 @@
+//! One occurrence of a fault: its victims, its duration, and the steps that several faults share.
+
+use std::process::ExitStatus;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use antfarm_testkit::Hosts;
+use anyhow::Context;
+
+use crate::history::{DiskStep, Goal, Scribe, What};
+use crate::random::Random;
+use crate::real::closing::goal;
+use crate::real::cluster::{Cluster, queen_id};
+use crate::real::field::Field;
+
+/// How long a fault is extended while it has had no measurable effect. The other fault of a pair can hide it.
+const EFFECT_WITHIN: Duration = Duration::from_secs(30);
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The measurement that shows that a fault took effect, or nothing if there is none. An error is a harness failure.
+pub(super) type Confirmation = anyhow::Result<Option<String>>;
+
+/// What the function of a fault works with.
+pub(super) struct Injection<'a> {
+    pub(super) field: &'a Field<'a>,
+    pub(super) cluster: &'a Cluster,
+    pub(super) scribe: Scribe<'a>,
+    /// Counts the faults of a run, from 1.
+    pub(super) number: u64,
+    /// Process names; never empty.
+    pub(super) victims: Vec<String>,
+    pub(super) hold: Duration,
+    pub(super) random: Random,
+}
+
+impl<'a> Injection<'a> {
+    pub(super) fn new(field: &'a Field<'a>, number: u64, victims: Vec<String>, hold: Duration, random: Random) -> Self {
+        let scribe = field.recorder.scribe(format!("fault-{number}"));
+        Self { field, cluster: field.cluster, scribe, number, victims, hold, random }
+    }
+
+    /// The first victim.
+    pub(super) fn victim(&self) -> String {
+        self.victims[0].clone()
+    }
+
+    /// The id of the first victim, which must be a queen.
+    pub(super) fn queen(&self) -> anyhow::Result<u16> {
+        queen_id(&self.victims[0]).context("this fault is for queens")
+    }
+
+    pub(super) fn hosts(&self) -> anyhow::Result<&'a Hosts> {
+        self.cluster.hosts().context("this fault needs hosts")
+    }
+
+    /// One of the values, at random.
+    pub(super) fn choose<T: Copy>(&mut self, values: &[T]) -> T {
+        values[self.random.pick(values.len()).unwrap_or(0)]
+    }
+
+    /// Holds the fault, then extends it until `count` is positive. Returns the count.
+    pub(super) fn hold_and_count(&self, count: impl FnMut() -> anyhow::Result<u64>) -> anyhow::Result<Option<u64>> {
+        sleep(self.hold);
+        await_effect(count)
+    }
+
+    /// Kills a process and returns its pid. If it had already exited by itself, that is recorded as a crash.
+    pub(super) fn kill(&mut self, name: &str) -> anyhow::Result<Option<i32>> {
+        let process = self.cluster.process(name)?;
+        if let Some(status) = process.death()? {
+            self.record_crash(name, status)?;
+        }
+        process.kill()
+    }
+
+    pub(super) fn record_crash(&mut self, name: &str, status: ExitStatus) -> anyhow::Result<()> {
+        let life = self.cluster.process(name)?.life();
+        self.scribe.write(What::Died { process: name.to_owned(), life, status: status.to_string() });
+        Ok(())
+    }
+
+    /// Records what happens to the first victim's disk.
+    pub(super) fn record_disk(&mut self, step: DiskStep) -> anyhow::Result<()> {
+        let queen = self.queen()?;
+        self.scribe.write(What::Disk { queen, life: self.cluster.life_of_queen(queen), step });
+        Ok(())
+    }
+
+    /// Waits for something that the product must do, and records how long it took for the goal's checker.
+    pub(super) fn expect<T>(&mut self, expected: Goal, mut look: impl FnMut() -> anyhow::Result<T>) -> Option<T> {
+        let mut seen = None;
+        goal(&mut self.scribe, expected, Instant::now(), || look().map(|value| seen = Some(value)));
+        seen
+    }
+
+    /// Waits for a process to exit by itself, and kills it if it does not.
+    pub(super) fn expect_exit(&mut self, expected: Goal, name: &str) -> anyhow::Result<Option<ExitStatus>> {
+        let process = self.cluster.process(name)?;
+        let status = self.expect(expected, || process.death()?.with_context(|| format!("{name} is still running")));
+        process.kill()?;
+        Ok(status)
+    }
+
+    /// Waits for a process to exit during maintenance. Any status but 0 is a crash.
+    pub(super) fn expect_clean_exit(&mut self, name: &str) -> anyhow::Result<()> {
+        match self.expect_exit(Goal::Maintenance, name)? {
+            Some(status) if !status.success() => self.record_crash(name, status),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+/// Polls until `count` is positive and returns it; nothing if the fault has no effect.
+pub(super) fn await_effect(mut count: impl FnMut() -> anyhow::Result<u64>) -> anyhow::Result<Option<u64>> {
+    let until = Instant::now() + EFFECT_WITHIN;
+    loop {
+        match count()? {
+            0 if Instant::now() < until => sleep(POLL_INTERVAL),
+            0 => return Ok(None),
+            count => return Ok(Some(count)),
+        }
+    }
+}

@@ -47,26 +47,25 @@ const ANY_MOMENT: Duration = Duration::from_millis(250);
 /// A forager that is taken for dead is so within this time: a lease, its allowance for drift, and a tick.
 const LOST_WITHIN: Duration = Duration::from_secs(12);
 
-/// Measure how long the cluster is without a leader that gives out work
+/// Measure failover time
 ///
-/// Starts three queens and three foragers on this machine, with default settings, and lets 2,000 nodes per second run.
-/// Then, again and again, it does something to the leader and takes the time until a forager receives the first
-/// assignment of a higher epoch, from outside the processes, on CLOCK_MONOTONIC. It also counts foragers that were taken
-/// for dead, attempts that were started again, terms, and the longest time for which a client that writes without a pause
-/// had no answer.
+/// Starts three queens and three foragers on this machine with default settings, and runs 2,000 nodes per second. Each
+/// trial injects a fault into the leader and measures the time until a forager receives the first assignment of a
+/// higher epoch, from outside the processes, on CLOCK_MONOTONIC. Also reports foragers wrongly declared lost, restarted
+/// attempts, terms, and the longest gap between responses to a client that writes continuously.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/bench-failover.txt"))]
 pub(super) struct Failover {
-    /// How often
+    /// Number of trials
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     trials: u32,
-    /// What is done to the leader
+    /// Fault to inject into the leader
     #[arg(long, value_enum, default_value = "kill")]
     mode: Mode,
     /// Number of queens
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(3..=9))]
     queens: u16,
-    /// Nodes that wait all the while, in graphs of 10,000
+    /// Number of nodes kept waiting throughout, in graphs of 10,000
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=2_000_000))]
     open: u32,
 }

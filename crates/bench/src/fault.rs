@@ -13,15 +13,15 @@ use super::farm::Farm;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Mode {
-    /// Its process is killed (SIGKILL)
+    /// Kill the leader (SIGKILL)
     Kill,
-    /// Its process is stopped for a while (SIGSTOP)
+    /// Pause the leader temporarily (SIGSTOP)
     Pause,
-    /// It and the other queens hear nothing of each other for a while
+    /// Partition the leader from the other queens temporarily
     Isolate,
-    /// It is asked to stop (SIGTERM), and hands over first
+    /// Stop the leader gracefully (SIGTERM); it transfers leadership first
     Stop,
-    /// It is asked to hand over, and stays
+    /// Transfer leadership without stopping the leader
     Transfer,
 }
 

@@ -18,17 +18,17 @@ use super::usage::resident_kib;
 /// The cluster settles for this long first.
 const SETTLE: Duration = Duration::from_secs(3);
 
-/// Measure what an idle cluster uses
+/// Measure the resource usage of an idle cluster
 ///
-/// Starts three queens and a hundred foragers on this machine, with default settings, and tells how much of a core and how
-/// much memory each queen takes while nothing is submitted.
+/// Starts three queens and a hundred foragers on this machine with default settings, and reports each queen's CPU and
+/// memory usage while nothing is submitted.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/bench-idle.txt"))]
 pub(super) struct Idle {
     /// Number of foragers
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(0..=999))]
     foragers: u16,
-    /// For how long, in seconds
+    /// Duration in seconds
     #[arg(long, value_name = "S", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=3_600))]
     seconds: u32,
 }

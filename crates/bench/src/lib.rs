@@ -35,7 +35,7 @@ use latency::Latency;
 use scale::Scale;
 use schedule::Schedule;
 
-/// Measure the scheduler, or a cluster that is started for it, on this machine
+/// Benchmark the scheduler or a temporary local cluster
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/bench.txt"))]
 pub struct Bench {

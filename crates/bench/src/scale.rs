@@ -35,15 +35,15 @@ const DONE_WITHIN: Duration = Duration::from_mins(5);
 /// How often a queen is asked whether it serves again.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// Measure what many open nodes cost
+/// Measure the cost of many open nodes
 ///
-/// Starts three queens and three foragers on this machine, with default settings, and submits nodes that wait: each has a
-/// name of 20 characters, two references and 100 bytes of arguments. Then 2,000 nodes per second run, and the log is filled
-/// until every queen has written a snapshot of it all. At last one queen after the other is killed and started again.
+/// Starts three queens and three foragers on this machine with default settings, and submits waiting nodes, each with a
+/// 20-character name, two references and 100 bytes of arguments. It then runs 2,000 nodes per second and fills the log
+/// until every queen has written a full snapshot. Finally it kills and restarts each queen in turn.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/bench-scale.txt"))]
 pub(super) struct Scale {
-    /// Nodes that wait, in graphs of 10,000
+    /// Number of waiting nodes, in graphs of 10,000
     #[arg(long, value_name = "N", default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     open: u32,
 }

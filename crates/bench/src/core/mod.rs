@@ -24,17 +24,16 @@ const BESIDE: Size = Size { nodes: 10_000, foragers: 8, graphs: 1, tools: 1, his
 
 /// Measure the pure scheduler, in this process
 ///
-/// How long the decision and the application of one assignment take, and those of one result, with more and more ready nodes,
-/// foragers, graphs, tools and ended nodes; how much memory an open node takes; and what a snapshot of such nodes and their
-/// submission cost. No
-/// network, no disk, no replication.
+/// Measures the time to decide and apply one assignment and one result as the numbers of ready nodes, foragers, graphs,
+/// tools and finished nodes grow. Also measures memory per open node and the cost of snapshots and submissions. Uses no
+/// network, disk or replication.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/bench-core.txt"))]
 pub(super) struct Core {
-    /// How often everything is measured
+    /// Number of runs
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
-    /// The most nodes, open or ended; of foragers and graphs a hundredth, of tools a thousandth of it
+    /// Maximum number of open or finished nodes; foragers and graphs go up to 1/100 of it, tools to 1/1000
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=4_000_000))]
     nodes: u32,
 }

@@ -17,26 +17,26 @@ use percentiles::Percentiles;
 use stages::Stages;
 use trial::{Run, Trial};
 
-/// Measure how long a node takes
+/// Measure node latency
 ///
-/// Starts three queens and eight foragers on this machine, with default settings, for each run anew. First, one after
-/// another, graphs of one node are submitted to the idle cluster; the time is that from before the submission to the answer
-/// that says that the graph succeeded. Then nodes come at a constant rate, half of them ready when they are submitted, half
-/// after another one; the time is that from the leader's application of the entry that made a node ready to the call of its
-/// tool by a forager, on CLOCK_MONOTONIC.
+/// Each run starts three queens and eight foragers on this machine with default settings. It first submits single-node
+/// graphs to the idle cluster, one at a time, and measures from submission to the response that reports success. It
+/// then submits nodes at a constant rate, half of them ready at once and half with one dependency. For these it
+/// measures from the leader applying the entry that makes a node ready to a forager calling its tool, on
+/// CLOCK_MONOTONIC.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/bench-latency.txt"))]
 pub(super) struct Latency {
     /// Nodes per second
     #[arg(long, value_name = "N", default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(10..=100_000))]
     rate: u32,
-    /// For how long nodes come at that rate, in seconds
+    /// Duration of the constant-rate phase, in seconds
     #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=600))]
     seconds: u32,
-    /// How many nodes are submitted one after another
+    /// Number of nodes to submit one at a time
     #[arg(long, value_name = "N", default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     trips: u32,
-    /// How often everything is measured
+    /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
 }

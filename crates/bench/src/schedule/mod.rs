@@ -19,34 +19,33 @@ use work::Pattern;
 /// A forager keeps at most so many times its slots beyond them: more would measure how much it holds, not how fast it gets it.
 const MOST_PREFETCH: u32 = 2;
 
-/// Measure how many nodes per second a cluster runs
+/// Measure throughput in nodes per second
 ///
-/// Starts three queens and eight foragers on this machine, with default settings, for each run anew. After some work to
-/// warm up it submits graphs whose nodes do nothing, and takes the time from the first byte of the first submission to a
-/// linearizable read that says that the last graph succeeded. Foragers count the calls of their tools: each instance must
-/// have been called once.
+/// Each run starts three queens and eight foragers on this machine with default settings. After a warm-up it submits
+/// graphs of no-op nodes, and measures from the first byte of the first submission to a linearizable read that shows
+/// the last graph succeeded. Foragers count tool calls to check that each instance ran exactly once.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/bench-schedule.txt"))]
 pub(crate) struct Schedule {
     /// How the nodes are submitted
     #[arg(long, value_enum, default_value = "array")]
     shape: Pattern,
-    /// Nodes, in all graphs together [default: 400000; listed and program: 100000; chains: 10000]
+    /// Total number of nodes [default: 400000; listed and program: 100000; chains: 10000]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4_000_000))]
     nodes: Option<u32>,
-    /// Graphs [default: 1; listed: 100]
+    /// Number of graphs [default: 1; listed: 100]
     #[arg(long, value_name = "G", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     graphs: Option<u32>,
     /// Number of foragers
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..=999))]
     foragers: u16,
-    /// Attempts that each forager runs at a time
+    /// Concurrent attempts per forager
     #[arg(long, value_name = "N", default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SLOTS / 4)))]
     slots: u32,
-    /// Attempts that each forager takes beyond its slots, at most twice as many
+    /// Attempts that each forager queues beyond its slots, at most twice the slots
     #[arg(long, value_name = "P", default_value_t = DEFAULT_PREFETCH)]
     prefetch: u32,
-    /// How often everything is measured
+    /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
 }

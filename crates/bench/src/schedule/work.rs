@@ -21,9 +21,9 @@ const PROGRAM: &str = "true";
 pub(super) enum Pattern {
     /// As instances of one node
     Array,
-    /// Each by its name
+    /// As individually named nodes
     Listed,
-    /// In chains of ten, each after the one before it
+    /// In chains of ten dependent nodes
     Chains,
     /// As instances of one node that runs /bin/true
     Program,

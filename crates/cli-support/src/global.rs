@@ -9,20 +9,20 @@ const EVERYWHERE: &str = "Options of every command";
 /// What every command that talks to a cluster needs to know.
 #[derive(Debug, Clone, Args)]
 pub struct Global {
-    /// Queens of the cluster; any of them will do, and more are better
+    /// Queen addresses; one is enough, and more give redundancy
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
     #[arg(default_value = "http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103")]
     pub server: Vec<String>,
-    /// A token that says who asks
+    /// Token that identifies the caller
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
     pub token: Option<String>,
     /// Write results as JSON: one document, or one per line for streams
     #[arg(long, global = true, help_heading = EVERYWHERE)]
     pub json: bool,
-    /// Show no progress
+    /// Do not print progress
     #[arg(long, short, global = true, help_heading = EVERYWHERE)]
     pub quiet: bool,
-    /// Give up if no leader answered for this long
+    /// Give up if no leader responds within this time
     #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "TIME", default_value = "10s")]
     pub timeout: Span,
 }

@@ -17,8 +17,8 @@ use crate::help;
 
 /// A replicated, highly available scheduler for task graphs
 ///
-/// Queens decide, together and without a moment of doubt about who leads, which forager runs which node of which graph.
-/// Submit graphs with `antfarm submit`; try everything on one machine with `antfarm dev`.
+/// Queens replicate the scheduler with Raft and assign the nodes of each graph to foragers, which run them. Submit
+/// graphs with `antfarm submit`; start a local cluster with `antfarm dev`.
 ///
 /// Results go to standard output, progress and messages to standard error.
 #[derive(Debug, Parser)]

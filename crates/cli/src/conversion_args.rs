@@ -18,16 +18,16 @@ const WORKFLOWS: &str = "Workflows of other systems";
 /// How a file becomes a graph.
 #[derive(Debug, Args)]
 pub(crate) struct ConversionArgs {
-    /// What the files are written in
+    /// Format of the input files
     #[arg(long, value_enum, default_value_t = Format::Auto, help_heading = WORKFLOWS)]
     pub(crate) format: Format,
-    /// How much of its recorded runtime a task of a workflow takes; 1 is all of it, 0 none
+    /// Factor applied to each workflow task's recorded runtime; 1 keeps it, 0 removes it
     #[arg(long, help_heading = WORKFLOWS, value_name = "FACTOR", default_value_t = Conversion::DEFAULT_TIME_SCALE, value_parser = factor)]
     time_scale: f64,
-    /// The tool of every task of a workflow, which gets the runtime as `ms` in its arguments
+    /// Tool for every workflow task; it receives the runtime as the argument `ms`
     #[arg(long, help_heading = WORKFLOWS, value_name = "NAME", default_value = SLEEP)]
     tool: Name,
-    /// Arguments of every task of a workflow, a JSON object; they win over `ms`
+    /// Arguments for every workflow task, as a JSON object; they override `ms`
     #[arg(long, help_heading = WORKFLOWS, value_name = "JSON", default_value = "{}")]
     args: String,
 }

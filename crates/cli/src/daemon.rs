@@ -28,13 +28,13 @@ const ORPHAN_GRACE: Duration = Duration::from_secs(6);
 /// The options of a daemon.
 #[derive(Debug, Args)]
 pub(crate) struct DaemonArgs {
-    /// The configuration (TOML)
+    /// Configuration file (TOML)
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Another value for a key of the configuration, such as `slots=4`; may be given again
+    /// Override a configuration key, such as `slots=4`; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value)]
     set: Vec<(String, String)>,
-    /// End when standard input is closed, as it is when the parent ends
+    /// Exit when standard input is closed, for example when the parent exits
     #[arg(long, hide = true)]
     exit_with_parent: bool,
 }

@@ -27,11 +27,11 @@ const LOCAL_LIMITS: Limits = Limits {
 /// What a file may be written in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// Look at the content: what has `schemaVersion` and `workflow` is wfformat
+    /// Detect from the content: a file with `schemaVersion` and `workflow` is wfformat
     Auto,
     /// A graph in YAML or JSON
     Antfarm,
-    /// A workflow of WfCommons in WfFormat 1.5
+    /// A WfCommons workflow in WfFormat 1.5
     Wfformat,
 }
 

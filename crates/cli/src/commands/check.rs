@@ -19,16 +19,15 @@ use crate::words;
 
 /// Validate graphs without a cluster
 ///
-/// All faults of a file are told at once, each with its line, its column and its path.
-/// Whether a tool exists is checked only with --tools; only the cluster knows its own.
-/// Deadlines that a graph cannot keep by its own time-outs are told as warnings; they are no faults.
+/// Reports all errors in a file at once, each with its line, column and path. Tool names are checked only with --tools.
+/// A deadline that the graph's own timeouts could exceed is a warning, not an error.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/check.txt"))]
 pub(crate) struct Check {
     /// Graphs in YAML or JSON; `-` is standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// A file of tools (TOML): with it, a node's tool must stand there or be built in
+    /// Tools file (TOML); each node's tool must be declared in it or be built in
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
 }

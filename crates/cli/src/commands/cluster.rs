@@ -55,13 +55,13 @@ struct Status {
     all: bool,
 }
 
-/// Hand the leadership to another queen, without an interruption
+/// Transfer leadership to another queen without downtime
 ///
-/// For maintenance of the machine that the leader runs on. What runs goes on.
+/// Use it before maintenance on the leader's machine. Running attempts continue.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster-transfer.txt"))]
 struct Transfer {
-    /// The member that shall lead; the one with the longest log, if none is named
+    /// Member id of the new leader; defaults to the member with the longest log
     #[arg(long, value_name = "ID")]
     to: Option<u64>,
 }

@@ -7,7 +7,7 @@ use crate::cli::Cli;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Print a script that completes command lines in your shell
+/// Print a shell completion script
 ///
 /// It completes commands, options and their values, such as the states of a graph.
 #[derive(Debug, Args)]

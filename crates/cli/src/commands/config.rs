@@ -25,36 +25,36 @@ enum Command {
     Check(Check),
 }
 
-/// Print a configuration with every key, what it means, its default and its bounds
+/// Print a configuration with each key's description, default and range
 ///
-/// Without a file, one to begin with. With a file, the values that hold.
+/// Without --config, prints a template. With --config, prints the effective values.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/config-print.txt"))]
 struct Print {
-    /// Which daemon's
+    /// The daemon
     #[arg(value_enum)]
     of: Role,
-    /// A configuration whose values are printed
+    /// Configuration file whose effective values to print
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Another value for a key, such as `slots=4`; may be given again
+    /// Override a key, such as `slots=4`; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value, requires = "config")]
     set: Vec<(String, String)>,
 }
 
-/// Check a configuration: keys, types, bounds and relations
+/// Validate a configuration file
 ///
-/// As the daemon does when it starts, but nothing is started.
+/// Checks keys, types, ranges and constraints between keys, as the daemon does at startup, without starting it.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/config-check.txt"))]
 struct Check {
-    /// Which daemon's
+    /// The daemon
     #[arg(value_enum)]
     of: Role,
-    /// The configuration (TOML)
+    /// Configuration file (TOML)
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Another value for a key, such as `slots=4`; may be given again
+    /// Override a key, such as `slots=4`; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value)]
     set: Vec<(String, String)>,
 }
@@ -68,33 +68,33 @@ enum Role {
 }
 
 /// A forager's configuration to begin with.
-const FORAGER: &str = r#"# The name; no two foragers of a cluster have the same.
+const FORAGER: &str = r#"# Name of this forager. Must be unique in the cluster.
 name = "forager-1"
-# The cluster that it belongs to; any, if it is left out.
+# Name of the cluster that this forager belongs to. Unset accepts any.
 # cluster_id = "antfarm"
-# Queens to begin with; the others are learned from them.
+# Initial queen addresses. The forager discovers the other queens from them.
 queens = ["http://127.0.0.1:7101", "http://127.0.0.1:7102", "http://127.0.0.1:7103"]
-# Its journal, the epoch that it saw and the working folders; a relative path is relative to this file.
+# Directory for the journal, the highest epoch seen and working directories. A relative path is relative to this file.
 data_dir = "forager-1"
-# How many attempts it runs at once. (default 8; from 1 to 16384)
+# Maximum number of concurrent attempts. (default 8; from 1 to 16384)
 slots = 8
-# How many attempts it takes beyond its slots, to begin each as soon as a slot is free: for programs that take less time
-# than the way to the leader and back. (default 0; with slots up to 16384)
+# Attempts to queue beyond the slots, each started as soon as a slot is free. Useful for programs that take less than
+# a round trip to the leader. (default 0; slots + prefetch at most 16384)
 prefetch = 0
-# How long a program has between SIGTERM and SIGKILL. (default "2s"; from 1ms to 10m)
+# Time between SIGTERM and SIGKILL when terminating a program. (default "2s"; from 1ms to 10m)
 kill_grace = "2s"
-# Whether it has the built-in tools: noop, echo, sleep, fail, spin, append. (default true)
+# Enable the built-in tools: noop, echo, sleep, fail, spin, append. (default true)
 builtin_tools = true
 
-# How many attempts of one cost class it runs at once: cpu, io, model. (default: all slots)
+# Maximum number of concurrent attempts per cost class: cpu, io, model. (default: all slots)
 [class_slots]
 # model = 2
 
-# For people; they have no effect.
+# Informational labels. They do not affect scheduling.
 [labels]
 # rack = "b4"
 
-# Its programs: an absolute path, one relative to this file, or a name that PATH knows; then arguments.
+# Tool commands: a program (absolute path, path relative to this file, or name in PATH), then its arguments.
 # [tools.clean]
 # command = ["/usr/local/bin/clean", "--json"]
 "#;

@@ -12,19 +12,19 @@ use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
 
-/// Print what happens: graphs, nodes, foragers, tools, drills
+/// Print events about graphs, nodes, foragers, tools and drills
 ///
-/// Events come in the order of the log; each has its index there. A failover only makes the stream pause.
+/// Events are printed in log order, each with its log index. A failover only pauses the stream.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/events.txt"))]
 pub(crate) struct Events {
-    /// Begin after this log index; without it, with what happens from now on
+    /// Start after this log index; by default, print only new events
     #[arg(long, value_name = "INDEX")]
     since: Option<u64>,
-    /// Go on for ever; without it, end after what has happened so far
+    /// Keep printing new events instead of exiting after the existing ones
     #[arg(long)]
     follow: bool,
-    /// Only what is about this graph
+    /// Print only events about this graph
     #[arg(long, value_name = "ID")]
     graph: Option<String>,
 }

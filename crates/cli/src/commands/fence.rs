@@ -16,43 +16,43 @@ use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::fence::{Entry, FenceError, Fences, Key, KeyLock};
 
-/// Refuse the effects of late attempts
+/// Check a fencing token to block side effects of stale attempts
 ///
-/// Called by a tool before it has an effect. It compares the fence of this attempt with the highest that anybody came
-/// with for the same key, and keeps the higher one on disk. A lower one is stale: a newer attempt was started, and this
-/// one must have no effect any more. The same one again is admitted, since it is the same attempt.
+/// A tool calls this before a side effect. It compares the attempt's fencing token (fence) with the highest one
+/// recorded for the same key, and stores the higher of the two on disk. A lower token is stale and is refused, because
+/// a newer attempt has started. An equal token is the same attempt and is admitted.
 ///
-/// With a COMMAND it does more: it keeps the key locked while the command runs, and becomes the command. So nothing gets
-/// between check and effect: once a newer attempt was admitted, an older command with that key never starts; and one that
-/// has started ends, with all processes that it left its open files to, before a newer one is admitted. Without a
-/// COMMAND only the check is made, and an attempt may become stale between the check and what it does next.
+/// With a COMMAND, it locks the key and executes the command in its place, so the check and the effect are atomic.
+/// After a newer attempt is admitted, an older command with that key never starts. A command that has started, and
+/// every process that inherited its open files, must exit before a newer attempt is admitted. Without a COMMAND, an
+/// attempt can become stale between the check and its next action.
 ///
-/// It protects what all attempts reach through the same folder, and nothing else: the folder stands on the disk, or on
-/// the network file system, that the effect goes to. docs/fencing.md says what it can't do, and has recipes for
-/// databases and object stores, which check fences better by themselves.
+/// It protects only attempts that share the fence directory, so put that directory on the disk or network file system
+/// that the effect writes to. docs/fencing.md lists the limits and has recipes for databases and object stores, which
+/// are better at checking fencing tokens themselves.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/fence.txt"))]
 pub(crate) struct Fence {
-    /// The folder of fences
+    /// Fence directory
     #[arg(long, value_name = "DIR", env = "ANTFARM_FENCE_DIR")]
     dir: PathBuf,
-    /// What the effect belongs to [default: graph, node and index of this attempt]
+    /// Key of the protected resource [default: graph, node and index of this attempt]
     ///
-    /// Any bytes. Fences of different nodes mean nothing to each other: use a key of your own only where all attempts
-    /// that share it are to shut out each other by the order of their assignments.
+    /// Any bytes. Fencing tokens of different nodes are unrelated: use a custom key only if all attempts that share it
+    /// should exclude each other in assignment order.
     #[arg(long = "fence-key", id = "fence_key", value_name = "KEY", allow_hyphen_values = true)]
     key: Option<OsString>,
-    /// The fence of this attempt
+    /// Fencing token of this attempt
     #[arg(long = "fence", value_name = "N", env = "ANTFARM_FENCE", required_unless_present = "init")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     own: Option<u64>,
-    /// Wait so long for another attempt with this key to end
+    /// How long to wait for another attempt with this key to finish
     #[arg(long, value_name = "TIME", default_value = "10s")]
     wait: Span,
-    /// Make the folder; one that is there stays as it is
+    /// Create the fence directory; an existing one is left unchanged
     #[arg(long, conflicts_with_all = ["fence_key", "command"])]
     init: bool,
-    /// What has the effect, behind `--`; it runs in this process's place
+    /// Command to execute in place of this process, after `--`
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }

@@ -11,32 +11,32 @@ use tokio::runtime::Builder;
 use crate::daemon;
 use crate::exit::Exit;
 
-/// Keep the programs of a forager (the forager starts this)
+/// Supervise a forager's programs (started by the forager)
 ///
-/// It outlives its forager, so that one can be restarted or upgraded under running work, and ends guarded programs when the
-/// lease is over. Whoever ends it ends all that it keeps.
+/// The keeper outlives its forager, so the forager can be restarted or upgraded while programs run. It terminates
+/// guarded programs when the lease expires. Killing the keeper terminates all its programs.
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
 Example:
   antfarm keeper --data /var/lib/antfarm/forager-1")]
 pub(crate) struct Keeper {
-    /// The forager's data folder
+    /// The forager's data directory
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
-    /// End, with all that is kept, when this process has ended
+    /// Terminate all programs and exit when this process exits
     #[arg(long, value_name = "PID:TICKS")]
     exit_with: Option<ProcessMark>,
 }
 
-/// Guard one program (the keeper starts this)
+/// Supervise one program (started by the keeper)
 ///
-/// Everything that the program starts descends from this process, which ends when nothing of it is left.
+/// Every process that the program starts descends from the sentry, which exits after all of them have exited.
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
 Example:
   antfarm sentry /var/lib/antfarm/forager-1")]
 pub(crate) struct Sentry {
-    /// The program's working folder, for who looks at a list of processes
+    /// The program's working directory, shown in process listings
     #[arg(value_name = "DIR")]
     _folder: PathBuf,
 }

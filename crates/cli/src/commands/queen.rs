@@ -39,16 +39,16 @@ enum Command {
     Run(Run),
 }
 
-/// Run a queen until it is told to stop
+/// Run a queen in the foreground
 ///
-/// SIGTERM and SIGINT hand the leadership to another queen and stop; a second one stops at once, which is safe, too.
-/// The log goes to standard error; RUST_LOG says how much of it (`info` by default, and only errors of openraft).
+/// On SIGTERM or SIGINT the queen transfers leadership and exits. A second signal exits immediately, which is also
+/// safe. Logs go to standard error; RUST_LOG sets the level (default: `info`, and only errors for openraft).
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/queen-run.txt"))]
 struct Run {
     #[command(flatten)]
     daemon: DaemonArgs,
-    /// Listen at other addresses than loopback without TLS: whoever reaches them rules the cluster
+    /// Allow non-loopback addresses without TLS; anyone who can reach them controls the cluster
     #[arg(long)]
     insecure: bool,
 }

@@ -20,18 +20,18 @@ use crate::watch;
 
 /// Submit graphs
 ///
-/// A graph is named by its id, so submitting it again is safe: the same graph is there once, another graph under that id is
-/// refused. Workflows of WfCommons (WfFormat 1.5) become graphs of the same shape, called as their file is.
+/// Submission is idempotent: resubmitting the same graph has no effect, and a different graph with the same id is
+/// refused. WfCommons workflows (WfFormat 1.5) are converted to graphs of the same shape, named after their file.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/submit.txt"))]
 pub(crate) struct Submit {
     /// Graphs; `-` is standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The id of the graph, in place of its own; for one file only
+    /// Override the graph's id; requires a single file
     #[arg(long)]
     id: Option<Name>,
-    /// Wait until the graphs end, and end with their fate
+    /// Wait for the graphs to finish; the exit status reports the outcome
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

@@ -17,10 +17,10 @@ use crate::exit::Exit;
 use crate::table::{self, Table};
 use crate::tools_file;
 
-/// Look at manifests of tools, and change them
+/// Inspect and change tool manifests
 ///
-/// A manifest says what a tool costs and what its repetition does. The command is the foragers' own affair: a graph names
-/// a tool, and only a forager that has a command for it is asked to run it.
+/// A manifest declares a tool's cost class and whether it is safe to repeat. Commands are configured on the foragers: a
+/// node is assigned only to a forager that has a command for its tool.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool.txt"))]
 pub(crate) struct Tool {
@@ -38,14 +38,14 @@ enum Command {
 
 /// List manifests
 ///
-/// Each with what it costs, what its repetition does, and how many running foragers have it. What none has, nodes wait for.
+/// Shows each tool's cost class, effect class and number of running foragers. Nodes wait if no forager has their tool.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-list.txt"))]
 struct List {}
 
 /// Show a manifest
 ///
-/// As it holds for graphs that are submitted from now on.
+/// Shows the manifest that applies to newly submitted graphs.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-show.txt"))]
 struct Show {
@@ -55,8 +55,8 @@ struct Show {
 
 /// Declare tools, or change their manifests
 ///
-/// The file (TOML) has one manifest, or a table [tools.NAME] for each tool, such as `antfarm dev --tools` takes; commands in
-/// it are passed over. Graphs that were submitted before keep what held then.
+/// The file (TOML) contains one manifest, or a [tools.NAME] table per tool as for `antfarm dev --tools`. Commands in it
+/// are ignored. Graphs that are already submitted keep their original manifests.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-apply.txt"))]
 struct Apply {
@@ -64,9 +64,9 @@ struct Apply {
     file: PathBuf,
 }
 
-/// Withdraw a manifest; refused while a graph uses it
+/// Delete a manifest; refused while a graph uses it
 ///
-/// Graphs that name the tool are refused from then on.
+/// New graphs that use the tool are then refused.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-delete.txt"))]
 struct Delete {

@@ -8,7 +8,7 @@ use crate::exit::Exit;
 
 /// Print the version of this program
 ///
-/// As a line, or with --json as a document.
+/// Prints one line, or a JSON document with --json.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/version.txt"))]
 pub(crate) struct Version {}

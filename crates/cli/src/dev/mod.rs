@@ -31,12 +31,13 @@ use crate::tools_file::{self, Tool};
 
 use announcement::Cluster;
 
-/// Run a whole cluster on this machine, to try things
+/// Run a local cluster for development
 ///
-/// Queens and foragers run as child processes, each with its own folder; queen N is member N and takes requests at port
-/// base+N. A child that dies is announced and started again after 2 s. Ctrl-C stops all; no child outlives this process.
+/// Queens and foragers run as child processes, each with its own directory. Queen N is member N and listens on port
+/// base+N. A child that dies is reported and restarted after 2 s. Ctrl-C stops the cluster; no child outlives this
+/// process.
 ///
-/// With --exec, graphs are submitted, waited for and summed up; then everything is stopped.
+/// With --exec, it submits the graphs, waits for them, prints a summary and stops the cluster.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/dev.txt"))]
 pub(crate) struct Dev {
@@ -46,28 +47,28 @@ pub(crate) struct Dev {
     /// Number of foragers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(0..=99))]
     foragers: u16,
-    /// Attempts that each forager runs at a time
+    /// Concurrent attempts per forager
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..))]
     slots: u32,
-    /// Attempts that each forager takes beyond its slots, to begin each as soon as a slot is free
+    /// Attempts that each forager queues beyond its slots, to start as soon as a slot is free
     #[arg(long, value_name = "N", default_value_t = DEFAULT_PREFETCH)]
     prefetch: u32,
-    /// Folder of everything; it stays, and the cluster goes on from it next time [default: a temporary one]
+    /// Directory for the cluster's data, kept and reused on the next start [default: a temporary one]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Queen N listens at this port + N, and at this port + 100 + N for the other queens
+    /// Queen N listens on this port + N, and on this port + 100 + N for the other queens
     #[arg(long, value_name = "PORT", default_value_t = 7100, value_parser = clap::value_parser!(u16).range(1..=65_000))]
     base_port: u16,
     /// Storage engine of the queens [default: the one that --dir has, else segments]
     #[arg(long, value_enum)]
     engine: Option<Engine>,
-    /// A file of tools (TOML): their manifests go to the cluster, their commands to all foragers
+    /// Tools file (TOML); manifests are applied to the cluster, and commands to all foragers
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
-    /// Leave a child that died where it is
+    /// Do not restart a child that dies
     #[arg(long)]
     no_restart: bool,
-    /// Submit these graphs, wait for them, sum them up, and stop
+    /// Submit these graphs, wait for them, print a summary and stop
     #[arg(long, value_name = "FILE", num_args = 1..)]
     exec: Vec<PathBuf>,
     #[command(flatten)]

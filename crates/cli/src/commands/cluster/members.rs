@@ -16,25 +16,26 @@ const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Add a queen as a learner, and watch it catch up
 ///
-/// The queen has an empty data folder, and `join` in its configuration in place of `initial_members`; it may be started before
-/// or after. Its id is new: no member ever had it. It gets the log and has no vote until it is promoted. A retry is safe.
+/// The new queen needs an empty data directory, an id that no member has ever used, and `join` instead of
+/// `initial_members` in its configuration. Start it before or after this command. It replicates the log but does not
+/// vote until it is promoted. A retry is safe.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-add.txt"))]
 pub(super) struct Add {
-    /// The member id of the queen, which no member ever had
+    /// Member id of the new queen; must never have been used
     #[arg(long)]
     id: u64,
-    /// Where clients and foragers reach it (host:port)
+    /// Address for clients and foragers (host:port)
     #[arg(long, value_name = "ADDR")]
     http: String,
-    /// Where the other queens reach it (host:port)
+    /// Address for the other queens (host:port)
     #[arg(long, value_name = "ADDR")]
     raft: String,
 }
 
-/// Make a learner a voter, once it has caught up
+/// Promote a learner to voter after it has caught up
 ///
-/// Refused while it lacks entries that were committed, since a majority might then have to wait for it. A retry is safe.
+/// Refused while the learner lacks committed entries, because it could delay the quorum. A retry is safe.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-promote.txt"))]
 pub(super) struct Promote {
@@ -42,16 +43,16 @@ pub(super) struct Promote {
     id: u64,
 }
 
-/// Remove a queen for ever
+/// Remove a queen permanently
 ///
-/// A queen that leads hands over first. One that runs stops by itself, and foragers go on with the others. Its id is never used
-/// again: it comes back only with an empty data folder under another one. A retry is safe.
+/// A leader transfers leadership first. A running queen stops itself, and foragers continue with the other queens. Its
+/// id cannot be reused: to rejoin, it needs an empty data directory and a new id. A retry is safe.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-remove.txt"))]
 pub(super) struct Remove {
     /// The member id
     id: u64,
-    /// Also if no majority of those that are left can be reached: the cluster stands still until one can
+    /// Remove it even if no majority of the remaining voters is reachable; the cluster is unavailable until one is
     #[arg(long)]
     force: bool,
 }

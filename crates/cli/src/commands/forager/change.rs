@@ -9,9 +9,9 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::table;
 
-/// Give foragers no more work; what runs goes on
+/// Stop assigning work to foragers; running attempts continue
 ///
-/// For maintenance: once it has no open attempt, it can be stopped, and nothing has to be run again.
+/// Use it before maintenance: a forager with no open attempts can be stopped without rerunning anything.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-drain.txt"))]
 pub(super) struct Drain {
@@ -20,9 +20,9 @@ pub(super) struct Drain {
     names: Vec<String>,
 }
 
-/// Give foragers work again
+/// Resume assigning work to foragers
 ///
-/// Also ends the quarantine of a forager that rejected too much.
+/// Also ends the quarantine of a forager that rejected too many attempts.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-undrain.txt"))]
 pub(super) struct Undrain {

@@ -10,9 +10,9 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::table::{Table, shortened};
 
-/// List foragers, in the order in which they first registered
+/// List foragers in order of first registration
 ///
-/// Each with its state, its slots and its tools. This is also the order in which they are given work.
+/// Shows each forager's state, slots and tools. Work is assigned to foragers in this order.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-list.txt"))]
 pub(super) struct List {

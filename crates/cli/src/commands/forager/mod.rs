@@ -15,7 +15,7 @@ use crate::exit::Exit;
 pub(crate) use list::all;
 pub(crate) use run::parse as parse_config;
 
-/// Run a forager, or look at those of a cluster
+/// Run, inspect and drain foragers
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager.txt"))]
 pub(crate) struct Forager {

@@ -16,12 +16,12 @@ use crate::daemon::{self, ConfigText, DaemonArgs, Orphaned};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
 
-/// Run a forager until it is told to stop
+/// Run a forager in the foreground
 ///
-/// SIGTERM and SIGINT drain it: it takes no more work, finishes what runs, and stops. A second one stops at once, and ends
-/// what runs. SIGHUP hands over: running programs go on under the forager's keeper, this process ends at once, and the next
-/// one with the same data folder takes them over, such as a newer version. The log goes to standard error; RUST_LOG says how
-/// much of it (`info` by default, and only errors of openraft).
+/// SIGTERM or SIGINT drains the forager: it accepts no new work, finishes running attempts and exits. A second signal
+/// terminates running attempts and exits immediately. On SIGHUP it exits immediately while its keeper keeps the
+/// programs running; the next forager with the same data directory, such as a newer version, takes them over. Logs go
+/// to standard error; RUST_LOG sets the level (default: `info`, and only errors for openraft).
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-run.txt"))]
 pub(super) struct Run {

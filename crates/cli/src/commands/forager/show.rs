@@ -8,9 +8,9 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::table::{self, Table};
 
-/// Show a forager, with the attempts that it was told to run
+/// Show a forager and its assigned attempts
 ///
-/// Its slots, also by cost class, its tools, and when it was heard last.
+/// Includes its slots, in total and by cost class, its tools, and the time since the leader's last contact with it.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-show.txt"))]
 pub(super) struct Show {

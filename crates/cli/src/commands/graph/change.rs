@@ -9,9 +9,9 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::table;
 
-/// Cancel graphs: what runs is cancelled, what waits never starts
+/// Cancel graphs, including their running attempts
 ///
-/// A cancelled graph does not go on any more; submit it again under another id.
+/// Waiting nodes never start. A cancelled graph cannot be resumed; submit it again under another id.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-cancel.txt"))]
 pub(super) struct Cancel {
@@ -20,9 +20,9 @@ pub(super) struct Cancel {
     ids: Vec<String>,
 }
 
-/// Pause graphs: what runs goes on, nothing else starts
+/// Pause graphs; running attempts continue, but no new ones start
 ///
-/// What runs meanwhile counts. Deadlines do not wait.
+/// Results of running attempts are still recorded. Deadlines still apply.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-pause.txt"))]
 pub(super) struct Pause {
@@ -31,9 +31,9 @@ pub(super) struct Pause {
     ids: Vec<String>,
 }
 
-/// Let paused graphs go on
+/// Resume paused graphs
 ///
-/// What could have run meanwhile runs now.
+/// Nodes that became ready during the pause can start immediately.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-resume.txt"))]
 pub(super) struct Resume {
@@ -42,9 +42,9 @@ pub(super) struct Resume {
     ids: Vec<String>,
 }
 
-/// Remove graphs that have ended, with their results
+/// Delete finished graphs and their results
 ///
-/// The id of a removed graph stays taken for a while, so that a late retry of its submission does not run it again.
+/// The id of a deleted graph stays reserved for a while, so that a late retry of its submission does not run it again.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-delete.txt"))]
 pub(super) struct Delete {

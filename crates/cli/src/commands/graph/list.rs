@@ -11,17 +11,17 @@ use crate::table::Table;
 /// What a graph can be.
 const GRAPH_STATES: [&str; 6] = ["running", "paused", "succeeded", "failed", "cancelled", "expired"];
 
-/// List graphs, in the order in which they were submitted
+/// List graphs in submission order
 ///
-/// Each with its state, and how many of its instances are done, run and failed. Graphs that have ended are kept for a while
-/// (24 h, if the queens are not told otherwise).
+/// Shows each graph's state and its numbers of done, running and failed instances. Finished graphs are kept for 24
+/// hours by default.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-list.txt"))]
 pub(super) struct List {
-    /// Only those in this state
+    /// List only graphs in this state
     #[arg(long, value_name = "STATE", value_parser = GRAPH_STATES)]
     state: Option<String>,
-    /// At most so many
+    /// Maximum number of graphs to list
     #[arg(long, value_name = "N", default_value_t = 1_000)]
     limit: usize,
 }

@@ -13,7 +13,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Look at graphs, wait for them, and steer them
+/// Inspect, wait for and control graphs
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph.txt"))]
 pub(crate) struct Graph {

@@ -12,8 +12,8 @@ use crate::table;
 
 /// Print the results of a graph, or of one of its nodes
 ///
-/// Without a node, a line for each instance that has a result. With a node, its result as it is; that of an array node is
-/// the list of its results by index.
+/// Without a node, prints one line per instance that has a result. With a node, prints its result unchanged; the result
+/// of an array node is a list ordered by index.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-results.txt"))]
 pub(super) struct Results {

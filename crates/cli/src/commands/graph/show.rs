@@ -32,23 +32,23 @@ const NODE_STATES: [&str; 10] = [
 
 /// Show one graph
 ///
-/// Its state, how many of its instances are in which state, and what went wrong. With --nodes or --state, its nodes, too.
+/// Shows its state, the number of instances in each state, and any failures. --nodes and --state also list its nodes.
 ///
-/// With --follow, first the graph as it is, then each change once and in order, last the graph as it ended. Changes are
-/// what `antfarm events` prints; a failover only makes them pause. If some are not known any more, such as after a long
-/// time without any queen, that is said, and the graph is shown anew.
+/// With --follow, prints the current graph, then each change once and in order, then the finished graph. Changes are
+/// the events that `antfarm events` prints; a failover only pauses them. If some events are no longer available, for
+/// example after a long outage, it prints a notice and shows the graph again.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-show.txt"))]
 pub(super) struct Show {
     /// The graph
     id: String,
-    /// List its nodes, array nodes as a whole
+    /// List its nodes, with one row per array node
     #[arg(long)]
     nodes: bool,
     /// List the instances in this state
     #[arg(long, value_name = "STATE", value_parser = NODE_STATES)]
     state: Option<String>,
-    /// Go on with what changes, until it ends
+    /// Print changes until the graph finishes
     #[arg(long)]
     follow: bool,
 }

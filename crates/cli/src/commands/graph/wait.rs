@@ -11,9 +11,9 @@ use crate::hints;
 use crate::interrupts::unless_interrupted;
 use crate::watch;
 
-/// Wait until graphs end, and end with their fate
+/// Wait for graphs to finish; the exit status reports the outcome
 ///
-/// Goes on through failovers. A graph that is paused or needs a decision has not ended.
+/// Keeps waiting through failovers. A graph that is paused or needs a decision has not finished.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-wait.txt"))]
 pub(super) struct Wait {

@@ -10,45 +10,45 @@ use super::NodePath;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 
-/// Decide what becomes of a node in `needs_decision`
+/// Resolve a node in `needs_decision`
 ///
-/// An irrevocable attempt that may have started, and of whose end nobody knows, is never repeated by itself: somebody
-/// looks whether it took effect, and decides. The fence names the attempt that was looked at; `antfarm node show` tells it,
-/// and then shows who decided what, and why. The same decision again changes nothing; another one about the same attempt is
-/// refused.
+/// An irrevocable attempt with an unknown outcome is never retried automatically. Check whether it took effect, then
+/// record your decision. --fence identifies the attempt that you checked; `antfarm node show` lists fences, and
+/// afterwards shows who decided what and why. Repeating a decision has no effect; a different decision about the same
+/// attempt is refused.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-decide.txt"))]
 pub(super) struct Decide {
     /// The node, or one instance of an array node
     #[arg(value_name = "GRAPH/NODE")]
     node: NodePath,
-    /// What becomes of it
+    /// The decision
     #[arg(value_enum)]
     verdict: Word,
-    /// The attempt that was looked at
+    /// Fencing token of the attempt that you checked
     #[arg(long, value_name = "N")]
     fence: u64,
     /// With `succeed`: the result, as JSON
     #[arg(long, value_name = "JSON")]
     result: Option<String>,
-    /// With `retry`: the attempt no longer runs, although nothing proves it
+    /// With `retry`: assume that the attempt is no longer running, even without proof
     #[arg(long)]
     assume_ended: bool,
     /// Who decided
     #[arg(long = "as", value_name = "NAME", env = "USER", default_value = "somebody")]
     by: String,
-    /// Why
+    /// Reason for the decision
     #[arg(long, value_name = "TEXT", default_value = "")]
     why: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Word {
-    /// Run it again
+    /// Run the node again
     Retry,
-    /// It took effect
+    /// Mark it succeeded: the attempt took effect
     Succeed,
-    /// It did not, and will not
+    /// Mark it failed: the attempt did not take effect, and will not
     Fail,
 }
 

@@ -11,9 +11,9 @@ use crate::escape;
 use crate::exit::Exit;
 use crate::hints;
 
-/// Tell why a node is where it is, and what would change it
+/// Explain why a node is in its state, and what would change it
 ///
-/// Of an array node, the first instance that has not ended is explained.
+/// For an array node, explains the first unfinished instance.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-explain.txt"))]
 pub(super) struct Explain {

@@ -8,9 +8,9 @@ use super::NodePath;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 
-/// Print the end of what an attempt wrote to its standard error
+/// Print the tail of an attempt's standard error
 ///
-/// The forager that ran the attempt keeps the last 64 KiB. Without --fence, the newest attempt is taken.
+/// The forager that ran the attempt keeps the last 64 KiB. Without --fence, prints the log of the latest attempt.
 /// Control characters are escaped on a terminal, and unchanged in a pipe or file.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-logs.txt"))]
@@ -18,7 +18,7 @@ pub(super) struct Logs {
     /// The node, or one instance of an array node
     #[arg(value_name = "GRAPH/NODE")]
     node: NodePath,
-    /// The attempt; `antfarm node show` lists them
+    /// Fencing token of the attempt; `antfarm node show` lists them
     #[arg(long, value_name = "N")]
     fence: Option<u64>,
 }

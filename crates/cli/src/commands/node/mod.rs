@@ -15,7 +15,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Look at a node: where it is, why it is there, what it wrote
+/// Inspect a node, read its logs, or resolve an unknown outcome
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node.txt"))]
 pub(crate) struct Node {

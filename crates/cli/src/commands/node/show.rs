@@ -16,8 +16,8 @@ const MOST_JSON: usize = 2_000;
 
 /// Show a node: its state, arguments, result and attempts
 ///
-/// References in its arguments are replaced by results, as far as there are any. Each attempt has its forager, its end and its
-/// fence, which other commands ask for.
+/// References in the arguments are replaced by the results available so far. Each attempt is listed with its forager,
+/// its outcome and its fencing token, which other commands take as --fence.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-show.txt"))]
 pub(super) struct Show {

@@ -52,5 +52,5 @@ fn a_second_forager_with_the_same_data_folder_is_refused_and_told_why() {
     let cluster = Cluster::spec().foragers(1).start();
     let config = cluster.scratch().path("forager-1.toml");
     let refused = cluster.antfarm(&["forager", "run", "--config", config.to_str().expect("UTF-8")]).exits(1);
-    assert!(refused.stderr.contains("another process uses this data folder"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("another process is using this data directory"), "{}", refused.stderr);
 }

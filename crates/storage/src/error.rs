@@ -22,9 +22,9 @@ pub enum StorageError {
 
     /// What is stored is not what was written. It is never used and never skipped.
     #[error(
-        "{} is damaged: {what}; nothing of it will be used. If it belongs to a queen, let that queen leave the \
-         cluster, wipe its data folder, and join again under a new member id; if it belongs to a forager, wipe its \
-         data folder once its attempts are decided",
+        "{} is damaged: {what}; it will not be used. If it belongs to a queen, remove that queen from the cluster, \
+         wipe its data directory, and join again under a new member id; if it belongs to a forager, wipe its data \
+         directory once its attempts are decided",
         path.display()
     )]
     Damaged {
@@ -37,8 +37,8 @@ pub enum StorageError {
     /// Another engine than the one that was asked for wrote the log.
     #[error(
         "{} was written by the log engine \"{found}\", and \"{asked}\" cannot read it; nothing was changed. Set \
-         engine = \"{found}\" under [storage]; or, to change the engine, let this queen leave the cluster, wipe its \
-         data folder, and join again under a new member id",
+         engine = \"{found}\" under [storage]; or, to change the engine, remove this queen from the cluster, wipe its \
+         data directory, and join again under a new member id",
         path.display()
     )]
     OtherEngine {
@@ -51,14 +51,17 @@ pub enum StorageError {
     },
 
     /// Somebody else holds the lock.
-    #[error("{} is locked: another process uses this data folder; stop it, or choose another folder", path.display())]
+    #[error(
+        "{} is locked: another process is using this data directory; stop it, or choose another directory",
+        path.display()
+    )]
     Locked {
         /// The lock file.
         path: PathBuf,
     },
 
     /// An earlier operation failed, which ended this engine or file. Nothing is retried.
-    #[error("storage has stopped after an earlier failure ({cause}); mend its cause and restart the process")]
+    #[error("storage has stopped after an earlier failure ({cause}); fix the cause and restart the process")]
     Failed {
         /// The failure that ended it.
         cause: Arc<StorageError>,
@@ -66,7 +69,7 @@ pub enum StorageError {
 
     /// Records were appended that do not follow the last one. Nothing was changed.
     #[error(
-        "record {found} was appended where {expected} comes next; nothing was written. This is a bug of the caller"
+        "record {found} was appended, but {expected} was expected; nothing was written. This is a bug in the caller"
     )]
     OutOfOrder {
         /// The index that comes next.
@@ -76,7 +79,7 @@ pub enum StorageError {
     },
 
     /// Something is larger than its format allows. Nothing was changed.
-    #[error("{bytes} bytes are more than the {limit} that one {item} may have; nothing was written")]
+    #[error("{bytes} bytes exceed the limit of {limit} for one {item}; nothing was written")]
     TooLarge {
         /// What was to be written.
         item: &'static str,
@@ -103,7 +106,7 @@ pub enum Damage {
         item: Item,
     },
     /// A format version that this program does not know.
-    #[error("{item} has format version {found}, and this program knows none above {known}")]
+    #[error("{item} has format version {found}, but this build reads up to version {known}")]
     Version {
         /// What has the version.
         item: Item,
@@ -121,7 +124,7 @@ pub enum Damage {
         found: u64,
     },
     /// What was acknowledged is not there any more.
-    #[error("write {acknowledged} was acknowledged, but the newest that is left is {found}")]
+    #[error("write {acknowledged} was acknowledged, but the latest one on disk is {found}")]
     Lost {
         /// Number of the last write that was acknowledged.
         acknowledged: u64,
@@ -143,19 +146,19 @@ pub enum Item {
     #[error("the vote")]
     Vote,
     /// A small fact.
-    #[error("a small fact")]
+    #[error("a metadata entry")]
     Fact,
     /// The purge point of the log, or the number of the last write.
-    #[error("the log's own bookkeeping")]
+    #[error("the log's metadata")]
     Bookkeeping,
     /// The head of a segment of the log.
-    #[error("the head of the segment")]
+    #[error("the segment header")]
     SegmentHead,
     /// The group of log records that starts at this position of the log, in bytes since its beginning.
     #[error("the group of records at position {0}")]
     Group(u64),
     /// The head of a snapshot file.
-    #[error("the head of the snapshot")]
+    #[error("the snapshot header")]
     SnapshotHead,
     /// A chunk of a snapshot file, counted from 0.
     #[error("chunk {0} of the snapshot")]
@@ -164,7 +167,7 @@ pub enum Item {
     #[error("the end of the snapshot")]
     SnapshotEnd,
     /// The mark of how far a journal is synced.
-    #[error("the mark at the beginning of the journal")]
+    #[error("the journal header")]
     JournalMark,
     /// The journal record that starts at this byte.
     #[error("the journal record at byte {0}")]

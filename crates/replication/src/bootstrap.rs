@@ -66,7 +66,7 @@ impl Joining {
                 }
             }
             if silent.len() == self.addresses.len() && !std::mem::replace(&mut told, true) {
-                tracing::warn!(?silent, "none of the queens to join answers yet");
+                tracing::warn!(?silent, "none of the queens in `join` is responding yet");
             }
             tokio::time::sleep(KNOCK_EVERY + self.context.env.jitter(KNOCK_EVERY)).await;
         }
@@ -91,7 +91,7 @@ impl Bootstrap {
                 tracing::info!(
                     members = self.initial_members.len(),
                     feature_level = level.0,
-                    "all initial members are empty: the cluster begins"
+                    "all initial members are empty; bootstrapping the cluster"
                 );
                 replica.initialise(self.initial_members.clone()).await;
             }
@@ -120,7 +120,7 @@ impl Bootstrap {
             if status.initial_members != ours {
                 tracing::error!(
                     member = %id, theirs = ?status.initial_members, ?ours,
-                    "a member was told of other initial members: the cluster cannot begin before all agree"
+                    "a member has different initial members; the cluster cannot bootstrap until all agree"
                 );
                 return false;
             }

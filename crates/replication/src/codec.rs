@@ -34,11 +34,11 @@ pub(crate) enum Kind {
 /// Why bytes could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CodecError {
-    #[error("these bytes are of kind {found}, not of kind {expected:?}: they were stored or sent by something else")]
+    #[error("the data is of kind {found}, not of kind {expected:?}: it was stored or sent by something else")]
     WrongKind { expected: Kind, found: u8 },
-    #[error("these bytes have format version {found}, and this program reads version {VERSION}: run a newer one")]
+    #[error("the data has format version {found}, but this build reads version {VERSION}: run a newer one")]
     UnknownVersion { found: u16 },
-    #[error("these bytes do not decode as {0:?}: they are damaged or cut")]
+    #[error("cannot decode the data as {0:?}: it is damaged or truncated")]
     Malformed(Kind),
 }
 

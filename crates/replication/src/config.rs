@@ -48,8 +48,8 @@ pub struct ReplicaConfig {
 pub enum InvalidConfig {
     /// The times contradict each other.
     #[error(
-        "the election time-out ({election_min:?} to {election_max:?}) must be at least three heartbeats \
-         ({heartbeat:?}) at its least, more at its most, and everything at least a millisecond"
+        "invalid election timeout ({election_min:?} to {election_max:?}): the minimum must be at least three \
+         heartbeats ({heartbeat:?}), the maximum must be greater, and all must be at least a millisecond"
     )]
     Times {
         /// The heartbeat.

@@ -191,7 +191,7 @@ impl Core for RaftCore {
         Box::pin(async {
             self.tasks.stop().await;
             if let Err(error) = self.raft.shutdown().await {
-                tracing::warn!(%error, "the consensus task did not end in order");
+                tracing::warn!(%error, "the consensus task did not shut down cleanly");
             }
             self.feed.close();
         })

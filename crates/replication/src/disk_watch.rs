@@ -79,9 +79,9 @@ impl DiskWatch {
                 continue;
             }
             if stands {
-                tracing::error!(?still_for, "the disk has synced nothing: this queen does not lead until it does");
+                tracing::error!(?still_for, "disk stalled; this queen cannot be leader until an fsync completes");
             } else {
-                tracing::warn!("the disk goes on: this queen may lead again");
+                tracing::warn!("disk recovered; this queen can be leader again");
             }
         }
     }

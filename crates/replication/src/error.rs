@@ -10,13 +10,15 @@ use crate::member::Member;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The configuration makes no sense.
-    #[error("the configuration of the replica is wrong: {0}")]
+    #[error("invalid replica configuration: {0}")]
     Config(#[from] InvalidConfig),
     /// openraft refuses its part of the configuration.
-    #[error("the configuration of the replica is wrong: {0}")]
+    #[error("invalid replica configuration: {0}")]
     RaftConfig(#[from] openraft::ConfigError),
     /// The data folder belongs to another cluster.
-    #[error("the data folder belongs to cluster {found}, not to {expected}: name the right folder or cluster")]
+    #[error(
+        "the data directory belongs to cluster {found}, not to {expected}: correct the directory or the cluster id"
+    )]
     OtherCluster {
         /// The cluster in the configuration.
         expected: Name,
@@ -24,7 +26,7 @@ pub enum StartError {
         found: Name,
     },
     /// The data folder belongs to another member.
-    #[error("the data folder belongs to member {found}, not to {expected}: name the right folder or member")]
+    #[error("the data directory belongs to member {found}, not to {expected}: correct the directory or the member id")]
     OtherMember {
         /// The member in the configuration.
         expected: MemberId,
@@ -33,8 +35,8 @@ pub enum StartError {
     },
     /// The data folder has a log or a vote but no identity, or one that cannot be read.
     #[error(
-        "the data folder has lost its identity: nothing in it will be used. Remove this member from the cluster, wipe \
-         the folder, and join again under a new member id"
+        "the data directory has lost its identity and will not be used. Remove this member from the cluster, wipe the \
+         directory, and join again under a new member id"
     )]
     IdentityLost,
     /// The address for peers cannot be listened at.
@@ -57,13 +59,13 @@ pub enum StartError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotLeading {
     /// Another member leads, or nobody that this one knows of.
-    #[error("this member does not lead{}", leader_hint(.leader.as_ref()))]
+    #[error("this member is not the leader{}", leader_hint(.leader.as_ref()))]
     NotLeader {
         /// Who seems to lead.
         leader: Option<MemberId>,
     },
     /// No quorum answered in time.
-    #[error("no quorum of the members answered in time: check that a majority runs and is reachable")]
+    #[error("no quorum responded in time: check that a majority is running and reachable")]
     NoQuorum,
     /// The replica has stopped.
     #[error("the replica has stopped")]
@@ -74,7 +76,7 @@ pub enum NotLeading {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Nothing was appended: this member does not lead in that epoch.
-    #[error("this member does not lead in that epoch{}; nothing was appended", leader_hint(.leader.as_ref()))]
+    #[error("this member is not the leader in that epoch{}; nothing was appended", leader_hint(.leader.as_ref()))]
     NotLeading {
         /// Who seems to lead.
         leader: Option<MemberId>,
@@ -91,7 +93,7 @@ pub enum ProposeError {
     #[error("the replica has stopped; nothing was appended")]
     Stopped,
     /// Leadership was lost while the entry was under way: it may be committed, now or later, or never.
-    #[error("leadership was lost while the entry was under way: it may still take effect, or never will")]
+    #[error("leadership was lost while the entry was in flight: it may or may not take effect")]
     OutcomeUnknown,
 }
 
@@ -99,13 +101,13 @@ pub enum ProposeError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransferError {
     /// Only the leader can hand over.
-    #[error("this member does not lead{}", leader_hint(.leader.as_ref()))]
+    #[error("this member is not the leader{}", leader_hint(.leader.as_ref()))]
     NotLeader {
         /// Who seems to lead.
         leader: Option<MemberId>,
     },
     /// There is no other voter, or not the one that was named.
-    #[error("there is no such voter to hand over to")]
+    #[error("there is no such voter to transfer leadership to")]
     NoSuchVoter,
     /// The other voter did not take over in time; this member may lead again.
     #[error("member {0} did not take over in time")]
@@ -119,18 +121,22 @@ pub enum TransferError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// Only the leader can.
-    #[error("this member does not lead{}", leader_hint(.leader.as_ref()))]
+    #[error("this member is not the leader{}", leader_hint(.leader.as_ref()))]
     NotLeader {
         /// Who seems to lead.
         leader: Option<MemberId>,
     },
     /// Another change has not come to its end.
     #[error(
-        "another change of the membership is under way: wait until it is done, look at the cluster, then try again"
+        "another membership change is in progress: wait for it to finish, check the cluster status, then try again"
     )]
     UnderWay,
     /// A member with that id is somewhere else.
-    #[error("member {id} is there already, at {} (http) and {} (raft): name those addresses, or another id", .member.http, .member.raft)]
+    #[error(
+        "member {id} already exists, at {} (http) and {} (raft): use those addresses, or another id",
+        .member.http,
+        .member.raft
+    )]
     IdTaken {
         /// The id.
         id: MemberId,
@@ -138,10 +144,12 @@ pub enum ChangeError {
         member: Member,
     },
     /// A member with that id was removed.
-    #[error("member {0} was removed, and its id is never used again: give the queen an empty data folder and a new id")]
+    #[error(
+        "member {0} was removed, and its id is never used again: give the queen an empty data directory and a new id"
+    )]
     WasRemoved(MemberId),
     /// Another member has that address.
-    #[error("{address} is an address of member {id}: each member needs its own, and two of them")]
+    #[error("{address} is an address of member {id}: each member needs two distinct addresses of its own")]
     AddressTaken {
         /// The address.
         address: String,
@@ -149,15 +157,15 @@ pub enum ChangeError {
         id: MemberId,
     },
     /// There are enough.
-    #[error("there are {0} members already, which is the most that a cluster has: remove one first")]
+    #[error("the cluster already has the maximum of {0} members: remove one first")]
     TooMany(usize),
     /// There never was such a member.
-    #[error("there is no member {0}: `antfarm cluster status` lists those that are there")]
+    #[error("there is no member {0}: `antfarm cluster status` lists the members")]
     Unknown(MemberId),
     /// A learner does not have what was committed.
     #[error(
-        "member {id} has yet to catch up, it is {behind} entries behind what was committed, and would hold up the others as \
-         a voter: look at `antfarm cluster status` and try again when it has them; if it stays behind, look at its log"
+        "member {id} has yet to catch up: it is {behind} entries behind the commit index and would delay commits as a \
+         voter; try again when `antfarm cluster status` shows it has caught up, or check its log if it stays behind"
     )]
     NotCaughtUp {
         /// The learner.
@@ -166,12 +174,12 @@ pub enum ChangeError {
         behind: u64,
     },
     /// A learner does not answer.
-    #[error("member {0} does not answer at its raft address: start it, or look why it cannot be reached")]
+    #[error("member {0} does not respond at its raft address: start it, or check the network")]
     NotReachable(MemberId),
     /// The change would leave a cluster that can commit nothing.
     #[error(
-        "of the {voters} voters after this change no majority would answer (silent: {}), so the cluster would stand still: \
-         bring them back, or add and promote others first",
+        "no majority of the {voters} voters after this change is reachable (unreachable: {}), so the cluster would be \
+         unavailable: bring them back, or add and promote others first",
         list(.silent)
     )]
     NoQuorumLeft {
@@ -184,10 +192,10 @@ pub enum ChangeError {
     #[error("member {0} is the only voter: add and promote another one first")]
     LastVoter(MemberId),
     /// The leader is to be removed, and could not hand over.
-    #[error("this member leads, and member {0} did not take over in time: try again")]
+    #[error("this member is the leader, and member {0} did not take over in time: try again")]
     NotHandedOver(MemberId),
     /// It was not committed in time, or leadership was lost meanwhile: it may be in force, now or later, or never.
-    #[error("the change was not committed in time: it may still come into force, or never will; a retry is safe")]
+    #[error("the change was not committed in time: it may or may not take effect; a retry is safe")]
     OutcomeUnknown,
     /// The replica has stopped.
     #[error("the replica has stopped")]
@@ -198,10 +206,10 @@ pub enum ChangeError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
     /// Storage failed, or a stored or replicated value cannot be read.
-    #[error("the replica has stopped, since its storage failed: {0}")]
+    #[error("the replica has stopped because its storage failed: {0}")]
     Storage(String),
     /// A bug.
-    #[error("the replica has stopped, since a part of it panicked: this is a bug")]
+    #[error("the replica has stopped because one of its tasks panicked: this is a bug")]
     Panicked,
     /// The cluster refuses this member.
     #[error("member {member} refuses this one: {reason}")]
@@ -221,8 +229,8 @@ pub enum Failure {
     },
     /// This member was removed from the cluster.
     #[error(
-        "this queen was removed from the cluster, and its member id is never used again: leave it stopped, or give it an \
-         empty data folder and a new id and add it (`antfarm cluster add`)"
+        "this queen was removed from the cluster, and its member id is never used again: leave it stopped, or give it \
+         an empty data directory and a new id and add it (`antfarm cluster add`)"
     )]
     Removed,
 }
@@ -233,5 +241,5 @@ fn list(members: &[MemberId]) -> String {
 }
 
 fn leader_hint(leader: Option<&MemberId>) -> String {
-    leader.map_or_else(String::new, |leader| format!("; member {leader} seems to"))
+    leader.map_or_else(String::new, |leader| format!("; the leader may be member {leader}"))
 }

@@ -74,9 +74,9 @@ pub(crate) enum DiskRefused {
     Changed(MemberId),
     #[error("member {0} was removed from the cluster, and its id is never used again")]
     Removed(MemberId),
-    #[error("what is known of the disk of member {0} cannot be read")]
+    #[error("cannot read the recorded disk identity of member {0}")]
     Unreadable(MemberId),
-    #[error("more than {MEMBERS_REMEMBERED} members have introduced themselves")]
+    #[error("more than {MEMBERS_REMEMBERED} members have connected")]
     TooMany,
     #[error(transparent)]
     Storage(#[from] StorageError),

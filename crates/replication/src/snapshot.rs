@@ -133,7 +133,7 @@ impl Records {
     }
 
     fn cut(&self) -> io::Error {
-        let text = format!("the snapshot is cut inside a record, after {} bytes", self.bytes);
+        let text = format!("the snapshot is truncated inside a record, after {} bytes", self.bytes);
         io::Error::new(io::ErrorKind::InvalidData, text)
     }
 }

@@ -143,7 +143,12 @@ impl StateMachine {
         let took = self.env.monotonic().saturating_sub(began);
         self.stalls.add(took);
         if took > LONG {
-            tracing::info!(ms = took.as_millis(), by, index = self.last.map(|last| last.index), "entries were held up");
+            tracing::info!(
+                ms = took.as_millis(),
+                by,
+                index = self.last.map(|last| last.index),
+                "applying entries was delayed"
+            );
         }
     }
 

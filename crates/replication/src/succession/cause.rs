@@ -37,10 +37,14 @@ impl fmt::Display for ElectionCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Proof { former } => {
-                write!(f, "member {former} is gone: its connections broke, nobody is at its address, a quorum says so")
+                write!(
+                    f,
+                    "member {former} is down: its connections broke, nothing listens at its address, and a quorum \
+                     agrees"
+                )
             }
-            Self::HandOver => f.write_str("the former leader handed over"),
-            Self::Silence => f.write_str("no leader was heard for an election time-out"),
+            Self::HandOver => f.write_str("the former leader transferred leadership"),
+            Self::Silence => f.write_str("no leader heartbeat within the election timeout"),
         }
     }
 }

@@ -174,7 +174,7 @@ impl Succession {
                 // Something else on the way refuses, while the leader and this member talk to each other.
                 Finding::Refused if self.context.links.standing(leader).is_open => return self.inquest.withdraw(),
                 found @ (Finding::Refused | Finding::NewLife) => {
-                    tracing::info!(%leader, term = view.vote.leader_id.term, ?found, "the leader is gone, as this member sees it");
+                    tracing::info!(%leader, term = view.vote.leader_id.term, ?found, "the leader appears to be down");
                     return self.inquest.find(view.vote);
                 }
                 Finding::Alive => return self.inquest.withdraw(),
@@ -203,13 +203,13 @@ impl Succession {
             term = view.vote.leader_id.term,
             former,
             stating,
-            "campaigning: a quorum states that the leader is gone"
+            "campaigning: a quorum reports that the leader is down"
         );
         self.campaigns.on_proof(&view.vote);
         let request = TransferLeaderRequest::new(view.vote, self.member, view.last);
         match take_over(&self.context, &self.raft, request).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::info!(%error, "this member does not campaign after all"),
+            Ok(Err(error)) => tracing::info!(%error, "campaign abandoned"),
             Err(error) => tracing::debug!(%error, "consensus has stopped"),
         }
     }

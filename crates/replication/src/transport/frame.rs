@@ -72,7 +72,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         self.buffer.advance(HEADER_BYTES);
         let body = self.buffer.split_to(length).freeze();
         if crc32c::crc32c(&body) != crc {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a frame of a peer has a wrong checksum"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "a frame from a peer has a wrong checksum"));
         }
         Ok(Some(body))
     }

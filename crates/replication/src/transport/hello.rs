@@ -80,13 +80,13 @@ pub(super) enum WelcomeV1 {
 pub(crate) enum Refusal {
     #[error("it belongs to cluster {theirs}, this one to {ours}")]
     OtherCluster { ours: Name, theirs: Name },
-    #[error("at this address is member {ours}, not member {asked}")]
+    #[error("this address belongs to member {ours}, not member {asked}")]
     OtherMember { ours: MemberId, asked: MemberId },
     #[error("member {0} came back with another disk; remove it and add it under a new member id")]
     OtherDisk(MemberId),
-    #[error("it speaks protocol version {theirs}, this one {ours}")]
+    #[error("it uses protocol version {theirs}, this one {ours}")]
     OtherProtocol { ours: u16, theirs: u16 },
-    #[error("it cannot note a disk now")]
+    #[error("it cannot record a disk identity now")]
     Busy,
     #[error("member {0} was removed from the cluster, and its id is never used again")]
     Removed(MemberId),
@@ -110,9 +110,9 @@ impl Refusal {
 pub(super) enum HandshakeError {
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("the other end refuses this one: {0}")]
+    #[error("the peer refused the connection: {0}")]
     RefusedByPeer(Refusal),
-    #[error("this end refuses the other: {0}")]
+    #[error("refused the peer's connection: {0}")]
     Refused(Refusal),
 }
 

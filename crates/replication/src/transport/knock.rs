@@ -30,7 +30,7 @@ pub(crate) async fn knock(context: &Context, address: &str) -> Door {
         Ok(Ok(())) => Door::Open,
         Ok(Err(HandshakeError::RefusedByPeer(refusal))) if refusal.is_final() => Door::Shut(refusal),
         Ok(Err(error)) => Door::Nobody(error.to_string()),
-        Err(_) => Door::Nobody("nobody answers".to_owned()),
+        Err(_) => Door::Nobody("no response".to_owned()),
     }
 }
 

@@ -159,7 +159,7 @@ impl LaneTask {
         let error = match timeout(within, self.attempt()).await {
             Ok(Ok(connection)) => {
                 if self.wait.failures > 0 {
-                    tracing::info!(member = %self.member, address = %self.address, "connected to a peer again");
+                    tracing::info!(member = %self.member, address = %self.address, "reconnected to a peer");
                 }
                 self.wait = Backoff::default();
                 return Ok(connection);

@@ -134,8 +134,7 @@ impl RaftNetworkV2<Types> for Network {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         if self.gate.is_shut(self.target) {
-            let silent =
-                Unreachable::from_string("the quorum is lost, or the disk stands still: this leader is silent");
+            let silent = Unreachable::from_string("quorum lost or disk stalled: this leader has stopped sending");
             return Err(RPCError::Unreachable(silent));
         }
         let last = rpc.entries.last().map(|entry| entry.log_id);
@@ -212,7 +211,7 @@ impl RaftNetworkV2<Types> for Network {
 
 /// The peer answered something else: its program is not this one.
 fn unexpected() -> RPCError<Types> {
-    RPCError::Unreachable(Unreachable::from_string("the peer answered something else than it was asked"))
+    RPCError::Unreachable(Unreachable::from_string("the peer's response does not match the request"))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is given to map_err")]

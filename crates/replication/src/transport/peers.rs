@@ -51,9 +51,9 @@ pub(crate) enum CallError {
     Unreachable { member: MemberId, address: String, reason: String },
     #[error("the connection to the peer broke")]
     Broken,
-    #[error("the peer did not answer in time")]
+    #[error("the peer did not respond in time")]
     Timeout,
-    #[error("the peer could not do what it was asked")]
+    #[error("the peer failed to handle the request")]
     Failed,
 }
 

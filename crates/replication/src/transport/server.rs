@@ -87,7 +87,7 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
         let Ok(permit) = unknown.clone().acquire_owned().await else { return };
         match listener.accept().await {
             Err(error) => {
-                tracing::warn!(%error, "a connection of a peer could not be taken");
+                tracing::warn!(%error, "cannot accept a connection from a peer");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
             Ok((stream, from)) => {
@@ -159,7 +159,7 @@ impl Handler {
             let request = match codec::decode(Kind::Request, &frame) {
                 Ok(request) => request,
                 Err(error) => {
-                    tracing::warn!(%member, %error, "a request of a peer cannot be read");
+                    tracing::warn!(%member, %error, "cannot decode a request from a peer");
                     return End::Ours;
                 }
             };
@@ -177,7 +177,7 @@ impl Handler {
                 }
             };
             let response = answer.unwrap_or_else(|error| {
-                tracing::warn!(%member, %error, "a request of a peer failed");
+                tracing::warn!(%member, %error, "a request from a peer failed");
                 Response::Failed
             });
             if let Err(end) = reply(&mut connection.writer, &response).await {

@@ -29,7 +29,7 @@ fn only_one_of_two_foragers_with_one_name_gets_work_and_the_other_takes_its_plac
     reaches(&ledger, 1);
     rival.start();
     wait_until("the rival to be told why it waits", SOON, || {
-        ensure!(rival.log().contains("wait until its lease is over"), "it was told nothing");
+        ensure!(rival.log().contains("wait until its lease expires"), "it was told nothing");
         Ok(())
     });
     reaches(&ledger, NODES);
@@ -51,7 +51,7 @@ fn only_one_of_two_foragers_with_one_name_gets_work_and_the_other_takes_its_plac
     let rivals = incarnation().expect("it is registered");
     first.start();
     wait_until("the first to be told why it waits", SOON, || {
-        ensure!(first.log().contains("wait until its lease is over"), "it was told nothing");
+        ensure!(first.log().contains("wait until its lease expires"), "it was told nothing");
         Ok(())
     });
     cluster.wait_for_success("g", GRAPH_WITHIN);

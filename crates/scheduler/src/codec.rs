@@ -34,7 +34,7 @@ enum Kind {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The header says that this is something else.
-    #[error("these bytes are of kind {found}, not of kind {expected}: they were stored or sent by something else")]
+    #[error("the data is of kind {found}, not of kind {expected}: it was stored or sent by something else")]
     WrongKind {
         /// The kind that was asked for.
         expected: u8,
@@ -52,7 +52,7 @@ pub enum CodecError {
         known: u16,
     },
     /// They do not decode.
-    #[error("these bytes do not decode as kind {kind}, version {version}: they are damaged or cut")]
+    #[error("cannot decode the data as kind {kind}, version {version}: it is damaged or truncated")]
     Malformed {
         /// The kind.
         kind: u8,

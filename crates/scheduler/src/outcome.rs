@@ -57,10 +57,10 @@ pub enum Refusal {
         written: Epoch,
     },
     /// The bytes of the graph are no graph.
-    #[error("the submitted bytes are no graph: {0}")]
+    #[error("the submitted bytes are not a graph: {0}")]
     BadGraph(crate::codec::CodecError),
     /// The bytes are a graph that this program would not have made.
-    #[error("the submitted bytes are no sound graph: {0}")]
+    #[error("the submitted graph is not valid: {0}")]
     UnsoundGraph(antfarm_model::Unsound),
     /// A result is larger than any may be.
     #[error("a result may have at most {} bytes", crate::Command::MAX_RESULT_BYTES)]
@@ -73,11 +73,11 @@ pub enum Refusal {
     TooManyUploads,
     /// Another graph has that id.
     #[error(
-        "another graph with the id {0} exists, and a graph is never changed: choose another id (`antfarm submit --id`)"
+        "another graph with the id {0} exists, and graphs are immutable: choose another id (`antfarm submit --id`)"
     )]
     GraphConflict(Name),
     /// A removed graph had that id not long ago.
-    #[error("the id {0} belonged to a graph that was removed not long ago: choose another id (`antfarm submit --id`)")]
+    #[error("the id {0} belonged to a graph that was removed recently: choose another id (`antfarm submit --id`)")]
     IdTaken(Name),
     /// Nodes name tools that have no manifest.
     #[error("{} without a manifest: declare each with `antfarm tool apply`, then submit again", tools(.0))]
@@ -89,15 +89,13 @@ pub enum Refusal {
     #[error("the graph has ended")]
     GraphEnded,
     /// The graph has not ended.
-    #[error("the graph has not ended: cancel it first, and wait until nothing of it runs")]
+    #[error("the graph has not ended: cancel it first, and wait until its attempts have stopped")]
     GraphActive,
     /// There is no such tool.
     #[error("there is no tool {0}")]
     UnknownTool(Name),
     /// Graphs that have not been removed use the tool.
-    #[error(
-        "graphs use the tool {0}, if only as a record of what ran: delete them first, or wait until they are removed"
-    )]
+    #[error("running or finished graphs use the tool {0}: delete them first, or wait until they are removed")]
     ToolInUse(Name),
     /// There is no such forager.
     #[error("there is no such forager")]
@@ -107,8 +105,9 @@ pub enum Refusal {
     StaleIncarnation,
     /// Another process holds the name, and its lease is not over.
     #[error(
-        "the name {0} belongs to another process, which is heard or whose lease is not over: give this one another name, \
-         start it with the data folder of that one, or stop that one and wait until its lease is over"
+        "the name {0} belongs to another process, which is sending heartbeats or still holds a lease: give this one \
+         another name, start it with that process's data directory, or stop that process and wait until its lease \
+         expires"
     )]
     NameHeld(Name),
     /// The attempt is not open at this forager: it was closed before, or never opened.
@@ -118,7 +117,7 @@ pub enum Refusal {
     #[error("the instance is not ready")]
     NotReady,
     /// The forager takes no work now.
-    #[error("the forager takes no work now")]
+    #[error("the forager is not accepting work")]
     ForagerUnavailable,
     /// The forager has no free slot.
     #[error("the forager has no free slot")]
@@ -136,15 +135,13 @@ pub enum Refusal {
     #[error("the instance needs no decision")]
     NothingToDecide,
     /// The decision names another attempt than the one whose fate is unknown.
-    #[error("the decision names another attempt than the one whose fate is unknown: look at the node again")]
+    #[error("the decision does not name the attempt whose outcome is unknown: check the node again")]
     WrongFence,
     /// The former attempt may still run.
-    #[error(
-        "the end of the former attempt is not proven: make sure that it has ended, then decide with --assume-ended"
-    )]
+    #[error("the previous attempt may still be running: make sure that it has ended, then decide with --assume-ended")]
     EndNotProven,
     /// Somebody has decided about that attempt before.
-    #[error("{by} decided {} about this attempt at {at}: nothing was changed; look at the node again", .verdict.as_str())]
+    #[error("{by} decided {} about this attempt at {at}: nothing was changed; check the node again", .verdict.as_str())]
     AlreadyDecided {
         /// Who.
         by: Arc<str>,
@@ -154,10 +151,10 @@ pub enum Refusal {
         at: WallTime,
     },
     /// The forager would not run this node not long ago.
-    #[error("the forager would not run this node not long ago: it is asked again after a back-off")]
+    #[error("the forager recently rejected this node: it can be assigned again after a backoff")]
     BacksOff,
     /// The tool is quarantined at the forager.
-    #[error("the forager gets nothing of this tool for a while, because it failed too much of it in a row")]
+    #[error("the forager is quarantined for this tool after too many consecutive failures")]
     ToolQuarantined,
     /// The command belongs to a higher feature level than the cluster's.
     #[error(

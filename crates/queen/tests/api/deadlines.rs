@@ -38,7 +38,10 @@ async fn ten_thousand_nodes_expire_once_each_by_the_clock_of_the_cluster() {
     let explained = client.explain("g", &first.nodes[0].id).await.expect("it is there");
     assert_eq!((explained.reason.as_str(), explained.deadline), ("expired", None));
     let skipped = client.explain("g", "after").await.expect("it is there");
-    assert_eq!((skipped.reason.as_str(), skipped.explanation.as_str()), ("skipped", "n7 expired, and this needs it"));
+    assert_eq!(
+        (skipped.reason.as_str(), skipped.explanation.as_str()),
+        ("skipped", "n7 expired, and this node depends on it")
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -32,7 +32,7 @@ async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent()
     for former in [None, Some(Incarnation(0))] {
         second.say(Hello { former, ..hello("f") }).await;
         let refused = second.refused().await;
-        assert!(refused.retry && refused.reason.contains("wait until its lease is over"), "{}", refused.reason);
+        assert!(refused.retry && refused.reason.contains("wait until its lease expires"), "{}", refused.reason);
     }
     let (ack, _) = first.beat().await;
     assert_eq!(ack.incarnation, Some(incarnation));

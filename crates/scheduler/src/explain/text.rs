@@ -24,16 +24,16 @@ impl fmt::Display for Reason {
             }
             Self::NotBefore(moment) => write!(f, "it must not start before {moment}"),
             Self::HeldBack { left, failures, tries } => {
-                write!(f, "it failed {failures} of {tries} times, and is tried again in {}", Rough(*left))
+                write!(f, "it failed {failures} of {tries} times, and will be retried in {}", Rough(*left))
             }
             Self::Paused => f.write_str("its graph is paused"),
-            Self::DeadlinePassed => f.write_str("its deadline has passed, which is about to be noted"),
+            Self::DeadlinePassed => f.write_str("its deadline has passed, and it is about to expire"),
             Self::NoForagerWithTool { tool, lost } => no_forager_with(f, tool, lost),
             Self::PinNotMet { forager, obstacle } => {
                 write!(f, "it is pinned to the forager {forager}, which {obstacle}")
             }
             Self::NoForagerAvailable { tool, obstacles, count } => {
-                write!(f, "none of {} with the tool {tool} takes it: ", Many(*count, "forager"))?;
+                write!(f, "none of {} with the tool {tool} can take it: ", Many(*count, "forager"))?;
                 list(f, obstacles)?;
                 more(f, obstacles.len(), *count)
             }
@@ -42,30 +42,31 @@ impl fmt::Display for Reason {
                 let (before, full) = (Many(*before, "instance"), Many(*full, "forager"));
                 write!(
                     f,
-                    "{before} of class {class} come before it, and all slots of {full} that would take it are taken"
+                    "it is queued behind {before} of class {class}, and all slots of {full} that could run it are in \
+                     use"
                 )
             }
             Self::AboutToBeAssigned => f.write_str("it is about to be assigned"),
             Self::Assigned { forager, fence, ago } => {
-                write!(f, "the forager {forager} was told {} ago to run it (fence {fence})", Rough(*ago))?;
-                f.write_str(", and has not said that it does")
+                write!(f, "it was assigned to the forager {forager} {} ago (fence {fence})", Rough(*ago))?;
+                f.write_str(", which has not acknowledged it")
             }
             Self::Runs { forager, fence, ran_for, .. } => {
-                write!(f, "the forager {forager} has run it for {} (fence {fence})", Rough(*ran_for))
+                write!(f, "it has been running on the forager {forager} for {} (fence {fence})", Rough(*ran_for))
             }
             Self::BeingCancelled { forager, fence, why } => {
-                write!(f, "the forager {forager} was told to end it (fence {fence}), because {}", cancelled(*why))
+                write!(f, "it is being cancelled on the forager {forager} (fence {fence}), because {}", cancelled(*why))
             }
             Self::DisconnectGrace { forager, grace, .. } => {
                 write!(f, "its forager {forager} is unreachable, and its tool has a disconnect_grace of {grace}")
             }
-            Self::ForagerSilent { forager, .. } => write!(f, "its forager {forager} is not heard"),
+            Self::ForagerSilent { forager, .. } => write!(f, "its forager {forager} has missed heartbeats"),
             Self::NeedsDecision { why, fence, forager, .. } => {
-                let at = forager.as_ref().map(|forager| format!(" at the forager {forager}")).unwrap_or_default();
-                write!(f, "nobody knows whether attempt {fence}{at} took effect: {why}")
+                let at = forager.as_ref().map(|forager| format!(" on the forager {forager}")).unwrap_or_default();
+                write!(f, "it is unknown whether attempt {fence}{at} took effect: {why}")
             }
             Self::Succeeded { decided_by: Some(by), .. } => write!(f, "{by} decided that it succeeded"),
-            Self::Succeeded { forager: Some(forager), .. } => write!(f, "the forager {forager} brought its result"),
+            Self::Succeeded { forager: Some(forager), .. } => write!(f, "the forager {forager} returned its result"),
             Self::Succeeded { forager: None, .. } => f.write_str("it has a result"),
             Self::Failed { why, attempts } => write!(f, "after {}: {why}", Many(*attempts as usize, "attempt")),
             Self::Expired { deadline, attempts } => {
@@ -81,12 +82,12 @@ impl fmt::Display for Reason {
 fn no_forager_with(f: &mut fmt::Formatter<'_>, tool: &Name, lost: &[Name]) -> fmt::Result {
     write!(f, "no forager has the tool {tool}")?;
     let names = lost.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
-    if lost.is_empty() { Ok(()) } else { write!(f, " any more: lost are {names}") }
+    if lost.is_empty() { Ok(()) } else { write!(f, " any more (lost: {names})") }
 }
 
 fn no_free_slot(f: &mut fmt::Formatter<'_>, tool: &Name, full: usize, others: &[(Name, Obstacle)]) -> fmt::Result {
     let full = Many(full, "forager");
-    write!(f, "it is the next of its class, and all slots of {full} with the tool {tool} are taken")?;
+    write!(f, "it is next in its class, and all slots of {full} with the tool {tool} are in use")?;
     if others.is_empty() { Ok(()) } else { f.write_str("; ").and_then(|()| list(f, others)) }
 }
 
@@ -98,8 +99,8 @@ impl Explanation {
             Reason::WaitsFor { .. } => "it is ready when they have succeeded".into(),
             Reason::NotBefore(_) => "it is ready at that time".into(),
             Reason::HeldBack { .. } | Reason::AboutToBeAssigned => "nothing needs to be done".into(),
-            Reason::Paused => format!("`antfarm graph resume {graph}` lets it go on"),
-            Reason::DeadlinePassed => "it expires within a moment".into(),
+            Reason::Paused => format!("`antfarm graph resume {graph}` resumes it"),
+            Reason::DeadlinePassed => "it expires shortly".into(),
             Reason::NoForagerWithTool { tool, .. } => {
                 format!("add {tool} to the tools of a forager and restart it, or start a forager that has it")
             }
@@ -107,13 +108,13 @@ impl Explanation {
             Reason::NoForagerAvailable { obstacles, .. } => {
                 obstacles.first().map(|(forager, obstacle)| obstacle.way_out(forager))?
             }
-            Reason::NoFreeSlot { .. } => "a slot that becomes free, or a further forager with the tool".into(),
-            Reason::InQueue { .. } => "slots that become free, further foragers, or an earlier deadline".into(),
+            Reason::NoFreeSlot { .. } => "a free slot, or another forager with the tool".into(),
+            Reason::InQueue { .. } => "free slots, more foragers, or an earlier deadline".into(),
             Reason::Assigned { .. } => {
-                "the forager starts it or rejects it; what is not acknowledged is sent again, the same attempt".into()
+                "the forager starts it or rejects it; an unacknowledged assignment is resent as the same attempt".into()
             }
-            Reason::Runs { left, .. } => format!("it ends, or is cancelled by its time-out in {}", Rough(*left)),
-            Reason::BeingCancelled { .. } => "the forager reports that nothing of it runs any more, or is lost".into(),
+            Reason::Runs { left, .. } => format!("it finishes, or times out in {}", Rough(*left)),
+            Reason::BeingCancelled { .. } => "the forager confirms that it has stopped, or is lost".into(),
             Reason::DisconnectGrace { left, .. } => {
                 format!("it continues if the forager returns; otherwise it is reissued in {}", Rough(*left))
             }
@@ -136,15 +137,16 @@ fn silent(effects: EffectClass, lease_left: Span) -> String {
     match effects {
         EffectClass::Pure | EffectClass::Idempotent => {
             format!(
-                "it is given to another forager beside it, or goes on there when that one is back; its lease is over in {lease}"
+                "it is also assigned to another forager, or continues if its forager returns; the lease expires in \
+                 {lease}"
             )
         }
         EffectClass::Guarded => {
-            format!("it goes on when that one is back; otherwise it is tried again when the lease is over, in {lease}")
+            format!("it continues if the forager returns; otherwise it is retried when the lease expires, in {lease}")
         }
         EffectClass::Irrevocable => {
             format!(
-                "it goes on when that one is back; otherwise somebody must decide when the lease is over, in {lease}"
+                "it continues if the forager returns; otherwise it needs a decision when the lease expires, in {lease}"
             )
         }
     }
@@ -154,15 +156,15 @@ const fn cancelled(why: CancelReason) -> &'static str {
     match why {
         CancelReason::GraphStopped => "its graph was cancelled or failed",
         CancelReason::Deadline => "its deadline passed",
-        CancelReason::Timeout => "it ran longer than its time-out",
-        CancelReason::Superseded => "another attempt has ended it",
+        CancelReason::Timeout => "it exceeded its timeout",
+        CancelReason::Superseded => "another attempt finished first",
     }
 }
 
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::GraphCancelled => f.write_str("somebody cancelled its graph"),
+            Self::GraphCancelled => f.write_str("its graph was cancelled"),
             Self::Node { name, state, ended_graph } => {
                 let what = match state {
                     InstanceState::Failed => "failed",
@@ -176,10 +178,10 @@ impl fmt::Display for Cause {
                     | InstanceState::Skipped
                     | InstanceState::NeedsDecision => "ended without a result",
                 };
-                let rest = if *ended_graph { ", which ended the graph" } else { ", and this needs it" };
+                let rest = if *ended_graph { ", which ended the graph" } else { ", and this node depends on it" };
                 write!(f, "{name} {what}{rest}")
             }
-            Self::Unknown => f.write_str("a node that it needs has no result"),
+            Self::Unknown => f.write_str("a dependency has no result"),
         }
     }
 }
@@ -187,23 +189,23 @@ impl fmt::Display for Cause {
 impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unknown => f.write_str("has never registered, or is long forgotten"),
+            Self::Unknown => f.write_str("has never registered, or was removed"),
             Self::LacksTool => f.write_str("does not have the tool"),
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
             Self::Outdated => f.write_str("is too old for tools with a disconnect_grace"),
-            Self::Suspect => f.write_str("is not heard"),
+            Self::Suspect => f.write_str("has missed heartbeats"),
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),
             Self::Quarantined { left, reason } => {
-                write!(f, "is quarantined for {}, because it rejected too much in a row", Rough(*left))?;
+                write!(f, "is quarantined for {} after too many consecutive rejections", Rough(*left))?;
                 reason.map_or(Ok(()), |reason| write!(f, " (last: {})", reason.as_str()))
             }
             Self::ToolQuarantined { left } => {
-                write!(f, "gets nothing of this tool for {}, because too much of it failed there at once", Rough(*left))
+                write!(f, "is quarantined for this tool for {} after too many immediate failures", Rough(*left))
             }
-            Self::BacksOff { left } => write!(f, "would not run it, and is asked again in {}", Rough(*left)),
-            Self::HasAttempt => f.write_str("has an attempt at it already"),
+            Self::BacksOff { left } => write!(f, "rejected it, and can be assigned it again in {}", Rough(*left)),
+            Self::HasAttempt => f.write_str("already has an attempt of it"),
             Self::Full => f.write_str("has no free slot"),
         }
     }
@@ -213,19 +215,19 @@ impl Obstacle {
     /// What would remove it.
     fn way_out(self, forager: &Name) -> String {
         match self {
-            Self::Unknown => format!("start a forager that is called {forager}"),
+            Self::Unknown => format!("start a forager named {forager}"),
             Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),
             Self::Stopped => format!("start {forager}"),
             Self::Outdated => format!("stop {forager} and start it with the current version"),
             Self::Lost | Self::Suspect | Self::NotConnected => {
-                format!("start {forager}, or mend its way to the queens")
+                format!("start {forager}, or repair its connection to the queens")
             }
             Self::Draining => format!("`antfarm forager undrain {forager}`, or start it again"),
             Self::Quarantined { .. } | Self::ToolQuarantined { .. } => {
-                format!("it ends by itself; `antfarm forager undrain {forager}` ends it at once")
+                format!("the quarantine expires by itself; `antfarm forager undrain {forager}` ends it at once")
             }
             Self::BacksOff { .. } | Self::HasAttempt => "nothing needs to be done".into(),
-            Self::Full => "a slot there that becomes free".into(),
+            Self::Full => "a free slot on that forager".into(),
         }
     }
 }

@@ -22,9 +22,9 @@ fn somebody_must_decide_and_is_told_what_to_type() {
     farm.decide(attempt, Verdict::Succeed { result: "1".into() }).expect("it is undecided");
     told += &farm.explain("g", "a");
     expect![[r#"
-        needs_decision: nobody knows whether attempt 7 at the forager one took effect: its forager's process or lease ended while it ran
+        needs_decision: it is unknown whether attempt 7 on the forager one took effect: its forager's process or lease ended while it ran
           → `antfarm node decide g/a retry|succeed|fail --fence 7 --why TEXT`
-        needs_decision: nobody knows whether attempt 10 at the forager one took effect: its forager was lost while it may have run
+        needs_decision: it is unknown whether attempt 10 on the forager one took effect: its forager was lost while it may have run
           → `antfarm node decide g/n[0] retry|succeed|fail --fence 10 --why TEXT` (retry also needs --assume-ended)
         succeeded: ada decided that it succeeded
     "#]].assert_eq(&told);
@@ -42,7 +42,7 @@ fn it_succeeded_or_failed() {
     let attempt = farm.open(one)[0];
     farm.fail(one, attempt).expect("open");
     expect![[r#"
-        succeeded: the forager one brought its result
+        succeeded: the forager one returned its result
         failed: after 1 attempt: exit code 1
           → nothing: submit the graph again under another id
     "#]]
@@ -78,9 +78,9 @@ fn a_node_that_expired_keeps_those_from_running_that_need_it() {
     expect![[r#"
         expired: its deadline 2030-01-01T00:00:00Z passed before it could start
           → nothing: submit the graph again under another id
-        skipped: n[1] expired, and this needs it
+        skipped: n[1] expired, and this node depends on it
           → nothing: submit the graph again under another id
-        skipped: n[1] expired, and this needs it
+        skipped: n[1] expired, and this node depends on it
           → nothing: submit the graph again under another id
     "#]]
     .assert_eq(&(farm.explain("g", "n") + &farm.explain("g", "b") + &farm.explain("g", "c")));
@@ -94,9 +94,9 @@ fn somebody_cancelled_its_graph() {
     let graph = farm.id("g", "a").graph;
     farm.one(Command::CancelGraph { graph }).expect("it runs");
     expect![[r#"
-        cancelled: somebody cancelled its graph
+        cancelled: its graph was cancelled
           → nothing: submit the graph again under another id
-        cancelled: somebody cancelled its graph
+        cancelled: its graph was cancelled
           → nothing: submit the graph again under another id
     "#]]
     .assert_eq(&(farm.explain("g", "a") + &farm.explain("g", "b")));

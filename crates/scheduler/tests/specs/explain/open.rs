@@ -22,12 +22,12 @@ fn it_was_told_it_runs_it_and_it_is_told_to_end() {
     farm.hear_all();
     told += &farm.explain("g", "a");
     expect![[r#"
-        assigned: the forager one was told 1500 ms ago to run it (fence 7), and has not said that it does
-          → the forager starts it or rejects it; what is not acknowledged is sent again, the same attempt
-        runs: the forager one has run it for 90 s (fence 7)
-          → it ends, or is cancelled by its time-out in 4 min
-        being_cancelled: the forager one was told to end it (fence 7), because it ran longer than its time-out
-          → the forager reports that nothing of it runs any more, or is lost
+        assigned: it was assigned to the forager one 1500 ms ago (fence 7), which has not acknowledged it
+          → the forager starts it or rejects it; an unacknowledged assignment is resent as the same attempt
+        runs: it has been running on the forager one for 90 s (fence 7)
+          → it finishes, or times out in 4 min
+        being_cancelled: it is being cancelled on the forager one (fence 7), because it exceeded its timeout
+          → the forager confirms that it has stopped, or is lost
     "#]]
     .assert_eq(&told);
 }
@@ -40,8 +40,8 @@ fn a_cancelled_graph_waits_for_an_irrevocable_attempt() {
     let graph = farm.id("g", "a").graph;
     farm.one(Command::CancelGraph { graph }).expect("it runs");
     expect![[r#"
-        being_cancelled: the forager one was told to end it (fence 7), because its graph was cancelled or failed
-          → the forager reports that nothing of it runs any more, or is lost
+        being_cancelled: it is being cancelled on the forager one (fence 7), because its graph was cancelled or failed
+          → the forager confirms that it has stopped, or is lost
     "#]]
     .assert_eq(&farm.explain("g", "a"));
 }
@@ -63,12 +63,12 @@ fn its_forager_is_not_heard_which_means_something_else_for_each_effect_class() {
         farm.succeed(one, attempt, "1").expect("open");
     }
     expect![[r#"
-        forager_silent: its forager one is not heard
-          → it goes on when that one is back; otherwise it is tried again when the lease is over, in 7 s
-        forager_silent: its forager one is not heard
-          → it goes on when that one is back; otherwise somebody must decide when the lease is over, in 7 s
-        forager_silent: its forager one is not heard
-          → it is given to another forager beside it, or goes on there when that one is back; its lease is over in 7 s
+        forager_silent: its forager one has missed heartbeats
+          → it continues if the forager returns; otherwise it is retried when the lease expires, in 7 s
+        forager_silent: its forager one has missed heartbeats
+          → it continues if the forager returns; otherwise it needs a decision when the lease expires, in 7 s
+        forager_silent: its forager one has missed heartbeats
+          → it is also assigned to another forager, or continues if its forager returns; the lease expires in 7 s
     "#]]
     .assert_eq(&told);
 }
@@ -82,8 +82,8 @@ fn a_new_leader_has_not_heard_it_yet() {
     farm.elect();
     farm.now.elapsed = farm.now.elapsed.plus(Span(100));
     expect![[r#"
-        forager_silent: its forager one is not heard
-          → it goes on when that one is back; otherwise it is tried again when the lease is over, in 10 s
+        forager_silent: its forager one has missed heartbeats
+          → it continues if the forager returns; otherwise it is retried when the lease expires, in 10 s
     "#]]
     .assert_eq(&farm.explain("g", "a"));
 }

@@ -16,7 +16,7 @@ fn because_nobody_has_the_tool() {
     expect![[r#"
         no_forager_with_tool: no forager has the tool new
           → add new to the tools of a forager and restart it, or start a forager that has it
-        no_forager_with_tool: no forager has the tool rare any more: lost are one
+        no_forager_with_tool: no forager has the tool rare any more (lost: one)
           → add rare to the tools of a forager and restart it, or start a forager that has it
     "#]]
     .assert_eq(&(before + &farm.explain("g", "b")));
@@ -43,22 +43,22 @@ fn because_a_pin_is_not_met() {
     farm.one(Command::Lose { forager: two, incarnation: farm.incarnation(two) }).expect("it counts");
     told += &farm.explain("h", "c");
     expect![[r#"
-        pin_not_met: it is pinned to the forager three, which has never registered, or is long forgotten
-          → start a forager that is called three
+        pin_not_met: it is pinned to the forager three, which has never registered, or was removed
+          → start a forager named three
         pin_not_met: it is pinned to the forager two, which does not have the tool
           → add the tool to the configuration of two and restart it
         about_to_be_assigned: it is about to be assigned
           → nothing needs to be done
         pin_not_met: it is pinned to the forager two, which has no free slot
-          → a slot there that becomes free
+          → a free slot on that forager
         pin_not_met: it is pinned to the forager two, which is draining
           → `antfarm forager undrain two`, or start it again
         pin_not_met: it is pinned to the forager two, which is not connected to the leader
-          → start two, or mend its way to the queens
-        pin_not_met: it is pinned to the forager two, which is not heard
-          → start two, or mend its way to the queens
+          → start two, or repair its connection to the queens
+        pin_not_met: it is pinned to the forager two, which has missed heartbeats
+          → start two, or repair its connection to the queens
         pin_not_met: it is pinned to the forager two, which is lost
-          → start two, or mend its way to the queens
+          → start two, or repair its connection to the queens
     "#]]
     .assert_eq(&told);
 }
@@ -73,13 +73,14 @@ fn because_all_slots_are_taken_and_where_it_stands_in_the_queue() {
     farm.one(Command::Drain { forager: two }).expect("it is there");
     told += &farm.explain("h", "urgent");
     expect![[r#"
-        no_free_slot: it is the next of its class, and all slots of 2 foragers with the tool work are taken
-          → a slot that becomes free, or a further forager with the tool
-        in_queue: 4 instances of class cpu come before it, and all slots of 2 foragers that would take it are taken
-          → slots that become free, further foragers, or an earlier deadline
-        no_free_slot: it is the next of its class, and all slots of 1 forager with the tool work are taken; two is draining
-          → a slot that becomes free, or a further forager with the tool
-    "#]].assert_eq(&told);
+        no_free_slot: it is next in its class, and all slots of 2 foragers with the tool work are in use
+          → a free slot, or another forager with the tool
+        in_queue: it is queued behind 4 instances of class cpu, and all slots of 2 foragers that could run it are in use
+          → free slots, more foragers, or an earlier deadline
+        no_free_slot: it is next in its class, and all slots of 1 forager with the tool work are in use; two is draining
+          → a free slot, or another forager with the tool
+    "#]]
+    .assert_eq(&told);
 }
 
 #[test]
@@ -91,7 +92,7 @@ fn because_nobody_with_the_tool_takes_work() {
     farm.reject(one, attempt, RejectReason::NoSlot);
     farm.one(Command::Drain { forager: two }).expect("it is there");
     expect![[r#"
-        no_forager_available: none of 2 foragers with the tool work takes it: one would not run it, and is asked again in 100 ms; two is draining
+        no_forager_available: none of 2 foragers with the tool work can take it: one rejected it, and can be assigned it again in 100 ms; two is draining
           → nothing needs to be done
     "#]].assert_eq(&farm.explain("g", "a"));
     farm.pass(Span(100));
@@ -127,10 +128,10 @@ fn because_of_a_quarantine() {
     assert_eq!(last.map(|(_, one)| one.state.as_str()), Some("ready"));
     farm.submit("{id: h, nodes: {a: {tool: work, deadline: 2040-01-01T00:00:00Z}}}").expect("accepted");
     expect![[r#"
-        no_forager_available: none of 2 foragers with the tool work takes it: one is quarantined for 20 s, because it rejected too much in a row (last: no_slot); two is draining
-          → it ends by itself; `antfarm forager undrain one` ends it at once
-        no_forager_available: none of 2 foragers with the tool work takes it: one gets nothing of this tool for 30 s, because too much of it failed there at once; two is draining
-          → it ends by itself; `antfarm forager undrain one` ends it at once
+        no_forager_available: none of 2 foragers with the tool work can take it: one is quarantined for 20 s after too many consecutive rejections (last: no_slot); two is draining
+          → the quarantine expires by itself; `antfarm forager undrain one` ends it at once
+        no_forager_available: none of 2 foragers with the tool work can take it: one is quarantined for this tool for 30 s after too many immediate failures; two is draining
+          → the quarantine expires by itself; `antfarm forager undrain one` ends it at once
     "#]].assert_eq(&(told + &farm.explain("h", "a")));
 }
 
@@ -143,8 +144,8 @@ fn because_its_deadline_passes_in_this_moment() {
     farm.submit("{id: g, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z}}}").expect("accepted");
     farm.now.wall = antfarm_model::WallTime(1_893_456_000_000);
     expect![[r#"
-        deadline_passed: its deadline has passed, which is about to be noted
-          → it expires within a moment
+        deadline_passed: its deadline has passed, and it is about to expire
+          → it expires shortly
     "#]]
     .assert_eq(&farm.explain("g", "a"));
 }

@@ -57,7 +57,7 @@ fn for_the_end_of_a_back_off() {
         farm.pass(Span(1_000));
     }
     expect![[r#"
-        held_back: it failed 2 of 4 times, and is tried again in 1000 ms
+        held_back: it failed 2 of 4 times, and will be retried in 1000 ms
           → nothing needs to be done
     "#]]
     .assert_eq(&farm.explain("g", "a"));
@@ -71,7 +71,7 @@ fn for_somebody_who_resumes_its_graph() {
     farm.one(Command::PauseGraph { graph }).expect("it runs");
     expect![[r#"
         paused: its graph is paused
-          → `antfarm graph resume g` lets it go on
+          → `antfarm graph resume g` resumes it
     "#]]
     .assert_eq(&farm.explain("g", "a"));
 }

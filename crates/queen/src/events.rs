@@ -153,7 +153,7 @@ async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics:
             }
             Err(Gap::Installed(index)) => events.forget_before(index),
             Err(Gap::Lagged(missed)) => {
-                tracing::warn!(missed, "the event stream fell behind: those who watch must look at the state again");
+                tracing::warn!(missed, "the event stream fell behind; subscribers must read the state again");
                 events.forget_before(replica.read(|state| state.applied().index));
             }
             Err(Gap::Stopped) => {

@@ -22,7 +22,7 @@ pub(crate) type Answers = Vec<Result<Reply, Refusal>>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ProposeFailure {
     /// This queen does not lead; nothing was proposed.
-    #[error("this queen does not lead")]
+    #[error("this queen is not the leader")]
     NotLeading,
     /// The queue is full; nothing was proposed.
     #[error("too many queued requests")]

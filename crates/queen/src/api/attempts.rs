@@ -99,19 +99,21 @@ pub(super) async fn log(
         let open = one.open.iter().find(|attempt| attempt.fence.0 == fence).map(|attempt| attempt.forager);
         open.or_else(|| one.closed.iter().find(|attempt| attempt.fence.0 == fence).map(|attempt| attempt.forager))
     });
-    let unknown =
-        || Problem::not_found(format!("{node} has no attempt {fence} that is remembered: look at its attempts"));
+    let unknown = || {
+        Problem::not_found(format!("{node} has no recorded attempt {fence}: `antfarm node show` lists its attempts"))
+    };
     let forager = forager.ok_or_else(unknown)?;
     let name = picture.forager(forager);
     drop(picture);
     match api.shared.sessions.forager_log(forager, AttemptId { instance: id, fence: Fence(fence) }).await {
         ForagerLog::Kept(text) => Ok(text.as_ref().to_owned()),
         ForagerLog::NotKept => Err(Problem::not_found(format!(
-            "the forager {name} has no log of attempt {fence}: its program wrote nothing to standard error, or so long \
-             ago that the logs of later attempts took its place"
+            "the forager {name} has no log of attempt {fence}: its program wrote nothing to standard error, or the \
+             log was evicted by those of later attempts"
         ))),
         ForagerLog::NotConnected => Err(Problem::not_found(format!(
-            "the forager {name} has the log of attempt {fence}, and it is not connected: start it, or wait until it is back"
+            "the forager {name} has the log of attempt {fence}, but is not connected: start it, or wait until it \
+             reconnects"
         ))),
     }
 }

@@ -47,7 +47,7 @@ impl Api {
         while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(too_slow)? {
             let frame = frame.map_err(|error| match error.downcast_ref::<LengthLimitError>() {
                 Some(_) => too_large(limit),
-                None => Problem::bad_request(format!("the body broke off: {error}")),
+                None => Problem::bad_request(format!("the body was interrupted: {error}")),
             })?;
             let Ok(part) = frame.into_data() else { continue }; // trailers say nothing here
             deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
@@ -79,6 +79,6 @@ impl Api {
 fn too_large(limit: u64) -> Problem {
     Problem::new(
         Kind::TooLarge,
-        format!("the body may have at most {limit} bytes here: divide it, or raise the limit of the queens"),
+        format!("the body must be at most {limit} bytes: split it, or raise the queens' limit"),
     )
 }

@@ -63,7 +63,7 @@ pub(super) async fn transfer(
         Err(TransferError::NotLeader { .. }) => Err(Problem::no_leader()),
         Err(error @ TransferError::NoSuchVoter) => Err(Problem::conflict(error.to_string())),
         Err(error @ (TransferError::NotTaken(_) | TransferError::Stopped)) => {
-            Err(Problem::new(Kind::NotReady, format!("{error}: look at the cluster, then try again")))
+            Err(Problem::new(Kind::NotReady, format!("{error}: check the cluster status, then try again")))
         }
     }
 }

@@ -48,7 +48,8 @@ pub(super) async fn stream(
     Asked(from): Asked<EventsQuery>,
 ) -> Result<Response, Problem> {
     let permit = api.event_streams.clone().try_acquire_owned();
-    let permit = permit.map_err(|_| Problem::overloaded("too many event streams are open here: ask another queen"))?;
+    let permit =
+        permit.map_err(|_| Problem::overloaded("too many event streams are open on this queen: try another queen"))?;
     let since =
         match headers.get(LAST_EVENT_ID) {
             Some(last) => Some(last.to_str().ok().and_then(|last| last.parse().ok()).ok_or_else(|| {
@@ -59,14 +60,17 @@ pub(super) async fn stream(
     if !api.is_in_touch() {
         return Err(Problem::new(
             Kind::NotReady,
-            "this queen is out of touch with the others, and would miss what happens: ask another",
+            "this queen has lost contact with the others and would miss events: try another queen",
         ));
     }
     let since = since.map_or_else(|| api.shared.events.head(), LogIndex);
     let reader = api.shared.events.after(since).map_err(|Gone { oldest }| {
         Problem::new(
             Kind::Gone,
-            format!("events after {since} are not kept here (any more): look at the state, then come back with since={oldest}"),
+            format!(
+                "events after {since} are not available on this queen: read the current state, then reconnect with \
+                 since={oldest}"
+            ),
         )
     })?;
     let greeting = format!("retry: {COME_BACK_AFTER_MS}\nid: {since}\n\n");

@@ -44,7 +44,7 @@ pub(super) async fn show(
             Some((explained, graph.state_of(one)))
         })
     });
-    let (explained, state) = found.ok_or_else(|| Problem::not_found("the graph was removed in this moment"))?;
+    let (explained, state) = found.ok_or_else(|| Problem::not_found("the graph was just removed"))?;
     let foragers = explained.reason.obstacles().into_iter().map(|(name, obstacle)| view(name.to_string(), obstacle));
     let mut view = ExplanationView {
         id: name,

@@ -113,7 +113,7 @@ impl Api {
 fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
     state.forager_named(name).ok_or_else(|| {
         Problem::not_found(format!(
-            "no forager {name:?} has registered, or it was removed: `antfarm forager list` shows those that have"
+            "no forager {name:?} has registered, or it was removed: `antfarm forager list` shows the registered ones"
         ))
     })
 }

@@ -30,22 +30,25 @@ pub(super) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
         Leadership::Leading { .. } => true,
         Leadership::Following { leader: Some(_) } if api.is_in_touch() => false,
         Leadership::Following { leader: Some(_) } => {
-            return Err(not_ready("this queen has not heard the leader for a while".into()));
+            return Err(not_ready("this queen has had no recent contact with the leader".into()));
         }
         Leadership::Following { leader: None } if !api.is_member() => {
             return Err(not_ready(format!(
-                "this queen is no member of the cluster yet: `antfarm cluster add --id {} --http {} --raft {}` adds it",
+                "this queen is not a member of the cluster yet: `antfarm cluster add --id {} --http {} --raft {}` \
+                 adds it",
                 api.shared.config.id,
                 api.shared.config.advertised_http(),
                 api.shared.config.advertised_raft(),
             )));
         }
         Leadership::Following { leader: None } => {
-            return Err(not_ready("this queen knows no leader: an election is under way, or no majority runs".into()));
+            return Err(not_ready(
+                "this queen knows no leader: an election is in progress, or a majority is unavailable".into(),
+            ));
         }
     };
     if leads && !api.is_confirmed_leader() {
-        return Err(not_ready("this queen leads, but no majority has answered it for a while".into()));
+        return Err(not_ready("this queen is the leader, but no majority has responded recently".into()));
     }
     if let Some(alarm) = api.shared.alarms.stall() {
         return Err(not_ready(format!("commits are stalled: {}", alarm.message)));

@@ -142,7 +142,7 @@ fn rebuilt(parts: &Parts, body: &Bytes) -> Request {
 
 fn no_quorum(within: Duration, was_sent: bool) -> Problem {
     let meaning = if was_sent {
-        "it was sent to a leader that did not answer, so it may or may not take effect"
+        "the request was sent to a leader that did not respond, so it may or may not take effect"
     } else {
         "nothing has happened"
     };

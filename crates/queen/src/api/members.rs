@@ -21,7 +21,7 @@ pub(super) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) 
     let addresses = match (http, raft) {
         (Some(http), Some(raft)) => Some(Member { http: address("http", http)?, raft: address("raft", raft)? }),
         (None, None) if voter => None,
-        _ => return Err(Problem::bad_request("http and raft belong together: name both addresses (host:port)")),
+        _ => return Err(Problem::bad_request("http and raft must be given together (host:port)")),
     };
     if voter {
         api.expect_at(id, addresses.as_ref())?;
@@ -29,7 +29,7 @@ pub(super) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) 
         return api.answer(id, changed);
     }
     let Some(member) = addresses else {
-        return Err(Problem::bad_request("http and raft are missing: where the queen is reached (host:port)"));
+        return Err(Problem::bad_request("http and raft are missing: give the queen's addresses (host:port)"));
     };
     api.shared
         .replica

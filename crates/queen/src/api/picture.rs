@@ -44,7 +44,10 @@ impl Api {
             Some(Picture { graph, at: state.applied().index, foragers })
         });
         picture.ok_or_else(|| {
-            Problem::not_found(format!("there is no graph {id:?}: it was never submitted, or has been removed; `antfarm graph list` shows what is there"))
+            Problem::not_found(format!(
+                "there is no graph {id:?}: it was never submitted, or has been removed; `antfarm graph list` shows \
+                 the existing ones"
+            ))
         })
     }
 
@@ -78,9 +81,10 @@ impl Picture {
         match (shape.node(node).and_then(|spec| spec.array), name.index) {
             (None, None) => Ok(Place { node, index: Some(0) }),
             (None, Some(_)) => Err(Problem::not_found(format!("{} is not an array: leave the index out", name.node))),
-            (Some(count), Some(index)) if index >= count => {
-                Err(Problem::not_found(format!("{} has {count} instances, from 0: there is no {text}", name.node)))
-            }
+            (Some(count), Some(index)) if index >= count => Err(Problem::not_found(format!(
+                "{} has {count} instances, numbered from 0: there is no {text}",
+                name.node
+            ))),
             (Some(_), index) => Ok(Place { node, index }),
         }
     }

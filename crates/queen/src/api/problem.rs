@@ -55,13 +55,14 @@ impl Problem {
     }
 
     pub(super) fn no_leader() -> Self {
-        Self::new(Kind::NoLeader, "this queen does not lead (any more), and nothing has happened: ask another queen")
+        Self::new(Kind::NoLeader, "this queen is not the leader, and nothing has happened: try another queen")
     }
 
     pub(super) fn outcome_unknown() -> Self {
         Self::new(
             Kind::OutcomeUnknown,
-            "the leadership was lost while this was being decided, so it may or may not take effect: try again, a retry is safe",
+            "leadership was lost before the request was applied, so it may or may not take effect: try again, a retry \
+             is safe",
         )
     }
 

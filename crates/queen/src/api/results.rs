@@ -35,7 +35,7 @@ fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
         result.ok_or_else(|| {
             let state = instance.map_or(InstanceState::Waiting, |instance| picture.graph.state_of(instance));
             let name = picture.name(Place { index: Some(index), ..place });
-            Problem::conflict(format!("{name} has no result: it is {state}; `explain` tells why"))
+            Problem::conflict(format!("{name} has no result: it is {state}; `explain` shows why"))
         })
     };
     if let Some(index) = place.index {
@@ -51,7 +51,7 @@ fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
         if list.len() > MAX_BYTES {
             let limit = MAX_BYTES >> 20;
             return Err(Problem::bad_request(format!(
-                "the list has more than {limit} MiB: ask for single instances, or for the graph's results page by page"
+                "the list is larger than {limit} MiB: request single instances, or page through the graph's results"
             )));
         }
     }
@@ -67,7 +67,7 @@ pub(super) async fn list(
 ) -> Result<Json<ResultPage>, Problem> {
     let limit = page_limit(&page)?;
     if page.state.is_some() {
-        return Err(Problem::bad_request("state cannot be asked for here: only what succeeded has a result"));
+        return Err(Problem::bad_request("state is not a valid filter here: only succeeded instances have a result"));
     }
     let picture = api.picture(&id)?;
     let after = page.after.as_deref().map(|after| picture.instance_id(after)).transpose()?;

@@ -50,7 +50,7 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "a connection could not be taken");
+                tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(ACCEPT_AGAIN).await;
             }
         }

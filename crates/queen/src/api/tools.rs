@@ -24,7 +24,7 @@ pub(super) async fn list(
 ) -> Result<Json<ToolDefinitionPage>, Problem> {
     let limit = page_limit(&page)?;
     if page.state.is_some() {
-        return Err(Problem::bad_request("tools have no state to ask for"));
+        return Err(Problem::bad_request("state is not a valid filter for tools"));
     }
     let (tools, next) = api.shared.replica.read(|state| {
         let later = |tool: &&Manifest| page.after.as_deref().is_none_or(|after| tool.name.as_str() > after);
@@ -46,7 +46,7 @@ pub(super) async fn show(
         api.shared.replica.read(|state| state.manifest(&name).map(|manifest| definition(state, manifest, &headers)));
     manifest.map(Json).ok_or_else(|| {
         Problem::not_found(format!(
-            "there is no tool {name:?} with a manifest: `antfarm tool list` shows those that are there"
+            "there is no tool {name:?} with a manifest: `antfarm tool list` shows the existing ones"
         ))
     })
 }
@@ -93,7 +93,7 @@ pub(super) fn manifest(name: &str, mut body: Map<String, Value>) -> Result<Manif
     path_name(name)?;
     let stated = body.entry("name").or_insert_with(|| Value::String(name.to_owned()));
     if stated != name {
-        let message = format!("must be {name}, as in the address, or left out; it is {stated}");
+        let message = format!("must be {name}, as in the URL, or omitted; it is {stated}");
         return Err(Problem::invalid(vec![Fault { path: "name".into(), position: None, message }]));
     }
     let document: ManifestDocument = serde_json::from_value(Value::Object(body)).map_err(|error| {

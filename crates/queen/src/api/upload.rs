@@ -105,7 +105,7 @@ impl Api {
             return self.propose_graph(GraphSource::Inline(whole.clone())).await;
         }
         let count = u32::try_from(parts.len())
-            .map_err(|_| Problem::new(Kind::TooLarge, "the graph has more parts than can be counted: divide it"))?;
+            .map_err(|_| Problem::new(Kind::TooLarge, "the graph has too many parts: split it"))?;
         let missing: Vec<Command> = (0..)
             .zip(parts)
             .filter(|(part, bytes)| {
@@ -143,6 +143,8 @@ fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
 pub(super) async fn turn(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
     match timeout(TURN_WITHIN, turns.clone().acquire_owned()).await {
         Ok(Ok(turn)) => Ok(turn),
-        Ok(Err(_)) | Err(_) => Err(Problem::overloaded("too many large graphs wait to be read: try again in a moment")),
+        Ok(Err(_)) | Err(_) => {
+            Err(Problem::overloaded("too many large graphs are waiting to be parsed: try again in a moment"))
+        }
     }
 }

@@ -35,7 +35,7 @@ async fn a_forwarded_request_is_not_forwarded_again() {
     let ask = Ask { headers: vec![("antfarm-forwarded", "9".into())], ..Ask::read("/v1/graphs") };
     let client = cluster.client_within(&[follower], Duration::from_secs(1));
     let error = client.ask(&ask).await.expect_err("nobody else is asked");
-    assert!(matches!(&error, ClientError::NoLeader(why) if why.contains("does not lead")), "{error}");
+    assert!(matches!(&error, ClientError::NoLeader(why) if why.contains("is not the leader")), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,7 +30,7 @@ impl Answer {
 
     /// The log entry that it reflects.
     pub(crate) fn dated(&self) -> Result<u64, ClientError> {
-        self.index.ok_or_else(|| self.not_understood("it does not say which log entry it reflects"))
+        self.index.ok_or_else(|| self.not_understood("the response has no log index"))
     }
 
     /// The body as text.

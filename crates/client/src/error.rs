@@ -6,10 +6,10 @@ use antfarm_api::Problem;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// An address cannot be used.
-    #[error("{0:?} is no address of a queen: write http://host:port")]
+    #[error("{0:?} is not a queen address: expected http://host:port")]
     BadServer(String),
     /// No queen is named.
-    #[error("no queen is named: write --server http://host:port[,…]")]
+    #[error("no queen address was given: use --server http://host:port[,…]")]
     NoServer,
     /// No leader answered in time; nothing has happened.
     #[error("no leader answered, and nothing has happened; a retry is safe. {0}")]
@@ -21,7 +21,7 @@ pub enum ClientError {
     #[error("{0}")]
     Refused(Problem),
     /// What answered does not speak as a queen does.
-    #[error("the answer of {server} cannot be understood ({why}): is it a queen of this version?")]
+    #[error("cannot parse the response from {server} ({why}): is it a queen of this version?")]
     NotUnderstood {
         /// Who answered.
         server: String,

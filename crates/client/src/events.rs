@@ -210,7 +210,7 @@ impl EventStream {
             let error = match timeout(BEGIN_WITHIN, self.open(server)).await {
                 Ok(Ok(connection)) => return Ok(connection),
                 Ok(Err(error)) => error,
-                Err(_) => ClientError::NoLeader(format!("{} did not begin a stream", self.client.servers()[server])),
+                Err(_) => ClientError::NoLeader(format!("{} did not start a stream", self.client.servers()[server])),
             };
             fruitless.try_again |= matches!(error, ClientError::Refused(_)) && !is_final(&error);
             if !is_final(&fruitless.error) {
@@ -239,7 +239,9 @@ impl EventStream {
         }
         match answer.problem() {
             Some(problem) => Err(ClientError::Refused(problem)),
-            None => Err(ClientError::NotUnderstood { server: server.clone(), why: "it began no stream".to_owned() }),
+            None => {
+                Err(ClientError::NotUnderstood { server: server.clone(), why: "it did not start a stream".to_owned() })
+            }
         }
     }
 }

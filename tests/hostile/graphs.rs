@@ -62,9 +62,9 @@ fn an_unknown_tool_is_told_with_the_way_to_declare_it() {
 fn a_duplicate_id_is_told() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": [{"id": "x", "tool": "noop"}, {"id": "x", "tool": "noop"}]}"#;
-    told(&faults(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is that of nodes[0] already"]);
+    told(&faults(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
     let lines = "{\"id\": \"g\"}\n{\"id\": \"x\", \"tool\": \"noop\"}\n{\"id\": \"x\", \"tool\": \"noop\"}\n";
-    told(&faults(&cluster, NDJSON, lines.as_bytes()), &["nodes[1].id", "\"x\" is that of nodes[0] already"]);
+    told(&faults(&cluster, NDJSON, lines.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
 }
 
 #[test]
@@ -72,8 +72,8 @@ fn a_duplicate_key_is_told_wherever_it_stands() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "noop", "args": {"k": 1, "k": 2}}, "a": {"tool": "noop"}}}"#;
     let faults = faults(&cluster, JSON, text.as_bytes());
-    told(&faults, &["nodes.a.args.k", "stands here again"]);
-    told(&faults, &["nodes.a: ", "stands here again"]);
+    told(&faults, &["nodes.a.args.k", "duplicate key"]);
+    told(&faults, &["nodes.a: ", "duplicate key"]);
 }
 
 #[test]

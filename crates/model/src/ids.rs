@@ -75,7 +75,7 @@ pub enum InvalidName {
     #[error("a name begins with a letter or a digit (A-Z, a-z, 0-9), not with {0:?}")]
     BadStart(char),
     /// A later character is not allowed.
-    #[error("a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; {0:?} is none of them")]
+    #[error("a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; {0:?} is not allowed")]
     BadCharacter(char),
 }
 

@@ -20,7 +20,7 @@ pub enum InvalidPointer {
     #[error("a JSON pointer begins with '/', as in /rows/0")]
     NoSlash,
     /// A tilde is not followed by 0 or 1.
-    #[error("in a JSON pointer '~' stands only in '~0' (for '~') and '~1' (for '/')")]
+    #[error("in a JSON pointer '~' is allowed only in '~0' (for '~') and '~1' (for '/')")]
     BadEscape,
     /// More than [`MAX_STEPS`] steps.
     #[error("a JSON pointer has at most {MAX_STEPS} steps")]

@@ -11,10 +11,10 @@ use crate::WallTime;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTime {
     /// The text does not have the form of RFC 3339, or names a moment that does not exist.
-    #[error("a time is written as in RFC 3339, with an offset, such as 2026-12-01T06:00:00Z; {0:?} is not")]
+    #[error("invalid time {0:?}: expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z")]
     Malformed(String),
     /// The moment is earlier than the first that can be stated.
-    #[error("a time must not be before 1970; {0:?} is")]
+    #[error("invalid time {0:?}: must not be before 1970")]
     BeforeEpoch(String),
 }
 

@@ -22,7 +22,8 @@ pub struct Span(pub u64);
 /// Why a text is no [`Span`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a length of time is a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d; {0:?} is not"
+    "invalid duration {0:?}: expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at \
+     most 3650d"
 )]
 pub struct InvalidSpan(pub String);
 

@@ -68,8 +68,8 @@ impl LatestEnds {
         (end > deadline).then(|| {
             let before = Span(start.0 - now.0);
             format!(
-                "by its declared time-outs the graph may miss it by {}: what comes before the node may take {before} from \
-                 now on and the node itself {own}, even if nothing has to be repeated; shorten time-outs, or allow more time",
+                "by its declared timeouts the graph may miss it by {}: the node's dependencies may take {before} from \
+                 now and the node itself {own}, even without retries; shorten timeouts, or allow more time",
                 Span(end.0 - deadline.0)
             )
         })

@@ -28,7 +28,7 @@ impl Bounds {
             return Err(too_deep(position));
         }
         if self.values > self.max_values {
-            let message = format!("the document has more than {} values; divide it", self.max_values);
+            let message = format!("the document has more than {} values; split it", self.max_values);
             return Err(at(position, message));
         }
         Ok(())
@@ -37,7 +37,7 @@ impl Bounds {
 
 /// The fault of a value with more than [`MAX_DEPTH`] lists and maps around it.
 pub(super) fn too_deep(position: Position) -> Fault {
-    at(position, format!("lists and maps stand inside each other more than {MAX_DEPTH} deep; flatten the document"))
+    at(position, format!("lists and maps are nested more than {MAX_DEPTH} deep; flatten the document"))
 }
 
 /// The bytes as text without a byte order mark, if they are few enough and UTF-8.
@@ -52,7 +52,7 @@ pub(super) fn text<'a>(bytes: &'a [u8], limits: &Limits) -> Result<&'a str, Faul
             let before = String::from_utf8_lossy(&bytes[..fault.valid_up_to()]);
             let line = before.matches('\n').count() + 1;
             let column = before.rsplit('\n').next().map_or(0, |last| last.chars().count()) + 1;
-            let message = format!("the document is not UTF-8: byte {:#04x} stands here", bytes[fault.valid_up_to()]);
+            let message = format!("the document is not UTF-8: invalid byte {:#04x}", bytes[fault.valid_up_to()]);
             Err(at(position(line, column), message))
         }
     }

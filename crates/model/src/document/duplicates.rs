@@ -20,7 +20,7 @@ pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>
         let key = &entries[index].0;
         let (line, column) = entries[first].0.position;
         faults.add(&Path::Key(path, &key.text), key.position, || {
-            format!("the key {} stands here again; it is at {line}:{column} already", quote(&key.text))
+            format!("duplicate key {}; first defined at {line}:{column}", quote(&key.text))
         });
     }
     let mut index = 0;

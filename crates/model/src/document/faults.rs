@@ -40,8 +40,8 @@ impl Faults {
         self.kept.sort_by_key(|fault| fault.position);
         if self.more > 0 {
             let message = match self.more {
-                1 => "and 1 more fault".to_owned(),
-                more => format!("and {more} more faults"),
+                1 => "and 1 more error".to_owned(),
+                more => format!("and {more} more errors"),
             };
             self.kept.push(Fault { path: String::new(), position: None, message });
         }

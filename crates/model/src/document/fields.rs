@@ -23,8 +23,8 @@ impl<'t, 'p> Fields<'t, 'p> {
             faults.add(&Path::Key(place.path, &key.text), key.position, || {
                 let suggestion = suggestion::ending(&key.text, known.iter().copied());
                 let ending =
-                    if suggestion.is_empty() { format!("; known are {}", known.join(", ")) } else { suggestion };
-                format!("no such field as {}{ending}", quote(&key.text))
+                    if suggestion.is_empty() { format!("; known fields: {}", known.join(", ")) } else { suggestion };
+                format!("unknown field {}{ending}", quote(&key.text))
             });
         }
         Some(Self { place, entries })
@@ -49,7 +49,7 @@ impl<'t, 'p> Fields<'t, 'p> {
         read: impl FnOnce(Place<'t, '_>, &mut Faults) -> Option<T>,
     ) -> Option<T> {
         if !self.entries.iter().any(|(key, _)| key.text == field) {
-            self.place.fault(faults, || format!("has no {field}, which it must have"));
+            self.place.fault(faults, || format!("is missing the required field {field}"));
         }
         self.optional(field, faults, read)
     }

@@ -181,6 +181,6 @@ impl<'a> Reader<'a, '_> {
     }
 
     fn syntax(&self, message: &str) -> Stop {
-        Stop::Syntax(bounds::at(self.position(), format!("no valid JSON: {message}")))
+        Stop::Syntax(bounds::at(self.position(), format!("invalid JSON: {message}")))
     }
 }

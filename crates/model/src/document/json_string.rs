@@ -77,7 +77,7 @@ fn unicode(text: &str, at: usize) -> Result<(char, usize), Wrong> {
     }
     let second = unit(at + 6).filter(|second| first < 0xDC00 && (0xDC00..0xE000).contains(second));
     let pair = second.and_then(|second| char::from_u32(0x10000 + ((first - 0xD800) << 10) + (second - 0xDC00)));
-    pair.map(|character| (character, at + 12)).ok_or(Wrong { at, message: "half a pair of surrogates is no character" })
+    pair.map(|character| (character, at + 12)).ok_or(Wrong { at, message: "unpaired surrogate in a string" })
 }
 
 /// Where the number that begins at `start` ends.

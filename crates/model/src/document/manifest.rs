@@ -142,7 +142,7 @@ pub fn disconnect_grace(text: Option<&str>, effects: EffectClass) -> Result<Opti
 enum WrongSpan {
     #[error(transparent)]
     Invalid(#[from] InvalidSpan),
-    #[error("must be longer than nothing")]
+    #[error("must be greater than zero")]
     Zero,
 }
 

@@ -34,7 +34,7 @@ pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Reading<'a>, 
     };
     if let Some((key, _)) = entries.iter().find(|(key, _)| key.text == "nodes") {
         reader.faults.add(&Path::Key(&Path::Root, "nodes"), key.position, || {
-            "the first line must not have nodes; each node stands on a line of its own, with its id".to_owned()
+            "the first line must not have nodes; put each node on its own line, with its id".to_owned()
         });
         reader.is_sound = false;
     }

@@ -26,7 +26,7 @@ impl<'t> Place<'t, '_> {
         match &self.tree.value {
             Value::String(text) => return Some(text),
             Value::Null => {
-                self.fault(faults, || "must be a string, not null; an optional field is left out".to_owned());
+                self.fault(faults, || "must be a string, not null; omit an optional field instead".to_owned());
             }
             Value::Number(text) => self.fault(faults, || format!("must be a string; put it in quotes: \"{text:.64}\"")),
             Value::Bool(_) | Value::List(_) | Value::Map(_) => self.wrong_type(faults, "a string"),

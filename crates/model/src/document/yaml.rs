@@ -169,13 +169,13 @@ fn stop(fault: &ScanError) -> Stop {
     let hint = if lacks_separator {
         "; a text with brackets, such as 'fan[3]', needs quotes here"
     } else if fault.info().starts_with("invalid indentation") {
-        "; indent with spaces, as far as the lines beside it, and close every brace, bracket and quote above"
+        "; indent with spaces, aligned with the neighbouring lines, and close every brace, bracket and quote above"
     } else {
         ""
     };
-    Stop::Syntax(bounds::at(position, format!("no valid YAML: {}{hint}", fault.info())))
+    Stop::Syntax(bounds::at(position, format!("invalid YAML: {}{hint}", fault.info())))
 }
 
 fn unexpected(event: &Event<'_>, position: Position) -> Stop {
-    Stop::Syntax(bounds::at(position, format!("no valid YAML: a value is missing here ({event:?})")))
+    Stop::Syntax(bounds::at(position, format!("invalid YAML: a value is missing here ({event:?})")))
 }

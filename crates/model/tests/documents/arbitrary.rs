@@ -89,7 +89,7 @@ proptest! {
         // What is no JSON may be YAML, so only one direction can be seen from here.
         if serde_json::from_str::<&serde_json::value::RawValue>(&text).is_ok() {
             let read = document::parse(text.as_bytes(), &Limits::default());
-            prop_assert!(read.is_ok() || super::lines(&read.expect_err("not read")).contains("stands here again"));
+            prop_assert!(read.is_ok() || super::lines(&read.expect_err("not read")).contains("duplicate key"));
         }
     }
 

@@ -24,23 +24,23 @@ nodes:
             2:13: on_failure: must be one of fail_graph, continue, not "explode"
             3:14: on_deadline: must be one of fail_graph, skip_successors, continue, not "skip_sucessors"; did you mean "skip_successors"?
             4:21: defaults.timeout: must be a string; put it in quotes: "10"
-            4:25: defaults.retires: no such field as "retires"; did you mean "retries"?
-            5:1: priority: no such field as "priority"; known are id, on_failure, on_deadline, defaults, nodes
-            7:17: nodes.fetch.tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is none of them
+            4:25: defaults.retires: unknown field "retires"; did you mean "retries"?
+            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, nodes
+            7:17: nodes.fetch.tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             7:44: nodes.fetch.args.x.$ref: no node is named "fecth"; did you mean "fetch"?
-            7:62: nodes.fetch.args.y.$ref: "fan[9]" is no instance: the array's last index is 8
+            7:62: nodes.fetch.args.y.$ref: "fan[9]" is not an instance: the array's last index is 8
             7:83: nodes.fetch.args.z.$ref: "fetch" is the node itself, which cannot wait for itself
-            8:3: nodes["bad name"]: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is none of them
+            8:3: nodes["bad name"]: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             8:34: nodes["bad name"].retries: must be a whole number from 0 to 1000, not 1001
-            8:49: nodes["bad name"].timeout: must be longer than nothing; leave it out for the tool's own
-            9:8: nodes.fan: has no tool, which it must have
-            9:9: nodes.fan.tol: no such field as "tol"; did you mean "tool"?
-            9:49: nodes.fan.after[0]: "fetch[0]" is no instance: the node is no array
+            8:49: nodes["bad name"].timeout: must be greater than zero; omit it to use the tool's timeout
+            9:8: nodes.fan: is missing the required field tool
+            9:9: nodes.fan.tol: unknown field "tol"; did you mean "tool"?
+            9:49: nodes.fan.after[0]: "fetch[0]" is not an instance: the node is not an array
             9:61: nodes.fan.after[1]: must be a string; put it in quotes: "3"
             9:64: nodes.fan.after[2]: no node is named "nobody"
             9:72: nodes.fan.after[3]: "fan" is the node itself, which cannot wait for itself
-            10:29: nodes.late.deadline: a time is written as in RFC 3339, with an offset, such as 2026-12-01T06:00:00Z; "2026-12-01" is not
-            10:53: nodes.late.not_before: a time is written as in RFC 3339, with an offset, such as 2026-12-01T06:00:00Z; "tomorrow" is not
+            10:29: nodes.late.deadline: invalid time "2026-12-01": expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z
+            10:53: nodes.late.not_before: invalid time "tomorrow": expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z
             10:68: nodes.late.pin: must be a string, not a list"#]],
     );
 }
@@ -52,8 +52,8 @@ fn a_graph_is_a_map_with_id_and_nodes() {
     check(
         "{}",
         &expect![[r#"
-        1:1: has no id, which it must have
-        1:1: has no nodes, which it must have"#]],
+        1:1: is missing the required field id
+        1:1: is missing the required field nodes"#]],
     );
     check("id: g\nnodes: {}", &expect!["2:8: nodes: a graph has at least one node"]);
     check(
@@ -69,11 +69,11 @@ fn a_graph_is_a_map_with_id_and_nodes() {
     check(
         "id: g\nnodes: [{tool: t}, 3, {id: 4, tool: t}, {id: '', tool: t}, {id: x, tool: t}, {id: x, tool: t}]",
         &expect![[r#"
-            2:9: nodes[0]: has no id, which a node in a list must have
+            2:9: nodes[0]: has no id, which is required for a node in a list
             2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, not a number
             2:28: nodes[2].id: must be a string; put it in quotes: "4"
             2:46: nodes[3].id: a name must not be empty
-            2:83: nodes[5].id: the id "x" is that of nodes[4] already"#]],
+            2:83: nodes[5].id: the id "x" is already used by nodes[4]"#]],
     );
 }
 
@@ -82,9 +82,9 @@ fn duplicate_keys_are_told_with_the_other_faults() {
     check(
         "id: g\nnodes:\n  a: {tool: t, tool: u, tol: v}\n  a: {tool: t}\n",
         &expect![[r#"
-        3:16: nodes.a.tool: the key "tool" stands here again; it is at 3:7 already
-        3:25: nodes.a.tol: no such field as "tol"; did you mean "tool"?
-        4:3: nodes.a: the key "a" stands here again; it is at 3:3 already"#]],
+        3:16: nodes.a.tool: duplicate key "tool"; first defined at 3:7
+        3:25: nodes.a.tol: unknown field "tol"; did you mean "tool"?
+        4:3: nodes.a: duplicate key "a"; first defined at 3:3"#]],
     );
 }
 
@@ -105,10 +105,10 @@ fn names_have_an_alphabet_and_a_length() {
         &expect![[r#"
             1:8: id: a name begins with a letter or a digit (A-Z, a-z, 0-9), not with 'ü'
             1:28: nodes[""]: a name must not be empty
-            1:41: nodes[""].tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; '/' is none of them
+            1:41: nodes[""].tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; '/' is not allowed
             1:49: nodes[".x"]: a name begins with a letter or a digit (A-Z, a-z, 0-9), not with '.'
-            1:64: nodes[".x"].tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; '\0' is none of them
-            1:77: nodes["a b"]: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is none of them
+            1:64: nodes[".x"].tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; '\0' is not allowed
+            1:77: nodes["a b"]: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             1:93: nodes["a b"].tool: a name must not be empty"#]],
     );
 }
@@ -125,19 +125,19 @@ nodes:
 ",
         &expect![[r#"
             1:5: id: must be a string; put it in quotes: "3"
-            3:13: nodes.a.tool: must be a string, not null; an optional field is left out
+            3:13: nodes.a.tool: must be a string, not null; omit an optional field instead
             3:32: nodes.a.args.$ref: must be a string; put it in quotes: "3"
             3:43: nodes.a.after: must be a list of names of nodes, such as [fetch], not a string
             3:56: nodes.a.deadline: must be a string; put it in quotes: "3"
             3:68: nodes.a.timeout: must be a string; put it in quotes: "3"
             3:80: nodes.a.retries: must be a whole number, not a string
-            3:90: nodes.a.pin: must be a string, not a truth value
+            3:90: nodes.a.pin: must be a string, not a boolean
             3:103: nodes.a.array: must be a map with count, not a number
             4:24: nodes.b.after[0]: must be a string, not a list
             4:38: nodes.b.retries: must be a whole number from 0 to 1000, not 1.0
             4:58: nodes.b.array.count: must be a whole number, not a string
             5:25: nodes.c.retries: must be a whole number from 0 to 1000, not -1
-            5:36: nodes.c.array: has no count, which it must have
+            5:36: nodes.c.array: is missing the required field count
             6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, not a list"#]],
     );
 }
@@ -169,16 +169,16 @@ nodes:
 ",
         &expect![[r#"
             5:36: nodes.broken.array.count: must be a whole number from 1 to 10000000, not 0
-            10:15: nodes.b.args[1].$ref: "fan[3]" is no instance: the array's last index is 2
-            11:15: nodes.b.args[2].$ref: "a[0]" is no instance: the node is no array
-            13:15: nodes.b.args[4].$ref: "fan[01]" names no node: an index is a whole number in brackets after the name, without leading zeros and below 4294967296, such as fan[3]
+            10:15: nodes.b.args[1].$ref: "fan[3]" is not an instance: the array's last index is 2
+            11:15: nodes.b.args[2].$ref: "a[0]" is not an instance: the node is not an array
+            13:15: nodes.b.args[4].$ref: "fan[01]" is not a valid node name: an index is a whole number in brackets after the name, without leading zeros and below 4294967296, such as fan[3]
             14:16: nodes.b.args[5].$ref: "a#x": a JSON pointer begins with '/', as in /rows/0
-            15:16: nodes.b.args[6].$ref: "a#/~x": in a JSON pointer '~' stands only in '~0' (for '~') and '~1' (for '/')
+            15:16: nodes.b.args[6].$ref: "a#/~x": in a JSON pointer '~' is allowed only in '~0' (for '~') and '~1' (for '/')
             16:16: nodes.b.args[7].$ref: "b" is the node itself, which cannot wait for itself
-            17:9: nodes.b.args[8]: a reference has no key but $ref; move the others out of it
-            18:14: nodes.b.args[9].$ref: must be a string, not null; an optional field is left out
-            19:16: nodes.b.args[10].$ref: "" names no node: a name must not be empty
-            20:16: nodes.b.args[11].$ref: "a b" names no node: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is none of them
+            17:9: nodes.b.args[8]: a reference must have no key other than $ref; move the others out of it
+            18:14: nodes.b.args[9].$ref: must be a string, not null; omit an optional field instead
+            19:16: nodes.b.args[10].$ref: "" is not a valid node name: a name must not be empty
+            20:16: nodes.b.args[11].$ref: "a b" is not a valid node name: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             21:24: nodes.b.args[12].deep[0].$ref: no node is named "c""#]],
     );
 }
@@ -194,10 +194,10 @@ nodes:
 ",
         &expect![[r#"
             3:28: nodes.a.not_before: is not before the deadline, 2026-12-01T06:00:00Z, so the node could never run
-            4:26: nodes.b.deadline: a time must not be before 1970; "1969-12-01T06:00:00Z" is
-            4:57: nodes.b.timeout: a length of time is a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d; "4000d" is not
-            5:26: nodes.c.deadline: a time is written as in RFC 3339, with an offset, such as 2026-12-01T06:00:00Z; "2026-13-01T06:00:00Z" is not
-            5:57: nodes.c.timeout: a length of time is a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d; "1.5h" is not"#]],
+            4:26: nodes.b.deadline: invalid time "1969-12-01T06:00:00Z": must not be before 1970
+            4:57: nodes.b.timeout: invalid duration "4000d": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
+            5:26: nodes.c.deadline: invalid time "2026-13-01T06:00:00Z": expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z
+            5:57: nodes.c.timeout: invalid duration "1.5h": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d"#]],
     );
 }
 
@@ -215,8 +215,8 @@ nodes:
             3:34: nodes.none.array.count: must be a whole number from 1 to 10000000, not 0
             4:34: nodes.many.array.count: must be a whole number from 1 to 10000000, not 4000000000
             5:34: nodes.more.array.count: must be a whole number from 1 to 10000000, not 99999999999999999999
-            6:26: nodes.typo.array: has no count, which it must have
-            6:27: nodes.typo.array.cuont: no such field as "cuont"; did you mean "count"?"#]],
+            6:26: nodes.typo.array: is missing the required field count
+            6:27: nodes.typo.array.cuont: unknown field "cuont"; did you mean "count"?"#]],
     );
     super::accept("id: g\nnodes: {a: {tool: t, array: {count: 10000000}}}");
     check(
@@ -269,9 +269,9 @@ fn beyond_a_hundred_faults_are_counted() {
     let faults = faults.expect_err("no node has a tool");
     assert_eq!(faults.len(), document::MAX_FAULTS + 1);
     expect![[r#"
-        52:8: nodes.n49: has no tool, which it must have
-        52:9: nodes.n49.tol: no such field as "tol"; did you mean "tool"?
-        and 1900 more faults"#]]
+        52:8: nodes.n49: is missing the required field tool
+        52:9: nodes.n49.tol: unknown field "tol"; did you mean "tool"?
+        and 1900 more errors"#]]
     .assert_eq(&lines(&faults[98..]));
 }
 
@@ -280,7 +280,7 @@ fn a_graph_has_a_number_of_nodes() {
     let limits = Limits { nodes: 2, ..Limits::default() };
     let faults = |text: &str| document::graph(text.as_bytes(), &limits).map(|_| ()).map_err(|faults| lines(&faults));
     assert_eq!(faults("id: g\nnodes: {a: {tool: t}, b: {tool: t}}"), Ok(()));
-    expect!["2:8: nodes: has 3 nodes; a graph has at most 2. Use array nodes, or divide the graph"]
+    expect!["2:8: nodes: has 3 nodes; a graph has at most 2. Use array nodes, or split the graph"]
         .assert_eq(&faults("id: g\nnodes: {a: {tool: t}, b: {tool: t}, c: {tool: t}}").expect_err("three nodes"));
 }
 

@@ -35,33 +35,33 @@ fn a_byte_order_mark_and_any_line_end_are_accepted() {
 
 #[test]
 fn what_is_no_json_is_told_with_its_place() {
-    check("{\"a\": 1,\n \"b\" 2: [}", &expect!["2:6: no valid JSON: expected ':' after the key, found '2'"]);
-    check("{\"é€😀\": \"é\" x}", &expect!["1:13: no valid JSON: expected ',' or '}', found 'x'"]);
-    check("{\"a\": \"b", &expect!["1:9: no valid JSON: the document ends inside a string"]);
+    check("{\"a\": 1,\n \"b\" 2: [}", &expect!["2:6: invalid JSON: expected ':' after the key, found '2'"]);
+    check("{\"é€😀\": \"é\" x}", &expect!["1:13: invalid JSON: expected ',' or '}', found 'x'"]);
+    check("{\"a\": \"b", &expect!["1:9: invalid JSON: the document ends inside a string"]);
     check(
         "{\"a\": \"b\nc\", ]",
-        &expect!["1:9: no valid JSON: a control character in a string must be escaped, such as a line break as \\n"],
+        &expect!["1:9: invalid JSON: a control character in a string must be escaped, such as a line break as \\n"],
     );
     check(
         r#"{"a": "\x", ]"#,
-        &expect![[r#"1:8: no valid JSON: an escape is one of \" \\ \/ \b \f \n \r \t and \u with four hex digits"#]],
+        &expect![[r#"1:8: invalid JSON: an escape is one of \" \\ \/ \b \f \n \r \t and \u with four hex digits"#]],
     );
-    check(r#"["\ud800", }"#, &expect!["1:3: no valid JSON: half a pair of surrogates is no character"]);
-    check(r#"{"a": [1, 2}"#, &expect!["1:12: no valid JSON: expected ',' or ']', found '}'"]);
-    check(r#"{"a": 1} {"b": 2}"#, &expect![[r#"1:10: no valid JSON: expected the end of the document, found '{'"#]]);
+    check(r#"["\ud800", }"#, &expect!["1:3: invalid JSON: unpaired surrogate in a string"]);
+    check(r#"{"a": [1, 2}"#, &expect!["1:12: invalid JSON: expected ',' or ']', found '}'"]);
+    check(r#"{"a": 1} {"b": 2}"#, &expect![[r#"1:10: invalid JSON: expected the end of the document, found '{'"#]]);
     check(
         r#"{"a": 01, ]"#,
-        &expect!["1:7: no valid JSON: a number has no leading zeros; leave them out, or make it a string"],
+        &expect!["1:7: invalid JSON: a number has no leading zeros; leave them out, or make it a string"],
     );
-    check(r#"{"a": -, ]"#, &expect!["1:8: no valid JSON: a digit is missing in a number"]);
-    check("[[", &expect!["1:3: no valid JSON: expected a value, but the document ends here"]);
+    check(r#"{"a": -, ]"#, &expect!["1:8: invalid JSON: a digit is missing in a number"]);
+    check("[[", &expect!["1:3: invalid JSON: expected a value, but the document ends here"]);
 }
 
 #[test]
 fn a_flow_mapping_of_yaml_is_no_broken_json() {
     check("{a: [1, x], b: {c: 'd'},}", &expect![[r#"{"a":[1,"x"],"b":{"c":"d"}}"#]]);
     check("{\"a\": 1, # comment\n \"b\": 2,}", &expect![[r#"{"a":1,"b":2}"#]]);
-    check("{a: [1, 2}", &expect!["1:5: no valid YAML: mismatched bracket '[' closed by '}'"]);
+    check("{a: [1, 2}", &expect!["1:5: invalid YAML: mismatched bracket '[' closed by '}'"]);
 }
 
 #[test]
@@ -69,10 +69,10 @@ fn every_duplicate_key_is_told() {
     check(
         r#"{"a": 1, "b": {"c": 1, "c": 2, "c": 3}, "l": [{"d e": 1, "\u0064 e": 2}], "a": 2}"#,
         &expect![[r#"
-            1:24: b.c: the key "c" stands here again; it is at 1:16 already
-            1:32: b.c: the key "c" stands here again; it is at 1:16 already
-            1:58: l[0]["d e"]: the key "d e" stands here again; it is at 1:48 already
-            1:75: a: the key "a" stands here again; it is at 1:2 already"#]],
+            1:24: b.c: duplicate key "c"; first defined at 1:16
+            1:32: b.c: duplicate key "c"; first defined at 1:16
+            1:58: l[0]["d e"]: duplicate key "d e"; first defined at 1:48
+            1:75: a: duplicate key "a"; first defined at 1:2"#]],
     );
 }
 
@@ -81,7 +81,7 @@ fn a_duplicate_is_found_among_many_keys() {
     let keys: Vec<String> = (0..100).rev().map(|number| format!("\"k{number}\": 1")).collect();
     check(
         &format!("{{{}}}", keys.join(",")).replace("k7\"", "k70\""),
-        &expect![[r#"1:828: k70: the key "k70" stands here again; it is at 1:263 already"#]],
+        &expect![[r#"1:828: k70: duplicate key "k70"; first defined at 1:263"#]],
     );
 }
 
@@ -92,7 +92,7 @@ fn depth_has_a_bound() {
     let tree = document::parse(deepest.as_bytes(), &Limits::default()).expect("64 lists around the last one");
     assert_eq!(json(&tree), deepest);
     for depth in [66, 10_000, 1_000_000] {
-        let message = "lists and maps stand inside each other more than 64 deep; flatten the document";
+        let message = "lists and maps are nested more than 64 deep; flatten the document";
         let told =
             |text: &str| document::parse(text.as_bytes(), &Limits::default()).map_err(|faults| lines(&faults)).err();
         assert_eq!(told(&nested(depth)), Some(format!("1:66: {message}")));
@@ -108,14 +108,14 @@ fn bytes_and_values_have_bounds() {
     let expected = Err("the document has 101 bytes; at most 100 are accepted".to_owned());
     assert_eq!(faults(&format!("[{}]", " ".repeat(99))), expected);
     assert_eq!(faults("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15]"), Ok(()));
-    let expected = Err("1:38: the document has more than 16 values; divide it".to_owned());
+    let expected = Err("1:38: the document has more than 16 values; split it".to_owned());
     assert_eq!(faults("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16]"), expected);
-    let expected = Err("16:3: the document has more than 16 values; divide it".to_owned());
+    let expected = Err("16:3: the document has more than 16 values; split it".to_owned());
     assert_eq!(faults(&"- 1\n".repeat(20)), expected);
 }
 
 #[test]
 fn other_encodings_are_refused() {
-    check_tree(b"{\"a\":\n \"\xff\"}", &expect!["2:3: the document is not UTF-8: byte 0xff stands here"]);
-    check_tree(b"{\"a\": \"\xed\xa0\x80\"}", &expect!["1:8: the document is not UTF-8: byte 0xed stands here"]);
+    check_tree(b"{\"a\":\n \"\xff\"}", &expect!["2:3: the document is not UTF-8: invalid byte 0xff"]);
+    check_tree(b"{\"a\": \"\xed\xa0\x80\"}", &expect!["1:8: the document is not UTF-8: invalid byte 0xed"]);
 }

@@ -37,8 +37,8 @@ fn all_wrong_values_are_told_at_once() {
     check(
         r#"{"name": "a b", "cost_class": "cpu", "timeout": "0s", "retries": 1001, "backoff": {"initial": "2m", "factor_percent": 99}}"#,
         &expect![[r#"
-            name: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is none of them
-            timeout: must be longer than nothing
+            name: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
+            timeout: must be greater than zero
             retries: must be at most 1000, not 1001
             backoff.factor_percent: must be from 100 to 1000, not 99
             backoff.initial: must not be longer than backoff.max; 2m is longer than 1m"#]],
@@ -46,9 +46,9 @@ fn all_wrong_values_are_told_at_once() {
     check(
         r#"{"name": "a", "cost_class": "cpu", "timeout": "ten", "backoff": {"initial": "0s", "factor_percent": 1001, "max": "10y"}}"#,
         &expect![[r#"
-            timeout: a length of time is a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d; "ten" is not
-            backoff.initial: must be longer than nothing
-            backoff.max: a length of time is a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d; "10y" is not
+            timeout: invalid duration "ten": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
+            backoff.initial: must be greater than zero
+            backoff.max: invalid duration "10y": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
             backoff.factor_percent: must be from 100 to 1000, not 1001"#]],
     );
 }

@@ -25,10 +25,10 @@ fn every_broken_line_is_told() {
     check(
         "{\"id\": \"g\"}\n{\"id\": \"a\" \"tool\": \"noop\"}\n{\"id\": \"b\", \"tool\": \"noop\"}\n{\"id\": \"c\", \"tool\": \"noop\"} 1\n{\"id\": \"d\", \"id\": \"e\"}\nx\n",
         &expect![[r#"
-            2:12: no valid JSON: expected ',' or '}', found '"'
-            4:29: no valid JSON: expected the end of the document, found '1'
-            5:13: nodes[1].id: the key "id" stands here again; it is at 5:2 already
-            6:1: no valid JSON: expected a value, found 'x'"#]],
+            2:12: invalid JSON: expected ',' or '}', found '"'
+            4:29: invalid JSON: expected the end of the document, found '1'
+            5:13: nodes[1].id: duplicate key "id"; first defined at 5:2
+            6:1: invalid JSON: expected a value, found 'x'"#]],
     );
 }
 
@@ -38,8 +38,8 @@ fn faults_of_nodes_have_the_place_of_their_line() {
         "{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": 1}\n{\"tool\": \"noop\"}\n{\"id\": \"a\", \"tool\": \"noop\"}\n[]\n",
         &expect![[r#"
             2:21: nodes[0].tool: must be a string; put it in quotes: "1"
-            3:1: nodes[1]: has no id, which a node in a list must have
-            4:8: nodes[2].id: the id "a" is that of nodes[0] already
+            3:1: nodes[1]: has no id, which is required for a node in a list
+            4:8: nodes[2].id: the id "a" is already used by nodes[0]
             5:1: nodes[3]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, not a list"#]],
     );
 }
@@ -51,6 +51,6 @@ fn the_first_line_is_the_graph_without_nodes() {
     check("{\"id\": \"g\"}\n", &expect!["1:1: nodes: a graph has at least one node"]);
     check(
         "{\"id\": \"g\", \"nodes\": {}}\n{\"id\": \"a\", \"tool\": \"noop\"}\n",
-        &expect!["1:13: nodes: the first line must not have nodes; each node stands on a line of its own, with its id"],
+        &expect!["1:13: nodes: the first line must not have nodes; put each node on its own line, with its id"],
     );
 }

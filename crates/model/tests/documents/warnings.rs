@@ -24,7 +24,7 @@ fn the_longest_path_of_time_outs_must_end_in_time() {
   late: {tool: t, after: [clean], deadline: 2030-01-01T00:30:00Z}
 ",
         &expect![[
-            r#"nodes.report.deadline: by its declared time-outs the graph may miss it by 1ms: what comes before the node may take 30m from now on and the node itself 5m, even if nothing has to be repeated; shorten time-outs, or allow more time"#
+            r#"nodes.report.deadline: by its declared timeouts the graph may miss it by 1ms: the node's dependencies may take 30m from now and the node itself 5m, even without retries; shorten timeouts, or allow more time"#
         ]],
     );
 }
@@ -48,7 +48,7 @@ fn not_before_and_deadlines_that_have_passed_count_too() {
   c: {tool: t, deadline: 2029-12-31T00:00:00Z}
 ",
         &expect![[r#"
-            nodes.b.deadline: by its declared time-outs the graph may miss it by 30m: what comes before the node may take 1d from now on and the node itself 1h, even if nothing has to be repeated; shorten time-outs, or allow more time
+            nodes.b.deadline: by its declared timeouts the graph may miss it by 30m: the node's dependencies may take 1d from now and the node itself 1h, even without retries; shorten timeouts, or allow more time
             nodes.c.deadline: 2029-12-31T00:00:00Z has passed: the node expires at once, and never runs"#]],
     );
 }
@@ -61,7 +61,7 @@ fn a_node_with_a_deadline_holds_nobody_up_beyond_it() {
   b: {tool: t, timeout: 5m, after: [a], deadline: 2030-01-01T00:20:00Z}
 ",
         &expect![[
-            r#"nodes.a.deadline: by its declared time-outs the graph may miss it by 590m: what comes before the node may take 0ms from now on and the node itself 10h, even if nothing has to be repeated; shorten time-outs, or allow more time"#
+            r#"nodes.a.deadline: by its declared timeouts the graph may miss it by 590m: the node's dependencies may take 0ms from now and the node itself 10h, even without retries; shorten timeouts, or allow more time"#
         ]],
     );
 }

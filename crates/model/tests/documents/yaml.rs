@@ -80,8 +80,8 @@ fn every_duplicate_key_is_told() {
     check(
         "a: 1\nb:\n  c: 1\n  'c': 2\na: 3\n",
         &expect![[r#"
-            4:3: b.c: the key "c" stands here again; it is at 3:3 already
-            5:1: a: the key "a" stands here again; it is at 1:1 already"#]],
+            4:3: b.c: duplicate key "c"; first defined at 3:3
+            5:1: a: duplicate key "a"; first defined at 1:1"#]],
     );
 }
 
@@ -90,45 +90,45 @@ fn there_is_one_document() {
     check("", &expect!["1:1: the document is empty"]);
     check("# nothing\n", &expect!["2:1: the document is empty"]);
     check("a: 1\n---\nb: 2\n", &expect!["2:1: a second YAML document begins here; only one is accepted"]);
-    check("%YAML 1.2\n---\na: 1\n", &expect!["1:1: no valid YAML: YAML directives are disallowed"]);
+    check("%YAML 1.2\n---\na: 1\n", &expect!["1:1: invalid YAML: YAML directives are disallowed"]);
 }
 
 #[test]
 fn what_is_no_yaml_is_told_with_its_place() {
-    check("a: b: c\n", &expect!["1:5: no valid YAML: mapping values are not allowed in this context"]);
+    check("a: b: c\n", &expect!["1:5: invalid YAML: mapping values are not allowed in this context"]);
     check(
         "a: [1, 2\nb: 3\n",
         &expect![
-            "2:1: no valid YAML: invalid indentation; indent with spaces, as far as the lines beside it, and close every brace, bracket and quote above"
+            "2:1: invalid YAML: invalid indentation; indent with spaces, aligned with the neighbouring lines, and close every brace, bracket and quote above"
         ],
     );
-    check("a:\n\t- b\n", &expect!["2:2: no valid YAML: tabs disallowed within this context (block indentation)"]);
+    check("a:\n\t- b\n", &expect!["2:2: invalid YAML: tabs disallowed within this context (block indentation)"]);
     check(
         "a: \"x\n",
         &expect![
-            "2:1: no valid YAML: invalid indentation in multiline quoted scalar; indent with spaces, as far as the lines beside it, and close every brace, bracket and quote above"
+            "2:1: invalid YAML: invalid indentation in multiline quoted scalar; indent with spaces, aligned with the neighbouring lines, and close every brace, bracket and quote above"
         ],
     );
     check(
         "a: {x: fan[3]}",
         &expect![
-            "1:11: no valid YAML: while parsing a flow mapping, did not find expected ',' or '}'; a text with brackets, such as 'fan[3]', needs quotes here"
+            "1:11: invalid YAML: while parsing a flow mapping, did not find expected ',' or '}'; a text with brackets, such as 'fan[3]', needs quotes here"
         ],
     );
     check(
         "a: [fan[3]]",
         &expect![
-            "1:8: no valid YAML: while parsing a flow sequence, expected ',' or ']'; a text with brackets, such as 'fan[3]', needs quotes here"
+            "1:8: invalid YAML: while parsing a flow sequence, expected ',' or ']'; a text with brackets, such as 'fan[3]', needs quotes here"
         ],
     );
-    check("a: @x\n", &expect!["1:4: no valid YAML: unexpected character: `@'"]);
+    check("a: @x\n", &expect!["1:4: invalid YAML: unexpected character: `@'"]);
 }
 
 #[test]
 fn depth_has_a_bound() {
     let too_deep = |text: &str, place: &str| {
         let faults = document::parse(text.as_bytes(), &Limits::default()).map(|_| ()).map_err(|faults| lines(&faults));
-        let message = "lists and maps stand inside each other more than 64 deep; flatten the document";
+        let message = "lists and maps are nested more than 64 deep; flatten the document";
         assert_eq!(faults, Err(format!("{place}: {message}")));
     };
     for depth in [100, 10_000, 100_000] {

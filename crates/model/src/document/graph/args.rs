@@ -70,7 +70,7 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         self.json.push_str(Reference::PLACEHOLDER);
         if keys > 1 {
             place.fault(self.faults, || {
-                format!("a reference has no key but {REFERENCE_KEY}; move the others out of it")
+                format!("a reference must have no key other than {REFERENCE_KEY}; move the others out of it")
             });
         }
         let path = Path::Key(place.path, REFERENCE_KEY);

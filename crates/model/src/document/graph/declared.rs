@@ -63,7 +63,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         }
         if count > limit as usize {
             let message =
-                || format!("has {count} nodes; a graph has at most {limit}. Use array nodes, or divide the graph");
+                || format!("has {count} nodes; a graph has at most {limit}. Use array nodes, or split the graph");
             place.fault(faults, message);
             return None;
         }
@@ -127,7 +127,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
             let text = Place { tree: id, path: &path }.text(faults);
             self.add(text, id.position, tree, limits, faults);
         } else {
-            faults.add(&path, tree.position, || "has no id, which a node in a list must have".to_owned());
+            faults.add(&path, tree.position, || "has no id, which is required for a node in a list".to_owned());
             self.add(None, tree.position, tree, limits, faults);
         }
     }
@@ -149,7 +149,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         let earlier = self.by_name.get(name).copied();
         match earlier {
             Some(earlier) => self.with_path(number, |path| {
-                let message = || format!("the id {} is that of nodes[{earlier}] already", quote(name));
+                let message = || format!("the id {} is already used by nodes[{earlier}]", quote(name));
                 faults.add(&Path::Key(path, "id"), position, message);
             }),
             None => {

@@ -105,7 +105,7 @@ impl Defaults {
 fn timeout(place: Place<'_, '_>, faults: &mut Faults) -> Option<Span> {
     let span = parsed::<Span>(place, faults)?;
     if span.0 == 0 {
-        place.fault(faults, || "must be longer than nothing; leave it out for the tool's own".to_owned());
+        place.fault(faults, || "must be greater than zero; omit it to use the tool's timeout".to_owned());
         return None;
     }
     Some(span)

@@ -47,12 +47,12 @@ impl Reader<'_, '_, '_> {
         }
         match (index, self.declared.nodes[node.0 as usize].size) {
             (Some(_), Size::Plain) => {
-                place.fault(faults, || format!("{} is no instance: the node is no array", quote(text)));
+                place.fault(faults, || format!("{} is not an instance: the node is not an array", quote(text)));
                 None
             }
             (Some(index), Size::Array(count)) if index >= count => {
                 place.fault(faults, || {
-                    format!("{} is no instance: the array's last index is {}", quote(text), count - 1)
+                    format!("{} is not an instance: the array's last index is {}", quote(text), count - 1)
                 });
                 None
             }
@@ -64,7 +64,7 @@ impl Reader<'_, '_, '_> {
         let name: InstanceName = match text.parse() {
             Ok(name) => name,
             Err(why) => {
-                place.fault(faults, || format!("{} names no node: {why}", quote(text)));
+                place.fault(faults, || format!("{} is not a valid node name: {why}", quote(text)));
                 return None;
             }
         };

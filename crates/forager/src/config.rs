@@ -117,22 +117,22 @@ fn default_builtin_tools() -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// It is no TOML, a key is unknown or missing, or a value has another type.
-    #[error("the configuration does not read: {0}")]
+    #[error("invalid configuration: {0}")]
     Toml(String),
     /// There is no queen, or there are too many.
-    #[error("`queens` names {found} queens, and 1 to {MAX_QUEENS} are allowed: give the HTTP address of at least one")]
+    #[error("`queens` lists {found} queens, but must list 1 to {MAX_QUEENS}: give the HTTP address of at least one")]
     Queens {
         /// How many there are.
         found: usize,
     },
     /// `slots` is out of bounds.
-    #[error("`slots` is {found}, and 1 to {MAX_SLOTS} are allowed")]
+    #[error("`slots` is {found}, but must be from 1 to {MAX_SLOTS}")]
     Slots {
         /// The value.
         found: u32,
     },
     /// It keeps more than it may.
-    #[error("`prefetch` is {found} and `slots` is {slots}: together they may be {MAX_SLOTS} at most")]
+    #[error("`prefetch` is {found} and `slots` is {slots}: their sum must be at most {MAX_SLOTS}")]
     Prefetch {
         /// The value.
         found: u32,
@@ -141,7 +141,8 @@ pub enum ConfigError {
     },
     /// A class has more slots than there are.
     #[error(
-        "`class_slots.{class}` is {limit} and `slots` is {slots}: a class has at most all slots; lower the first or raise the second"
+        "`class_slots.{class}` is {limit} and `slots` is {slots}: a class limit cannot exceed `slots`; lower the \
+         first or raise the second"
     )]
     ClassSlots {
         /// The class.
@@ -152,7 +153,7 @@ pub enum ConfigError {
         slots: u32,
     },
     /// `kill_grace` is out of bounds.
-    #[error("`kill_grace` is {found}, and {min} to {max} are allowed")]
+    #[error("`kill_grace` is {found}, but must be from {min} to {max}")]
     KillGrace {
         /// The value.
         found: Span,
@@ -169,7 +170,8 @@ pub enum ConfigError {
     BuiltIn(Name),
     /// A program is neither found by the search path nor stated from the root.
     #[error(
-        "`tools.{tool}.command` begins with the relative path {program:?}, and a tool has a working folder of its own: give an absolute path, or a bare name that PATH knows"
+        "`tools.{tool}.command` begins with the relative path {program:?}, but each attempt has its own working \
+         directory: give an absolute path, or the name of a program in PATH"
     )]
     RelativeProgram {
         /// The tool.
@@ -184,7 +186,7 @@ pub enum ConfigError {
         found: usize,
     },
     /// There is no tool.
-    #[error("there is no tool: configure one under `[tools]`, or set `builtin_tools = true`")]
+    #[error("no tool is configured: add one under `[tools]`, or set `builtin_tools = true`")]
     NoTools,
 }
 

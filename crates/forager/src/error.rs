@@ -14,21 +14,24 @@ pub enum StartError {
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The data folder cannot be used.
-    #[error("the forager's data folder cannot be used: {0}")]
+    #[error("cannot use the forager's data directory: {0}")]
     Storage(#[from] StorageError),
     /// The journal's checksums are right, but this program does not understand a record.
     #[error(
-        "the forager's journal has a record that this program does not know: run the version that wrote it, or a newer one"
+        "the forager's journal has a record that this version cannot read: run the version that wrote it, or a newer \
+         one"
     )]
     JournalVersion,
     /// The epoch file is not what was written.
     #[error(
-        "the forager's epoch file is damaged, so it cannot tell a deposed queen from the leader: wipe the data folder once the attempts of this forager are decided"
+        "the forager's epoch file is damaged, so it cannot distinguish a deposed queen from the leader: wipe the data \
+         directory once the attempts of this forager are decided"
     )]
     EpochDamaged,
     /// Of the two files that show each other to have been there, one is gone.
     #[error(
-        "{} is gone, so this forager does not know what it ran or which queens were deposed: put the data folder back as it was, or wipe it once the attempts of this forager are decided",
+        "{} is missing, so this forager does not know what it ran or which queens were deposed: restore the data \
+         directory, or wipe it once the attempts of this forager are decided",
         missing.display()
     )]
     MemoryIncomplete {
@@ -52,9 +55,9 @@ pub enum StartError {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StopError {
     /// What must be remembered cannot be written.
-    #[error("the forager stopped, because it cannot write what it must remember: {0}")]
+    #[error("the forager stopped because it cannot write its journal or epoch file: {0}")]
     Storage(#[from] StorageError),
     /// Its task ended, as happens when its runtime is shut down.
-    #[error("the forager's task was ended from outside, and what it ran is unknown until it starts again")]
+    #[error("the forager's task was aborted; the state of its attempts is unknown until it restarts")]
     Abandoned,
 }

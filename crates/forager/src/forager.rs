@@ -80,7 +80,8 @@ impl Forager {
         mut config: ForagerConfig,
     ) -> Result<ForagerHandle, StartError> {
         config.check()?;
-        let data = std::path::absolute(&config.data_dir).map_err(|source| system("finding the data folder", source))?;
+        let data =
+            std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
         let folder = DataFolderLock::acquire(disk.as_ref(), &data)?;
         let Memory { epoch, mut journal, mut remembered } = Memory::open(&disk, &data)?;
         let binding = Binding::new(BindingFile::open(Arc::clone(&disk), data.join("cluster"))?);
@@ -90,7 +91,7 @@ impl Forager {
         let unwanted = unwanted(&remembered, found.as_ref());
         let work = data.join(keeper::WORK_FOLDER);
         let tidied = host.keeper.tidy(&work, found.as_ref()).await;
-        tidied.map_err(|source| system("tidying the folder for programs", source))?;
+        tidied.map_err(|source| system("cleaning up the working directories", source))?;
 
         let (orders, orders_in) = mpsc::channel(ORDERS);
         let (events, events_in) = mpsc::channel(EVENTS);
@@ -118,7 +119,7 @@ impl Forager {
         let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
         let keeper = Keeper::open(line, found);
         for attempt in unwanted {
-            tracing::warn!(%attempt, "the keeper has an attempt that the journal does not, and is told to end it");
+            tracing::warn!(%attempt, "the keeper has an attempt that is not in the journal; terminating it");
             keeper.stop(attempt, Duration::ZERO, StopCause::Interrupted);
         }
         let around = executor::Surroundings {

@@ -166,7 +166,7 @@ impl Foreman {
         self.publish();
         let ended = self.work(&mut inboxes).await;
         if let Err(error) = &ended {
-            tracing::error!(%error, "the forager stops, because it cannot write what it must remember");
+            tracing::error!(%error, "cannot write the journal or epoch file; stopping the forager");
             self.abandon(&mut inboxes).await;
         }
         if let Some(keeper) = self.keeper_to_end() {

@@ -32,7 +32,7 @@ pub(crate) async fn take_over(
         end(keeping, &lost, found.is_none().then_some(data)).await?;
     }
     if !lost.is_empty() {
-        tracing::warn!(attempts = lost.len(), "attempts of a former process were interrupted");
+        tracing::warn!(attempts = lost.len(), "attempts of a previous forager process were interrupted");
     }
     for attempt in lost.into_keys() {
         let report = Report::result(attempt, Outcome::Interrupted);
@@ -70,7 +70,7 @@ async fn end(keeping: &Keeping, lost: &BTreeMap<AttemptRef, Open>, gone: Option<
     let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();
     let processes = keeping.end_leftovers(&left, gone).await?;
     if processes > 0 {
-        tracing::warn!(processes, "a former process had left these running; they were killed");
+        tracing::warn!(processes, "killed processes left running by a previous forager process");
     }
     Ok(())
 }

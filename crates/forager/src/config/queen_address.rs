@@ -13,7 +13,7 @@ pub struct QueenAddress(Arc<str>);
 
 /// Why a text is no [`QueenAddress`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no queen's address: write http://host:port or host:port")]
+#[error("{0:?} is not a queen address: expected http://host:port or host:port")]
 pub struct InvalidQueenAddress(String);
 
 /// No address is longer.

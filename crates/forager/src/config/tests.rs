@@ -30,17 +30,17 @@ fn a_configuration_is_written_as_it_was_read() {
 fn unknown_keys_and_broken_relations_are_named() {
     for (text, says) in [
         ("slot = 4", "unknown field `slot`"),
-        ("slots = 0", "`slots` is 0, and 1 to 16384 are allowed"),
+        ("slots = 0", "`slots` is 0, but must be from 1 to 16384"),
         ("slots = 4\n[class_slots]\nmodel = 5", "`class_slots.model` is 5 and `slots` is 4"),
-        ("slots = 4\nprefetch = 16381", "`prefetch` is 16381 and `slots` is 4: together they may be 16384 at most"),
+        ("slots = 4\nprefetch = 16381", "`prefetch` is 16381 and `slots` is 4: their sum must be at most 16384"),
         ("[class_slots]\ngpu = 5", "unknown variant `gpu`"),
         ("kill_grace = \"2\"", "expected a whole number with a unit"),
-        ("kill_grace = \"11m\"", "`kill_grace` is 11m, and 1ms to 10m are allowed"),
+        ("kill_grace = \"11m\"", "`kill_grace` is 11m, but must be from 1ms to 10m"),
         ("[tools.t]\ncommand = []", "`tools.t.command` is empty"),
         ("[tools.noop]\ncommand = [\"/bin/true\"]", "`tools.noop` has the name of a built-in tool"),
         ("[tools.t]\ncommand = [\"./t.sh\"]", "relative path \"./t.sh\""),
         ("[tools.t]\ncommand = [\"/bin/true\"]\nshell = true", "unknown field `shell`"),
-        ("builtin_tools = false", "there is no tool"),
+        ("builtin_tools = false", "no tool is configured"),
     ] {
         let error = config(text).expect_err(text).to_string();
         assert!(error.contains(says), "{text}: {error}");

@@ -33,7 +33,7 @@ impl Foreman {
             Known::New => {}
         }
         if !self.parts.holdings.has_memory() {
-            tracing::warn!(%attempt, "not taken: too many ends wait to be confirmed; the leader will send it again");
+            tracing::warn!(%attempt, "assignment deferred: too many unacknowledged results; the leader will resend it");
             return Ok(());
         }
         if let Some(reason) = self.objection(&assign) {

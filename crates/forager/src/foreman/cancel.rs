@@ -36,7 +36,7 @@ impl Foreman {
             Known::Confirmed => Ok(()),
             Known::New if has_memory => self.close(Report::cancelled(attempt, false), EffectClass::Pure),
             Known::New => {
-                tracing::warn!(%attempt, "cancel not taken: too many ends wait to be confirmed; the leader will send it again");
+                tracing::warn!(%attempt, "cancel deferred: too many unacknowledged results; the leader will resend it");
                 Ok(())
             }
         }

@@ -94,7 +94,7 @@ impl Foreman {
             let grace = self.parts.graces.get(attempt).copied().unwrap_or_default();
             let is_due = self.lease.due().extended(grace.to_std()).stop_at <= boot_time;
             if is_due && running.is_launched() && !running.is_stopping && running.effects == EffectClass::Guarded {
-                tracing::warn!(%attempt, "stopped, because the lease is over");
+                tracing::warn!(%attempt, "stopped because the lease expired");
                 running.stop(stop);
             }
         }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum KeeperError {
     /// Its folder cannot be made or used.
-    #[error("the keeper's folder {} cannot be used: {source}", folder.display())]
+    #[error("cannot use the keeper's directory {}: {source}", folder.display())]
     Folder {
         /// The folder.
         folder: PathBuf,
@@ -15,7 +15,7 @@ pub enum KeeperError {
         source: io::Error,
     },
     /// The program cannot be started.
-    #[error("the keeper, {} keeper, cannot be started: {source}", program.display())]
+    #[error("cannot start the keeper ({} keeper): {source}", program.display())]
     Program {
         /// The program.
         program: PathBuf,
@@ -23,19 +23,19 @@ pub enum KeeperError {
         source: io::Error,
     },
     /// It ended before anybody could talk to it.
-    #[error("the keeper ended as soon as it was started; its log {} says why", log.display())]
+    #[error("the keeper exited immediately after starting; see its log {}", log.display())]
     EndedAtOnce {
         /// Where it says why.
         log: PathBuf,
     },
     /// It was started and does not answer.
-    #[error("the keeper was started and does not answer; its log {} may say why", log.display())]
+    #[error("the keeper was started but does not respond; see its log {}", log.display())]
     Silent {
         /// Where it may say why.
         log: PathBuf,
     },
     /// Another keeper has the folder.
-    #[error("another keeper uses {}: end the process `antfarm keeper` that names it", folder.display())]
+    #[error("another keeper is using {}: stop the `antfarm keeper` process with that directory", folder.display())]
     Taken {
         /// The folder.
         folder: PathBuf,

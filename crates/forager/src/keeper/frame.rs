@@ -25,10 +25,10 @@ pub(crate) enum FrameError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// It is longer than any that is sent.
-    #[error("a frame of {0} bytes, and {MAX_BYTES} are allowed")]
+    #[error("a frame of {0} bytes exceeds the limit of {MAX_BYTES}")]
     TooLong(usize),
     /// It is no message of this version.
-    #[error("a message that this program does not know")]
+    #[error("a message that this version cannot decode")]
     Unknown,
 }
 

@@ -134,14 +134,14 @@ impl Keeper {
         let (done, is_done) = oneshot::channel();
         self.run(Errand::End(done));
         if tokio::time::timeout(2 * ENDS_WITHIN, is_done).await.is_err() {
-            tracing::warn!("the keeper goes on; it ends by itself when it has nothing to do");
+            tracing::warn!("the keeper keeps running; it exits when it is idle");
         }
     }
 
     fn run(&self, errand: Errand) {
         // A line ends only with its runtime, or after its last errand.
         if let Err(mpsc::error::TrySendError::Full(errand)) = self.errands.try_send(errand) {
-            tracing::error!(?errand, "an errand to the keeper was not run, which is a bug");
+            tracing::error!(?errand, "a request to the keeper was not run; this is a bug");
         }
     }
 }
@@ -334,7 +334,7 @@ impl Line {
 
     async fn ask(&mut self) {
         if self.unanswered >= UNANSWERED {
-            tracing::error!("the keeper gives no sign of life, and is ended with all that it keeps");
+            tracing::error!("the keeper is unresponsive; killing it and its programs");
             return self.lose().await;
         }
         self.unanswered += 1;
@@ -348,7 +348,7 @@ impl Line {
             connection.end().await;
         }
         let programs = std::mem::take(&mut self.programs);
-        tracing::warn!(programs = programs.len(), "the keeper is gone, and what it kept is interrupted");
+        tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
         let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });
         let left: Vec<Leftover> = left.collect();
         while let Err(error) = self.around.keeping.end_leftovers(&left, Some(&self.around.data)).await {

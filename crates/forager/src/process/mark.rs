@@ -23,7 +23,7 @@ const MAX_SHOWN: usize = 64;
 
 /// A text that is no [`ProcessMark`]: how it begins.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no process: it is written NUMBER:TICKS, such as 4711:987654")]
+#[error("{0:?} is not a process identifier: expected NUMBER:TICKS, such as 4711:987654")]
 pub struct InvalidProcessMark(String);
 
 impl ProcessMark {

@@ -29,10 +29,10 @@ pub(super) enum Ended {
     #[error("the queen closed it")]
     ByQueen,
     /// The foreman closed it, or is gone.
-    #[error("it is not wanted any more")]
+    #[error("it is no longer needed")]
     ByForeman,
     /// Nothing came for too long.
-    #[error("the queen was silent")]
+    #[error("the queen stopped responding")]
     Silence,
     /// The connection broke.
     #[error(transparent)]

@@ -41,7 +41,7 @@ impl Door {
                         }
                     }
                     Err(error) => {
-                        tracing::warn!(%error, "nobody can come in");
+                        tracing::warn!(%error, "cannot accept connections");
                         tokio::time::sleep(PAUSE).await;
                     }
                 }
@@ -75,7 +75,7 @@ impl Door {
 async fn greet(env: &Env, stream: UnixStream) -> Option<(Mail<Order>, Environment)> {
     let peer = stream.peer_cred().ok()?;
     if peer.uid() != geteuid().as_raw() {
-        tracing::warn!(user = peer.uid(), "another user's process was turned away");
+        tracing::warn!(user = peer.uid(), "refused a connection from another user's process");
         return None;
     }
     hear(env, stream).await

@@ -217,7 +217,7 @@ async fn meet(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Con
         (Ok(None), _) => Ok(None),
         (Ok(Some(inventory)), Some(keeper)) => Ok(Some(Connection { mail, keeper: of(keeper), inventory })),
         (Err(_), Some(keeper)) => {
-            tracing::error!(keeper = keeper.id(), "the keeper does not answer, and is ended with all that it keeps");
+            tracing::error!(keeper = keeper.id(), "the keeper does not respond; killing it and its programs");
             Connection { mail, keeper: of(keeper), inventory: Inventory::EMPTY }.end().await;
             Ok(None)
         }

@@ -20,7 +20,7 @@ pub(super) async fn end(keeper: &Held, marks: &BTreeSet<u64>) {
         let Some(pause) = search.saw(&left) else { return };
         tokio::time::sleep(pause).await;
     }
-    tracing::error!("guarded programs were killed at the end of the lease, and hang in the kernel");
+    tracing::error!("guarded programs were killed when the lease expired, but are stuck in the kernel");
 }
 
 /// Says how many were alive.

@@ -41,7 +41,7 @@ pub(super) async fn when_due(sentry: u32, env: Env, mut due: watch::Receiver<Unt
     };
     held.wake();
     tokio::time::sleep(SENTRY_SPEAKS_WITHIN).await;
-    tracing::warn!(sentry, "a sentry does not run, and was ended with what it guarded");
+    tracing::warn!(sentry, "a sentry is unresponsive; killed it and its program");
     held.kill();
     // Its end is heard.
     std::future::pending().await

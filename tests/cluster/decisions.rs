@@ -56,7 +56,7 @@ fn a_payment_whose_forager_died_is_decided_once_and_it_is_kept_by_whom_and_why()
     decide(&cluster, fence, &decision, 0);
     cluster.wait_for_success("payroll", GRAPH_WITHIN);
     let again = decide(&cluster, fence, &decision, 0);
-    assert!(again.contains("decided before"), "{again}");
+    assert!(again.contains("already recorded"), "{again}");
     let other = decide(&cluster, fence, &["fail", "--as", "bob"], 4);
     assert!(other.contains("ada decided succeed"), "{other}");
 

@@ -170,6 +170,6 @@ fn a_tool_whose_program_cannot_be_run_is_refused_before_any_process_starts() {
                  [tools.b]\ncommand = [\"./count\"]\ncost_class = \"io\"\n";
     let tools = scratch.write("tools.toml", tools);
     let refused = Command::antfarm(["dev", "--tools", tools.to_str().expect("UTF-8")]).run().exits(2);
-    assert!(refused.stderr.contains("tools.a.command: no folder of PATH"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("tools.a.command: no-such-program was not found in PATH"), "{}", refused.stderr);
     assert!(refused.stderr.contains(&format!("chmod +x {}", program.display())), "{}", refused.stderr);
 }

@@ -57,7 +57,7 @@ fn a_script_can_wait_until_all_queens_are_there_again() {
     away.kill();
     let _ = cluster.antfarm(&["cluster", "status"]).exits(0);
 
-    let missing = format!("not all are there: queen {} cannot be reached", away.id());
+    let missing = format!("not all members are ready: queen {} is unreachable", away.id());
     wait_until("only that queen to be missing", SOON, || {
         let status = cluster.antfarm(&["cluster", "status", "--all"]).exits(3);
         ensure!(status.stderr.contains(&missing), "{}", status.stderr);

@@ -19,7 +19,7 @@ fn higher_fences_and_the_same_again_pass_and_lower_ones_end_with_76() {
         assert_eq!((answer.code, answer.stdout.as_str()), (Some(code), ""), "{fence}: {}", answer.stderr);
     }
     let stale = fences.check(9).exits(76);
-    for part in [KEY, &u64::MAX.to_string(), "9", "must have no effect"] {
+    for part in [KEY, &u64::MAX.to_string(), "9", "must have no further effect"] {
         assert!(stale.stderr.contains(part), "it does not say {part}: {}", stale.stderr);
     }
 }

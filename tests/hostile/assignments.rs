@@ -66,7 +66,7 @@ fn a_forager_that_rejects_everything_is_asked_a_few_times_and_then_not_for_a_whi
     );
     assert_eq!(rejects(&cluster), REJECTS as u64, "nothing more was sent");
     let shown = cluster.antfarm(&["forager", "show", "sulky"]).exits(0).stdout;
-    assert!(shown.contains("rejected too much in a row (last: no_slot)"), "{shown}");
+    assert!(shown.contains("too many consecutive rejections (last: no_slot)"), "{shown}");
 
     heartbeat(&mut session, 1);
     let _ = cluster.antfarm(&["forager", "undrain", "sulky"]).exits(0);

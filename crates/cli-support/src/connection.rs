@@ -24,7 +24,7 @@ pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result
             return end.map_err(|error| no_cluster(error, &client));
         }
         if !client.has_answered() {
-            let text = format!("no queen answers yet at {}; trying for {}", queens(&client), global.timeout);
+            let text = format!("no queen is reachable yet at {}; retrying for {}", queens(&client), global.timeout);
             Console::new(global.json, global.quiet).say(&text);
         }
         end.await.map_err(|error| no_cluster(error, &client))
@@ -41,8 +41,8 @@ pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
 fn no_cluster(error: anyhow::Error, client: &Client) -> anyhow::Error {
     match error.downcast_ref::<ClientError>() {
         Some(ClientError::NoLeader(why)) if !client.has_answered() => Stop::unknown(format!(
-            "no queen answers at {}, and nothing has happened ({why}): is the cluster running? `antfarm dev` starts one \
-             here; --server or ANTFARM_SERVER names another",
+            "no queen is reachable at {}, and nothing was changed ({why}): is the cluster running? `antfarm dev` \
+             starts a local one; --server or ANTFARM_SERVER selects another",
             queens(client)
         )),
         _ => error,

@@ -66,7 +66,7 @@ impl Console {
         if !self.0.json {
             return self.print(&text());
         }
-        let json = serde_json::to_string(value).context("the result cannot be written as JSON")?;
+        let json = serde_json::to_string(value).context("cannot encode the result as JSON")?;
         self.write(&format!("{}\n", escape::flattened(&json)))
     }
 
@@ -95,7 +95,7 @@ impl Console {
         match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.0.is_closed.store(true, Ordering::Relaxed),
-            Err(error) => return Err(error).context("standard output cannot be written"),
+            Err(error) => return Err(error).context("cannot write to standard output"),
         }
         if stands {
             let _ = write!(io::stderr().lock(), "{progress}");

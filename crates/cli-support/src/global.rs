@@ -4,7 +4,7 @@ use antfarm_model::Span;
 use clap::Args;
 
 /// Where the help lists what every command takes.
-const EVERYWHERE: &str = "Options of every command";
+const EVERYWHERE: &str = "Global options";
 
 /// What every command that talks to a cluster needs to know.
 #[derive(Debug, Clone, Args)]

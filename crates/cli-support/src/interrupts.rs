@@ -29,7 +29,7 @@ pub struct Interrupts(watch::Receiver<u32>);
 impl Interrupts {
     /// Counts from now on; the signals no longer end this process by themselves.
     pub fn listen() -> anyhow::Result<Self> {
-        let handled = "the signals SIGINT and SIGTERM cannot be handled";
+        let handled = "cannot handle SIGINT and SIGTERM";
         let mut interrupt = signal(SignalKind::interrupt()).context(handled)?;
         let mut terminate = signal(SignalKind::terminate()).context(handled)?;
         let (sender, receiver) = watch::channel(0);

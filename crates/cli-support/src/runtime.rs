@@ -7,7 +7,7 @@ use tokio::runtime::Builder;
 /// disk that hangs.
 pub fn block_on<T>(process: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.context("the threads of the process cannot be started")?;
+    let runtime = runtime.context("cannot start the runtime's threads")?;
     let end = runtime.block_on(process);
     runtime.shutdown_background();
     end

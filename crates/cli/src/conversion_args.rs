@@ -13,7 +13,7 @@ use crate::wfformat::Conversion;
 const SLEEP: &str = "sleep";
 
 /// Where the help lists these options.
-const WORKFLOWS: &str = "Workflows of other systems";
+const WORKFLOWS: &str = "Workflow conversion";
 
 /// How a file becomes a graph.
 #[derive(Debug, Args)]
@@ -44,6 +44,6 @@ impl ConversionArgs {
 
 fn factor(text: &str) -> anyhow::Result<f64> {
     let factor: f64 = text.parse().context("write a number, such as 0.001")?;
-    anyhow::ensure!(factor.is_finite() && factor >= 0.0, "a factor is not below 0");
+    anyhow::ensure!(factor.is_finite() && factor >= 0.0, "the factor must not be negative");
     Ok(factor)
 }

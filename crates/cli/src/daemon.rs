@@ -167,7 +167,7 @@ impl ConsensusThreads {
     pub(crate) fn start() -> anyhow::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(CONSENSUS_THREADS).thread_name("consensus").enable_all();
-        Ok(Self(Some(builder.build().context("the threads of consensus cannot be started")?)))
+        Ok(Self(Some(builder.build().context("cannot start the consensus threads")?)))
     }
 
     /// The environment whose tasks run on them.

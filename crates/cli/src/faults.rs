@@ -18,7 +18,7 @@ pub(crate) fn told(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> a
         format!("\n  {file}:{at}{}: {}", fault.path, fault.message)
     };
     let lines: String = problem.faults.iter().map(line).collect();
-    Stop::refused(format!("{file} is not submitted: the cluster finds faults in it{lines}"))
+    Stop::refused(format!("{file} was not submitted: the cluster found errors in it{lines}"))
 }
 
 /// Where a path (`nodes.a.after[0]`) leads; as far as it goes, if it leads further than the tree.
@@ -72,7 +72,7 @@ mod tests {
         let problem =
             Problem { r#type: String::new(), title: String::new(), status: 422, detail: String::new(), faults };
         let expected = expect![[r"
-            g.yaml is not submitted: the cluster finds faults in it
+            g.yaml was not submitted: the cluster found errors in it
               g.yaml:3:15: nodes.a.b.tool: is wrong
               g.yaml:6:16: nodes.c.after[1]: is wrong
               g.yaml:5:5: nodes.c.timeout: is wrong

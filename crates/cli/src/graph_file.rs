@@ -88,7 +88,7 @@ impl Submission {
             return format!("{id} submitted: {}", self.sizes());
         }
         if answer.graph.finished_at.is_none() {
-            return format!("{id} was submitted before; it is there once, and goes on");
+            return format!("{id} was submitted before; the existing graph continues");
         }
         let (state, next) = (&answer.graph.state, hints::next_id(id));
         let file = if self.file == source::STANDARD_INPUT { "-" } else { &self.file };
@@ -127,7 +127,7 @@ fn lines(faults: &[Fault]) -> Vec<String> {
 
 fn faulty(name: &str, faults: &[String]) -> anyhow::Error {
     let faults: Vec<String> = faults.iter().map(|fault| format!("  {name}:{fault}")).collect();
-    Stop::refused(format!("{name} is not submitted: it is no valid graph\n{}", faults.join("\n")))
+    Stop::refused(format!("{name} was not submitted: it is not a valid graph\n{}", faults.join("\n")))
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(crate) fn of(graph: &GraphView) -> String {
         "failed" | "expired" | "cancelled" if graph.finished_at.is_some() => {
             hints.push(format!("run it again: antfarm submit --id {} FILE", next_id(id)));
         }
-        "paused" => hints.push(format!("let it go on: antfarm graph resume {id}")),
+        "paused" => hints.push(format!("resume it:    antfarm graph resume {id}")),
         "running" if nodes.ready > 0 => {
             hints.push(format!("why not yet:  antfarm graph show {id} --state ready; antfarm node explain {id}/NODE"));
         }

@@ -25,12 +25,12 @@ fn check(program: &str) -> Result<(), String> {
             return Ok(());
         }
         return Err(format!(
-            "no folder of PATH has a program {program}: install it, or write ./{program} if it stands beside this file"
+            "{program} was not found in PATH: install it, or write ./{program} if it is next to this file"
         ));
     }
     let path = Path::new(program);
     if !path.exists() {
-        return Err(format!("there is no {program}: correct the path"));
+        return Err(format!("{program} does not exist: correct the path"));
     }
     if !is_program(path) {
         return Err(format!("{program} is not executable: chmod +x {program}"));
@@ -51,7 +51,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let script = folder.path().join("count");
         let script = script.to_str().expect("UTF-8");
-        assert!(check(script).expect_err("it is missing").starts_with("there is no "));
+        assert!(check(script).expect_err("it is missing").ends_with(" does not exist: correct the path"));
         std::fs::write(script, "#!/bin/sh\n").expect("a file");
         assert!(check(script).expect_err("it is no program").ends_with(&format!("chmod +x {script}")));
         assert!(check("no-such-program").expect_err("it is missing").contains("./no-such-program"));

@@ -33,7 +33,7 @@ impl Source {
         };
         read.map_err(|error| Stop::usage(format!("{name} cannot be read: {error}; is the path right?")))?;
         if bytes.len() as u64 > MAX_FILE_BYTES {
-            return Err(Stop::usage(format!("{name} is longer than {} MiB; divide it", MAX_FILE_BYTES >> 20)));
+            return Err(Stop::usage(format!("{name} is larger than {} MiB; split it", MAX_FILE_BYTES >> 20)));
         }
         Ok(Self { name, bytes })
     }
@@ -43,7 +43,7 @@ impl Source {
         let Self { name, bytes } = Self::read(path)?;
         match String::from_utf8(bytes) {
             Ok(text) => Ok((name, text)),
-            Err(error) => Err(Stop::usage(format!("{name} is no text: {error}"))),
+            Err(error) => Err(Stop::usage(format!("{name} is not text: {error}"))),
         }
     }
 }

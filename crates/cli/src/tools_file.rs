@@ -61,7 +61,7 @@ fn beside(folder: &Path, program: &str) -> Result<String, String> {
         return Ok(program.to_owned());
     }
     let path = folder.join(program).canonicalize().map_err(|why| format!("{program} beside this file: {why}"))?;
-    path.into_os_string().into_string().map_err(|path| format!("{} is no UTF-8", path.display()))
+    path.into_os_string().into_string().map_err(|path| format!("{} is not UTF-8", path.display()))
 }
 
 /// Reads a file with one manifest, or one with `[tools.NAME]` tables.
@@ -129,7 +129,7 @@ fn stand_in() -> Name {
 
 /// The error of a file that is no file of tools.
 pub(crate) fn faulty(name: &str, faults: &[String]) -> anyhow::Error {
-    Stop::usage(format!("{name} is no file of tools:\n  {}", faults.join("\n").trim_end().replace('\n', "\n  ")))
+    Stop::usage(format!("{name} is not a valid tools file:\n  {}", faults.join("\n").trim_end().replace('\n', "\n  ")))
 }
 
 #[cfg(test)]

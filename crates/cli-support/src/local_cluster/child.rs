@@ -63,7 +63,7 @@ impl Spec {
 
     fn open_log(&self) -> anyhow::Result<Stdio> {
         let log = OpenOptions::new().create(true).append(true).open(&self.log);
-        Ok(log.with_context(|| format!("the log {} cannot be opened", self.log.display()))?.into())
+        Ok(log.with_context(|| format!("cannot open the log {}", self.log.display()))?.into())
     }
 
     fn start_with(&self, log: Stdio, filter: Option<&str>) -> anyhow::Result<Running> {
@@ -74,7 +74,7 @@ impl Spec {
         if let Some(filter) = filter {
             command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1");
         }
-        let mut child = command.spawn().with_context(|| format!("{} cannot be started", self.name))?;
+        let mut child = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).context("a new child has a pid")?;
         let stdin = child.stdin.take();
         Ok(Running { child, pid, stdin })
@@ -109,7 +109,7 @@ impl Running {
 
     /// Sends it a signal.
     pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        kill_process(self.pid, signal).with_context(|| format!("process {} cannot be signalled", self.pid()))
+        kill_process(self.pid, signal).with_context(|| format!("cannot signal process {}", self.pid()))
     }
 
     /// Waits until it ends.
@@ -143,7 +143,7 @@ pub fn was_told_to_end(status: ExitStatus) -> bool {
 pub fn how(status: ExitStatus) -> String {
     match (status.signal(), status.code()) {
         (Some(signal), _) => format!("was killed by signal {signal}"),
-        (None, Some(code)) => format!("ended with exit status {code}"),
+        (None, Some(code)) => format!("exited with status {code}"),
         (None, None) => "ended".to_owned(),
     }
 }
@@ -157,7 +157,7 @@ mod tests {
         assert!(was_told_to_end(ExitStatus::from_raw(9)));
         assert!(!was_told_to_end(ExitStatus::from_raw(6)));
         assert_eq!(how(ExitStatus::from_raw(9)), "was killed by signal 9");
-        assert_eq!(how(ExitStatus::from_raw(3 << 8)), "ended with exit status 3");
+        assert_eq!(how(ExitStatus::from_raw(3 << 8)), "exited with status 3");
     }
 
     #[test]

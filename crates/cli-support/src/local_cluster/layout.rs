@@ -125,8 +125,8 @@ impl Layout {
         if let Some(base) = self.former_base_port().filter(|base| *base != self.base_port) {
             let dir = self.dir.display();
             return Err(Stop::usage(format!(
-                "{dir} holds a cluster that lives at --base-port {base}, and its queens would look for each other there: say \
-                 that, or another --dir than {dir}"
+                "{dir} holds a cluster that was created with --base-port {base}: use that port, or a --dir other than \
+                 {dir}"
             )));
         }
         if self.engine.zip(self.former_config()).is_some_and(|(engine, former)| former.storage.engine != engine.into())
@@ -140,7 +140,7 @@ impl Layout {
         let first = self.folder("queen-1");
         if next.exists() || (first.exists() && !self.folder(&format!("queen-{}", self.queens)).exists()) {
             return Err(Stop::usage(format!(
-                "{} holds a cluster that was started with another number of queens than {}; say the same --queens as then, or another --dir",
+                "{} holds a cluster whose number of queens is not {}; use the original --queens, or another --dir",
                 self.dir.display(),
                 self.queens
             )));
@@ -214,15 +214,15 @@ impl Layout {
         let folder = self.folder(&name);
         let path = folder.join(format!("{role}.toml"));
         let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, config));
-        written.with_context(|| format!("{} cannot be written", path.display()))?;
+        written.with_context(|| format!("cannot write {}", path.display()))?;
         Ok(Spec { log: folder.join("log"), name, role, config: path })
     }
 
     fn in_use(&self, address: &str, error: &io::Error) -> anyhow::Error {
         let other = if self.base_port < 60_000 { self.base_port + 1_000 } else { self.base_port - 1_000 };
         Stop::usage(format!(
-            "{address} cannot be listened at: {error}; if another `antfarm dev` runs (`antfarm cluster status` asks it), use \
-             that one, stop it with Ctrl-C, or start this one at other ports: --base-port {other}"
+            "cannot listen on {address}: {error}; if another `antfarm dev` is running (check with `antfarm cluster \
+             status`), use it, stop it with Ctrl-C, or start this one on other ports: --base-port {other}"
         ))
     }
 
@@ -237,10 +237,10 @@ impl Layout {
             Ok(text) => Name::new(text.trim()).with_context(|| format!("{} holds no cluster id", path.display())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let id = Name::new(&format!("dev-{:016x}", env.random())).context("a cluster id is a name")?;
-                fs::write(&path, format!("{id}\n")).with_context(|| format!("{} cannot be written", path.display()))?;
+                fs::write(&path, format!("{id}\n")).with_context(|| format!("cannot write {}", path.display()))?;
                 Ok(id)
             }
-            Err(error) => Err(error).with_context(|| format!("{} cannot be read", path.display())),
+            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
         }
     }
 }

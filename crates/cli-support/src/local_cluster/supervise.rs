@@ -104,7 +104,7 @@ impl Minder {
         }
         let Spec { name, log, .. } = &self.spec;
         let next = if self.restart {
-            format!("starting it again in {} s", RESTART_AFTER.as_secs())
+            format!("restarting it in {} s", RESTART_AFTER.as_secs())
         } else {
             "it stays down (--no-restart)".to_owned()
         };
@@ -128,11 +128,11 @@ impl Minder {
                 Ok(running) => {
                     self.around.pids.set(name, Some(running.pid()));
                     if !self.around.quiet {
-                        self.around.console.tell(&format!("{name} (pid {}) runs again", running.pid()));
+                        self.around.console.tell(&format!("{name} (pid {}) restarted", running.pid()));
                     }
                     return Some(running);
                 }
-                Err(error) => self.around.console.tell(&format!("{name} does not start: {error:#}; trying again")),
+                Err(error) => self.around.console.tell(&format!("{name} failed to start: {error:#}; retrying")),
             }
         }
     }

@@ -61,7 +61,7 @@ impl Check {
         }
         console.result(&json!({"files": reports}), || text)?;
         if exit == Exit::Done && known.is_none() {
-            console.say("whether its tools exist was not checked: --tools FILE does, and so does `antfarm submit`");
+            console.say("tool names were not checked: use --tools FILE, or `antfarm submit` checks them");
         }
         Ok(exit)
     }
@@ -124,7 +124,7 @@ fn unknown_tools(tree: &Tree<'_>, known: &BTreeSet<String>) -> Vec<Fault> {
 fn unknown(name: &str, known: &BTreeSet<String>) -> String {
     let meant = document::did_you_mean(name, known.iter().map(String::as_str));
     let listed: Vec<&str> = known.iter().map(String::as_str).collect();
-    format!("no tool is named {name:?}; known are {}{meant}", listed.join(", "))
+    format!("no tool is named {name:?}; known tools: {}{meant}", listed.join(", "))
 }
 
 fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
@@ -167,7 +167,7 @@ mod tests {
         let faults = check(text.as_bytes(), Some(&known), WallTime(0)).expect_err("faults");
         let (_, lines) = invalid("g.yaml", &faults);
         let expected = expect![[r#"
-            g.yaml:3:13: nodes.x.tool: no tool is named "nop"; known are echo, noop; did you mean "noop"?
+            g.yaml:3:13: nodes.x.tool: no tool is named "nop"; known tools: echo, noop; did you mean "noop"?
             g.yaml:3:26: nodes.x.after[0]: no node is named "y"
         "#]];
         expected.assert_eq(&lines);

@@ -83,7 +83,7 @@ impl Cluster {
             }
             Command::Transfer(transfer) => {
                 let leader = client.transfer(transfer.to).await?;
-                console.result(&json!({"leader": leader}), || format!("queen {leader} leads\n"))?;
+                console.result(&json!({"leader": leader}), || format!("queen {leader} is the leader\n"))?;
                 Ok(Exit::Done)
             }
         })
@@ -104,14 +104,14 @@ impl Status {
         console.result(&status, || format!("{}\n{}{}", summary(&status), listing(&status), alarms(&status.alarms)))?;
         if status.cluster.leader.is_none() {
             console.say(
-                "nobody leads at this moment: an election takes less than a second, if a majority of the queens runs and \
-                 they reach each other; ask again",
+                "there is no leader: an election takes less than a second if a majority of the queens is running and \
+                 connected; try again",
             );
             return Ok(Exit::Unknown);
         }
         let missing = missing(&status.cluster, committed);
         if self.all && !missing.is_empty() {
-            console.say(&format!("not all are there: {}", missing.join(", ")));
+            console.say(&format!("not all members are ready: {}", missing.join(", ")));
             return Ok(Exit::Unknown);
         }
         if let Some(alarm) = status.alarms.iter().find(|alarm| self.all && alarm.critical) {
@@ -132,7 +132,7 @@ fn committed(cluster: &ClusterView) -> u64 {
 /// work that goes on meanwhile keeps nobody from that.
 fn missing(cluster: &ClusterView, committed: u64) -> Vec<String> {
     let why = cluster.members.iter().filter_map(|member| match member.applied_index {
-        _ if !member.reachable => Some(format!("queen {} cannot be reached", member.id)),
+        _ if !member.reachable => Some(format!("queen {} is unreachable", member.id)),
         Some(applied) if applied >= committed => None,
         Some(_) | None => Some(format!("queen {} is behind", member.id)),
     });

@@ -112,7 +112,7 @@ impl Config {
             }
             Command::Check(check) => {
                 check.of.print(Some(&check.file), &check.set)?;
-                let text = format!("{}: can be used\n", check.file.display());
+                let text = format!("{}: valid\n", check.file.display());
                 console.result(&json!({"file": check.file, "valid": true}), || text)?;
             }
         }

@@ -35,7 +35,7 @@ const SILENCE: Duration = Duration::from_millis(700);
 impl Events {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         if self.since.is_none() && !self.follow {
-            return Err(Stop::usage("say where to begin with --since INDEX, or what to do with --follow"));
+            return Err(Stop::usage("specify --since INDEX for past events, or --follow for new ones"));
         }
         connection::with(global, async |client| {
             let mut events = client.events(self.since, self.graph.as_deref());

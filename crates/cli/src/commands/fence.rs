@@ -70,9 +70,9 @@ impl Fence {
                     console.result(&answer, String::new)?;
                 }
                 Err(Stop::fenced(format!(
-                    "refused by the fence: an attempt with fence {highest} has been here for {key}, and this one has \
-                     {fence}. A newer attempt was started, so this one must have no effect any more; end with this exit \
-                     status (76)"
+                    "refused by the fence: an attempt with fence {highest} was already admitted for {key}, and this \
+                     one has {fence}. A newer attempt was started, so this one must have no further effect; exit with \
+                     this status (76)"
                 )))
             }
             Entry::Admitted(lock) if !self.command.is_empty() => Err(self.become_command(&lock)),
@@ -86,7 +86,7 @@ impl Fence {
 
     fn make_folder(&self, console: &Console) -> anyhow::Result<Exit> {
         Fences::init(&self.dir).map_err(stop)?;
-        console.say(&format!("{} is a folder of fences", self.dir.display()));
+        console.say(&format!("{} is a fence directory", self.dir.display()));
         Ok(Exit::Done)
     }
 
@@ -94,7 +94,9 @@ impl Fence {
         let bytes = match &self.key {
             Some(key) => key.as_bytes().to_vec(),
             None => own_key(|name| env::var_os(name)).ok_or_else(|| {
-                Stop::usage("there is no key: give --fence-key, or run it in a tool, where ANTFARM_GRAPH and ANTFARM_NODE are set")
+                Stop::usage(
+                    "no key: pass --fence-key, or run this in a tool, where ANTFARM_GRAPH and ANTFARM_NODE are set",
+                )
             })?,
         };
         Key::new(&bytes).map_err(|why| Stop::usage(why.to_string()))
@@ -105,7 +107,7 @@ impl Fence {
         let Some((program, arguments)) = self.command.split_first() else {
             return Stop::usage("there is no command");
         };
-        if let Err(error) = lock.hand_down().context("the lock cannot be left to the command") {
+        if let Err(error) = lock.hand_down().context("cannot pass the lock to the command") {
             return error;
         }
         let error = Command::new(program).args(arguments).exec();

@@ -51,7 +51,7 @@ impl Keeper {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
         daemon::start_log();
         let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.context("the keeper's thread cannot be started")?;
+        let runtime = runtime.context("cannot start the keeper's thread")?;
         let ended = runtime.block_on(async {
             let env = Env::new(SystemEnvironment::current());
             run_keeper(env, self.data.clone(), self.exit_with).await

@@ -82,7 +82,7 @@ fn affordable(connections: u32) -> u32 {
     let most = u32::try_from(most).unwrap_or(u32::MAX).max(FEWEST_CONNECTIONS);
     if most < connections {
         tracing::warn!(
-            "this process may have {files} files open, so it takes {most} connections at the same time instead of \
+            "the open-file limit is {files}, so this queen accepts {most} concurrent connections instead of \
              {connections}: raise that limit (ulimit -n, LimitNOFILE), or lower limits.connections"
         );
     }
@@ -92,15 +92,15 @@ fn affordable(connections: u32) -> u32 {
 async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
-    let _lock = DataFolderLock::acquire(disk.as_ref(), &config.data_dir)
-        .context("the queen does not start without its data folder")?;
+    let _lock =
+        DataFolderLock::acquire(disk.as_ref(), &config.data_dir).context("cannot use the queen's data directory")?;
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
     let log = config.data_dir.join("log");
     let engine = match config.storage.engine {
         EngineKind::Segments => SegmentEngine::open(disk.clone(), &log),
         EngineKind::Sled => SledEngine::open(&log),
     };
-    let engine: Arc<dyn LogEngine> = Arc::new(engine.context("the log cannot be opened")?);
+    let engine: Arc<dyn LogEngine> = Arc::new(engine.context("cannot open the log")?);
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let consensus = ConsensusThreads::start()?;
     let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(
@@ -112,8 +112,8 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
         (config, options),
         FeatureLevel::LATEST,
     );
-    let queen = started.await.context("the queen does not start")?;
-    tracing::info!(http = queen.http_address(), "the queen runs");
+    let queen = started.await.context("cannot start the queen")?;
+    tracing::info!(http = queen.http_address(), "queen started");
     let mut restart = false;
     tokio::select! {
         () = until_restart(run, &queen) => restart = true,
@@ -125,14 +125,14 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
         }
         () = interrupts.reach(1) => {}
         () = orphaned.wait() => {
-            tracing::info!("the parent is gone");
+            tracing::info!("the parent process exited");
             return Ok(Exit::Done);
         }
     }
-    tracing::info!("stopping; another signal does not wait");
+    tracing::info!("stopping; send another signal to stop immediately");
     tokio::select! {
         () = queen.stop() => tracing::info!("stopped"),
-        () = interrupts.reach(2) => tracing::info!("stopped at once"),
+        () = interrupts.reach(2) => tracing::info!("stopped immediately"),
         () = orphaned.wait() => restart = false,
     }
     if restart && !interrupts.any() {

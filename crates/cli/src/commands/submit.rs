@@ -41,7 +41,7 @@ pub(crate) struct Submit {
 impl Submit {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         if self.id.is_some() && self.files.len() > 1 {
-            return Err(Stop::usage("--id is for one file; each graph needs an id of its own"));
+            return Err(Stop::usage("--id requires a single file; each graph needs its own id"));
         }
         connection::with(global, async |client| self.submit_all(&client, console).await)
     }
@@ -68,7 +68,7 @@ impl Submit {
         if self.wait {
             for graph in submitted {
                 let id = graph.graph.id.clone();
-                let words = format!("{id} goes on; see it with `antfarm graph wait {id}`");
+                let words = format!("{id} continues; wait for it with `antfarm graph wait {id}`");
                 let ended = watch::until_ended(client.watch_submitted(graph), console);
                 let graph = unless_interrupted(console, &words, ended).await?;
                 if !console.json() {

@@ -19,7 +19,7 @@ pub(super) struct Cluster<'a> {
 impl Cluster<'_> {
     /// Tells where everything is: as the result, if nothing else will be.
     pub(super) fn announce(&self, console: &Console, is_result: bool) -> anyhow::Result<()> {
-        let text = format!("{}everything is in {}\n{}", self.table(), self.layout.dir.display(), self.hint());
+        let text = format!("{}data and logs are in {}\n{}", self.table(), self.layout.dir.display(), self.hint());
         if is_result {
             return console.result(&self.document(), || text);
         }

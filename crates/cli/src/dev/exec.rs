@@ -50,7 +50,7 @@ pub(super) async fn apply_tools(
             return Err(no_leader(queens));
         }
         if begun.elapsed() >= UNUSUAL {
-            console.progress(&format!("no queen leads after {} s", begun.elapsed().as_secs()));
+            console.progress(&format!("no leader after {} s", begun.elapsed().as_secs()));
         }
         tokio::time::sleep(ASK_EVERY).await;
     }
@@ -67,7 +67,7 @@ pub(super) async fn apply_tools(
 
 /// What can be told when no queen came to lead; the logs may be gone in a moment.
 fn no_leader(queens: &[Spec]) -> anyhow::Error {
-    let mut text = format!("no queen leads after {} s; their logs tell why", LEADER_WITHIN.as_secs());
+    let mut text = format!("no leader after {} s; see the queens' logs", LEADER_WITHIN.as_secs());
     for queen in queens {
         let _ = write!(text, "\n  the last lines of {}:{}", queen.log.display(), queen.last_lines()); // a String takes all
     }

@@ -87,7 +87,7 @@ impl Dev {
         let submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
         let folder = Folder::open(self.dir.as_deref())?;
         let layout = Layout {
-            dir: folder.path().canonicalize().context("the folder of the cluster has no path")?,
+            dir: folder.path().canonicalize().context("cannot resolve the path of the cluster's directory")?,
             queens: self.queens,
             foragers: self.foragers,
             slots: self.slots,
@@ -121,7 +121,7 @@ impl Dev {
         let foragers = Group::start(forager_specs.clone(), !self.no_restart, &around)?;
         let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &around.pids };
         cluster.announce(console, self.exec.is_empty())?;
-        console.say("Ctrl-C stops all of it");
+        console.say("Ctrl-C stops the cluster");
         let client = layout.client(global)?;
         let leaders = tokio::spawn(leader::announce(client.clone(), around.clone()));
         let work = async {
@@ -137,7 +137,7 @@ impl Dev {
             fate = work => fate,
             () = interrupts.reach(1) => {
                 console.end_progress();
-                console.say("stopping; Ctrl-C again does not wait for what runs");
+                console.say("stopping; press Ctrl-C again to stop immediately");
                 Ok(if self.exec.is_empty() { Exit::Done } else { Exit::Failed })
             }
         };
@@ -158,9 +158,11 @@ impl Folder {
     fn open(dir: Option<&Path>) -> anyhow::Result<Self> {
         let Some(dir) = dir else {
             let temporary = tempfile::Builder::new().prefix("antfarm-dev-").tempdir();
-            return Ok(Self::Temporary(temporary.context("a temporary folder cannot be made; name one with --dir")?));
+            return Ok(Self::Temporary(
+                temporary.context("cannot create a temporary directory; specify one with --dir")?,
+            ));
         };
-        let unusable = |why| Stop::usage(format!("--dir: the folder {} cannot be made: {why}", dir.display()));
+        let unusable = |why| Stop::usage(format!("--dir: cannot create the directory {}: {why}", dir.display()));
         std::fs::create_dir_all(dir).map_err(unusable)?;
         Ok(Self::Kept(dir.to_owned()))
     }

@@ -56,7 +56,7 @@ impl Fences {
             Ok(text) if text.starts_with(MARK_HEAD.as_bytes()) => {
                 Ok(Self { folder: folder.to_owned(), disk: SystemDisk })
             }
-            Ok(_) => Err(FenceError::Damaged { path: mark, why: "it has a format that this program does not know" }),
+            Ok(_) => Err(FenceError::Damaged { path: mark, why: "its format is not supported by this version" }),
             Err(error) if error.is_not_found() => Err(FenceError::NoFences { folder: folder.to_owned() }),
             Err(error) => Err(error.into()),
         }

@@ -40,8 +40,8 @@ pub(crate) use register::Admission;
 pub(crate) enum FenceError {
     /// The folder is not there, or is an ordinary one.
     #[error(
-        "{} is no folder of fences: it has no file {}. Nothing was admitted. If a disk belongs there, mount it; if it \
-         is to be a new one, run: antfarm fence --init --dir {}",
+        "{} is not a fence directory: it has no file {}. Nothing was admitted. If a disk belongs there, mount it; to \
+         create a new one, run: antfarm fence --init --dir {}",
         folder.display(), folder::MARK, folder.display()
     )]
     NoFences {
@@ -51,9 +51,8 @@ pub(crate) enum FenceError {
 
     /// A record is not as it was written, or was never written by this program.
     #[error(
-        "{} is damaged or foreign: {why}. Nothing was admitted: a fence that cannot be read is not one that was never \
-         there. Find out what happened to the disk; then put a copy back or, when no attempt with this key can be \
-         alive, remove the file",
+        "{} is damaged or foreign: {why}. Nothing was admitted, because an unreadable record may hold a higher fence. \
+         Check the disk; then restore a copy or, once no attempt with this key can be running, remove the file",
         path.display()
     )]
     Damaged {
@@ -65,8 +64,8 @@ pub(crate) enum FenceError {
 
     /// Somebody had the lock of the key for the whole wait.
     #[error(
-        "{key} stayed locked for {wait}: another attempt with this key runs under its fence. Nothing was admitted and \
-         nothing was run, so a retry is safe; wait longer with --wait"
+        "{key} stayed locked for {wait}: another attempt with this key is running. Nothing was admitted and nothing \
+         was run, so a retry is safe; wait longer with --wait"
     )]
     Locked {
         /// The key, for people.

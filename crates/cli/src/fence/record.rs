@@ -22,14 +22,14 @@ pub(super) fn encode(key: &Key, fence: Fence) -> String {
 
 /// The fence of a record of this key, or what is wrong with it.
 pub(super) fn decode(key: &Key, bytes: &[u8]) -> Result<Fence, &'static str> {
-    let text = std::str::from_utf8(bytes).map_err(|_| "it is no text")?;
+    let text = std::str::from_utf8(bytes).map_err(|_| "it is not text")?;
     let mut lines = text.lines();
     match lines.next() {
         Some(HEAD) => {}
         Some(head) if head.starts_with("antfarm fence ") => {
-            return Err("it has a format that this program does not know");
+            return Err("its format is not supported by this version");
         }
-        Some(_) | None => return Err("it does not begin like a record of a fence"),
+        Some(_) | None => return Err("it does not begin with a fence record header"),
     }
     let shown = lines.next().and_then(|line| line.strip_prefix("key "));
     let fence = lines.next().and_then(|line| line.strip_prefix("fence ")?.parse().ok());

@@ -7,10 +7,10 @@ use clap::Command;
 /// The commands, by what they are for.
 pub(super) const GROUPS: [(&str, &[&str]); 5] = [
     ("Try it on this machine", &["dev", "bench"]),
-    ("Graphs, from the file to the result", &["check", "submit", "graph", "node", "events"]),
-    ("The cluster", &["cluster", "forager", "tool", "drill"]),
-    ("In the scripts of tools", &["fence"]),
-    ("Daemons, and this program", &["queen", "config", "completions", "version"]),
+    ("Graphs", &["check", "submit", "graph", "node", "events"]),
+    ("Cluster", &["cluster", "forager", "tool", "drill"]),
+    ("For tool scripts", &["fence"]),
+    ("Daemons and utilities", &["queen", "config", "completions", "version"]),
 ];
 
 /// Cells for the name of a command.
@@ -35,6 +35,6 @@ fn template(command: &Command) -> String {
         }
         text.push('\n');
     }
-    let _ = write!(text, "{heading}Options of every command:{heading:#}\n{{options}}{{after-help}}"); // a String takes all
+    let _ = write!(text, "{heading}Global options:{heading:#}\n{{options}}{{after-help}}"); // a String takes all
     text
 }

@@ -63,7 +63,7 @@ pub(crate) fn is_wfformat(bytes: &[u8]) -> bool {
 
 impl Document {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(bytes).map_err(|why| format!("no WfFormat 1.5 document: {why}"))
+        serde_json::from_slice(bytes).map_err(|why| format!("not a WfFormat 1.5 document: {why}"))
     }
 
     pub(super) fn name(&self) -> &str {
@@ -103,12 +103,12 @@ impl Document {
 fn check_links(task: &SpecifiedTask, parents_of: &BTreeMap<&str, BTreeSet<&str>>, faults: &mut Vec<String>) {
     for parent in &task.parents {
         if !parents_of.contains_key(parent.as_str()) {
-            faults.push(format!("task {}: its parent {parent} is no task of this workflow", task.id));
+            faults.push(format!("task {}: its parent {parent} is not a task of this workflow", task.id));
         }
     }
     for child in &task.children {
         match parents_of.get(child.as_str()) {
-            None => faults.push(format!("task {}: its child {child} is no task of this workflow", task.id)),
+            None => faults.push(format!("task {}: its child {child} is not a task of this workflow", task.id)),
             Some(parents) if !parents.contains(task.id.as_str()) => {
                 faults.push(format!("task {}: its child {child} does not name it as a parent", task.id));
             }

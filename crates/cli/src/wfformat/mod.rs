@@ -69,7 +69,7 @@ impl Conversion {
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole and in range")]
             Ok(ms as u64)
         } else {
-            Err(format!("runtimeInSeconds {runtime_s} × {} is no time that a node can take", self.time_scale))
+            Err(format!("runtimeInSeconds {runtime_s} × {} is not a valid duration for a node", self.time_scale))
         }
     }
 

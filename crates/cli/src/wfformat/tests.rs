@@ -81,9 +81,9 @@ fn everything_wrong_is_told_at_once() {
     let faults = conversion().convert(&workflow(&tasks, &json!([]))).expect_err("not sound");
     let expected = expect![[r"
         task b: another task has this id
-        task a: its parent z is no task of this workflow
+        task a: its parent z is not a task of this workflow
         task a: its child b does not name it as a parent
-        task b: its child y is no task of this workflow"]];
+        task b: its child y is not a task of this workflow"]];
     expected.assert_eq(&faults.join("\n"));
 }
 
@@ -92,7 +92,7 @@ fn a_task_without_a_time_needs_none_at_scale_zero() {
     let document = workflow(&json!([{"id": "a"}, {"id": "b"}]), &json!([{"id": "a", "runtimeInSeconds": -1}]));
     let faults = conversion().convert(&document).expect_err("no times");
     let expected = expect![[r"
-        task a: runtimeInSeconds -1 × 0.001 is no time that a node can take
+        task a: runtimeInSeconds -1 × 0.001 is not a valid duration for a node
         task b: no runtimeInSeconds is recorded; --time-scale 0 runs it without"]];
     expected.assert_eq(&faults.join("\n"));
     let json = Conversion { time_scale: 0.0, ..conversion() }.convert(&document).expect("no times are needed");

@@ -68,16 +68,16 @@ impl Add {
         console.hint(&match standing {
             Standing::Votes => String::new(),
             Standing::CaughtUp => {
-                format!("it has caught up: `antfarm cluster promote {}` gives it a vote", self.id)
+                format!("it has caught up: `antfarm cluster promote {}` makes it a voter", self.id)
             }
             Standing::Behind { has, of } => format!(
-                "it has {has} of {of} entries: `antfarm cluster status` shows how far it is, and `antfarm cluster promote {}` \
-                 gives it a vote when it has them all",
+                "it has {has} of {of} entries: `antfarm cluster status` shows its progress, and `antfarm cluster \
+                 promote {}` makes it a voter once it has caught up",
                 self.id
             ),
             Standing::Silent => format!(
-                "it does not answer yet: is it started, with id = {}, this cluster\'s cluster_id, and `join` in place of \
-                 `initial_members`?",
+                "it is not responding yet: is it running with id = {}, this cluster\'s cluster_id, and `join` instead \
+                 of `initial_members`?",
                 self.id
             ),
         });
@@ -108,7 +108,8 @@ impl Add {
 impl Promote {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let member = client.promote_member(self.id).await?;
-        console.result(&json!({"id": member.id, "voter": member.voter}), || format!("queen {} votes\n", member.id))?;
+        console
+            .result(&json!({"id": member.id, "voter": member.voter}), || format!("queen {} is a voter\n", member.id))?;
         Ok(Exit::Done)
     }
 }

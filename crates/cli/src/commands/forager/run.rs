@@ -59,13 +59,13 @@ enum Ending {
 
 async fn serve(config: ForagerConfig, keeper: KeeperCommand, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
-    let mut hangup = signal(SignalKind::hangup()).context("the signal SIGHUP cannot be handled")?;
+    let mut hangup = signal(SignalKind::hangup()).context("cannot handle SIGHUP")?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
-    let host = Host::this(keeper).context("the boot id of this machine cannot be read")?;
+    let host = Host::this(keeper).context("cannot read this machine's boot id")?;
     let forager =
-        antfarm_forager::Forager::start(env, disk, net, host, config).await.context("the forager does not start")?;
-    tracing::info!("the forager runs");
+        antfarm_forager::Forager::start(env, disk, net, host, config).await.context("cannot start the forager")?;
+    tracing::info!("forager started");
     let status = forager.watch();
     let mut ended = pin!(ended(status.clone()));
     let ending = tokio::select! {
@@ -77,11 +77,11 @@ async fn serve(config: ForagerConfig, keeper: KeeperCommand, mut orphaned: Orpha
     match ending {
         Ending::Itself | Ending::Orphaned => forager.stop(),
         Ending::HandOver => {
-            tracing::info!("handing over: programs go on under the keeper");
+            tracing::info!("handing over: the keeper keeps programs running");
             forager.hand_over();
         }
         Ending::Drain => {
-            tracing::info!("draining; another signal does not wait for what runs");
+            tracing::info!("draining; send another signal to stop immediately");
             forager.drain();
             tokio::select! {
                 () = &mut ended => {}

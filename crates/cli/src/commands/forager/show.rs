@@ -43,7 +43,7 @@ fn summary(forager: &ForagerView) -> String {
         ("rejects", forager.rejects.to_string()),
         ("tools", forager.tools.join(", ")),
     ];
-    rows.extend(against(forager).into_iter().map(|text| ("gets less", text)));
+    rows.extend(against(forager).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)
 }
 
@@ -52,18 +52,19 @@ fn against(forager: &ForagerView) -> Vec<String> {
     let way_out = format!("`antfarm forager undrain {}` ends it at once", forager.name);
     let quarantine = forager.quarantine.iter().map(|quarantine| {
         let last = quarantine.reason.as_ref().map(|reason| format!(" (last: {reason})")).unwrap_or_default();
-        format!("nothing for {} s, because it rejected too much in a row{last}; {way_out}", seconds(quarantine.left_ms))
+        format!("no work for {} s after too many consecutive rejections{last}; {way_out}", seconds(quarantine.left_ms))
     });
     let tools = forager.tool_quarantines.iter().map(|quarantine| {
         let (tool, failures) = (&quarantine.tool, quarantine.failures);
         format!(
-            "nothing of {tool} for {} s, because {failures} of it failed at once in a row; {way_out}",
+            "no {tool} work for {} s after {failures} consecutive immediate failures; {way_out}",
             seconds(quarantine.left_ms)
         )
     });
-    let backoffs = forager.backoffs.iter().map(|backoff| {
-        format!("not {}/{} for {} ms, because it would not run it", backoff.graph, backoff.node, backoff.left_ms)
-    });
+    let backoffs = forager
+        .backoffs
+        .iter()
+        .map(|backoff| format!("not {}/{} for {} ms after rejecting it", backoff.graph, backoff.node, backoff.left_ms));
     quarantine.chain(tools).chain(backoffs).collect()
 }
 

@@ -65,9 +65,8 @@ impl Results {
         }
         if is_empty {
             let id = &self.id;
-            console.hint(&format!(
-                "no node of {id} has a result; `antfarm graph show {id} --nodes` tells how each stands"
-            ));
+            console
+                .hint(&format!("no node of {id} has a result; `antfarm graph show {id} --nodes` shows their states"));
         }
         Ok(Exit::Done)
     }

@@ -71,7 +71,7 @@ impl Show {
         console.result(&document, || format!("{}\n{}", summary(&graph), listing(&nodes)))?;
         console.hint(&hints::of(&graph));
         if nodes.len() >= MAX_NODES {
-            console.say(&format!("only the first {MAX_NODES} are listed; --state shows those that matter"));
+            console.say(&format!("only the first {MAX_NODES} are listed; filter them with --state"));
         }
         Ok(Exit::Done)
     }
@@ -101,7 +101,7 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
         match seen {
             Seen::Event(event) => console.result(&event.document, || sentence(event)),
             Seen::Gap => {
-                console.tell("some changes are not known any more; this is how the graph is now");
+                console.tell("some events are no longer available; showing the current state of the graph");
                 console.result(graph, || summary(graph))
             }
         }

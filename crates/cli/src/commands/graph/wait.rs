@@ -26,7 +26,7 @@ impl Wait {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut graphs = Vec::new();
         for id in &self.ids {
-            let words = format!("{id} goes on; wait for it again with `antfarm graph wait {id}`");
+            let words = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
             let ended = async { watch::until_ended(client.watch_graph(id).await?, console).await };
             graphs.push(unless_interrupted(console, &words, ended).await?);
         }

@@ -57,7 +57,7 @@ impl Decide {
         let NodePath { graph, node } = &self.node;
         let decided = client.decide(graph, node, &self.ruling()?).await?;
         console.result(&decided, || {
-            let before = if decided.new { "" } else { "; the same was decided before, and nothing has changed" };
+            let before = if decided.new { "" } else { "; this decision was already recorded, so nothing has changed" };
             format!("{graph}/{node} is {}{before}\n", decided.node.state)
         })?;
         Ok(Exit::Done)
@@ -66,10 +66,10 @@ impl Decide {
     /// The body that the API takes.
     fn ruling(&self) -> anyhow::Result<Value> {
         if self.result.is_some() && self.verdict != Word::Succeed {
-            return Err(Stop::usage("--result belongs to `succeed`; leave it out"));
+            return Err(Stop::usage("--result is only allowed with `succeed`"));
         }
         if self.assume_ended && self.verdict != Word::Retry {
-            return Err(Stop::usage("--assume-ended belongs to `retry`; leave it out"));
+            return Err(Stop::usage("--assume-ended is only allowed with `retry`"));
         }
         let verdict = match self.verdict {
             Word::Retry => Verdict::Retry,

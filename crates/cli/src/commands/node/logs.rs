@@ -31,7 +31,8 @@ impl Logs {
         let fence = if self.fence.is_some() { self.fence } else { newest().await? };
         let Some(fence) = fence else {
             return Err(Stop::refused(format!(
-                "{graph}/{node} was never given to a forager, so there is no log; `antfarm node explain {graph}/{node}` tells why"
+                "{graph}/{node} was never assigned to a forager, so there is no log; `antfarm node explain \
+                 {graph}/{node}` shows why"
             )));
         };
         let log = client.log(graph, node, fence).await?;

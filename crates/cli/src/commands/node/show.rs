@@ -58,7 +58,7 @@ fn summary(node: &NodeView) -> String {
         ("node", format!("{}/{}", node.graph, node.id)),
         ("state", state),
         ("tool", format!("{} ({}, {})", node.tool, node.class, node.effects)),
-        ("limits", format!("{} per attempt, {} further tries", node.timeout, node.retries)),
+        ("limits", format!("{} per attempt, {} retries", node.timeout, node.retries)),
     ];
     let mut optional = |name, value: Option<String>| rows.extend(value.map(|value| (name, value)));
     optional("reason", node.reason.clone());

@@ -8,7 +8,7 @@ use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS};
 
 impl Turn<'_> {
-    /// Sends a forager what it should do, if its present incarnation has talked to her (DESIGN §2: level-triggered).
+    /// Sends a forager what it should do, if its present incarnation has talked to her.
     pub(super) fn dispatch(&mut self, number: usize) {
         let leader = &self.world.leaders[number];
         if !leader.leads() {

@@ -6,7 +6,7 @@ use super::turn::Turn;
 use super::world::{ATTEMPTS, FORAGERS, Held, MAX_RESTARTS};
 
 impl Turn<'_> {
-    /// A message of that leader arrives: a lower epoch is ignored, a higher one remembered first (DESIGN §3.5). Tells
+    /// A message of that leader arrives: a lower epoch is ignored, a higher one remembered first. Tells
     /// whether it counts.
     fn hears_of(&mut self, forager: usize, leader: usize) -> bool {
         let epoch = Self::epoch(leader);
@@ -16,7 +16,7 @@ impl Turn<'_> {
         is_fresh
     }
 
-    /// The same for a message that names the incarnation that it is for (DESIGN §5).
+    /// The same for a message that names the incarnation that it is for.
     fn is_addressed(&mut self, forager: usize, leader: usize, incarnation: u8) -> bool {
         self.hears_of(forager, leader) && self.world.foragers[forager].incarnation() == Some(incarnation)
     }
@@ -84,7 +84,7 @@ impl Turn<'_> {
         self.begin_held(forager);
     }
 
-    /// What was held is begun if the leader of today has sent it (DESIGN §3.6).
+    /// What was held is begun if the leader of today has sent it.
     fn begin_held(&mut self, forager: usize) {
         for attempt in 0..ATTEMPTS {
             let own = &self.world.foragers[forager];

@@ -42,7 +42,7 @@ impl Turn<'_> {
         }
     }
 
-    /// What it runs goes on, and what nobody knows is cancelled (DESIGN §5: sessions re-present).
+    /// What it runs goes on, and what nobody knows is cancelled.
     pub(super) fn adopt(
         &mut self,
         number: usize,
@@ -89,7 +89,7 @@ impl Turn<'_> {
         if self.is_withheld(number, forager, &core) || is_marked {
             return;
         }
-        // A queen who leads no more was answered by a quorum last before her successor began (DESIGN §5).
+        // A queen who leads no more was answered by a quorum last before her successor began.
         let is_lost = self.world.leaders[number].office == Office::Lost;
         let ticks = if is_lost && self.ants.rules.bounded_grants { self.world.leaders[1].since } else { 0 };
         if let Some(left) = grant(self.ants.policy.lease(), ticks) {

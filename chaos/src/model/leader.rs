@@ -48,7 +48,7 @@ impl Leader {
 }
 
 impl Turn<'_> {
-    /// The other queen wins an election. She begins when she has applied everything before her first entry (DESIGN §3.4).
+    /// The other queen wins an election. She begins when she has applied everything before her first entry.
     pub(super) fn elect(&mut self, kept: usize) {
         let [former, successor] = &mut self.world.leaders;
         if successor.office != Office::Awaited || kept > former.under_way.len() {

@@ -4,21 +4,21 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a rule of its own, switched off alone")]
 pub(super) struct Rules {
-    /// Only committed assignments leave the leader (DESIGN §3.3).
+    /// Only committed assignments leave the leader.
     pub(super) commit_before_dispatch: bool,
-    /// A restarted leader never resumes its old term (DESIGN §3.1).
+    /// A restarted leader never resumes its old term.
     pub(super) one_life_per_term: bool,
-    /// What must not overlap begins under a lease, and what is guarded is dead at its end (DESIGN §5).
+    /// What must not overlap begins under a lease, and what is guarded is dead at its end.
     pub(super) lease: bool,
-    /// A forager remembers across a restart what it started and what has ended (DESIGN §5).
+    /// A forager remembers across a restart what it started and what has ended.
     pub(super) journal: bool,
-    /// A forager ignores a lower epoch than it has seen (DESIGN §3.5).
+    /// A forager ignores a lower epoch than it has seen.
     pub(super) fencing: bool,
     /// What is held for a former incarnation does not begin under the lease of the next (scheduler, step 10).
     pub(super) addressed_holdings: bool,
-    /// A leader grants nothing beyond what a quorum acknowledged (DESIGN §5; scheduler, step 2).
+    /// A leader grants nothing beyond what a quorum acknowledged (scheduler design, step 2).
     pub(super) bounded_grants: bool,
-    /// Nothing is given to an incarnation whose loss or successor is proposed (DESIGN §5; scheduler, step 8).
+    /// Nothing is given to an incarnation whose loss or successor is proposed (scheduler design, step 8).
     pub(super) withholding: bool,
     /// A leader waits longer than a lease by what two clocks may differ (scheduler, steps 4 to 6).
     pub(super) drift_allowance: bool,

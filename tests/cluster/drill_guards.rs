@@ -123,7 +123,9 @@ fn a_second_drill_is_refused_and_ctrl_c_heals() {
     assert!(refusal(&cluster, &["transfer", "--yes"]).contains("another drill is running"));
     wait_for_fault(&cluster);
     first.interrupt();
-    assert_eq!(error(first.finish()), "interrupted");
+    let report = first.finish().exits(1).json();
+    assert!(report["error"].as_str().is_some_and(|error| error.ends_with("interrupted")), "{report}");
+    assert!(report["acknowledged_writes"].as_u64() > Some(0) && report["violations"] == json!([]), "{report}");
     assert!(statuses(&cluster).iter().all(|status| status["fault"]["active"] != true));
     assert_eq!(drill_events(&cluster), ["running", "aborted"]);
     assert_untouched(&cluster);
@@ -142,6 +144,35 @@ fn a_real_fault_stops_the_drill() {
     let error = error(running.finish());
     assert!(error.contains("a real fault appeared") && error.contains("does not respond"), "{error}");
     follower.start();
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_silent_forager_stops_a_drill_of_short_trials() {
+    let cluster = busy_cluster();
+    let running = drill(&cluster, &["transfer", "--trials", "1000", "--yes"]);
+    wait_until("a trial", GRAPH_WITHIN, || {
+        running.stderr().contains("transfer 1/").then_some(()).context("none ended")
+    });
+    cluster.forager(1).pause();
+    let error = error(running.finish());
+    cluster.forager(1).resume();
+    assert!(error.contains("a real fault appeared: forager forager-1 sends no heartbeats"), "{error}");
+}
+
+#[test]
+fn a_drill_that_expired_while_its_command_was_stopped_reports_no_false_violation() {
+    let cluster = busy_cluster();
+    let running = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
+    wait_for_fault(&cluster);
+    antfarm_testkit::pause(running.pid());
+    wait_until("the removal of the canary graphs", GRAPH_WITHIN, || {
+        ensure!(!cluster.get("/v1/graphs")?.ok()?.to_string().contains("drill-"), "some exist");
+        Ok(())
+    });
+    antfarm_testkit::resume(running.pid());
+    let report = running.finish().exits(1).json();
+    assert!(report["violations"] == json!([]) && report["error"].is_string(), "{report}");
     assert_untouched(&cluster);
 }
 

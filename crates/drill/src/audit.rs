@@ -40,6 +40,8 @@ pub(crate) async fn audit(
     let fates = fates.buffered(CONCURRENCY).try_collect::<Vec<_>>().await;
     outcome.sightings = session.canaries.sightings.since(outcome.time.start);
     check_epochs(outcome);
+    // Once the drill has expired, the leader cancels and removes its graphs, which would look like lost writes.
+    session.queens.client.renew_drill(session.id).await.context("cannot check the canaries")?;
     let ledger = Ledger::read(&session.canaries.file(trial, "ledger"))?;
     ledger.restarts().iter().for_each(|restart| check_restart(restart, excuse, outcome));
     let started: BTreeSet<&str> = ledger.starts().map(|start| start.graph.as_str()).collect();

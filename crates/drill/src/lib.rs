@@ -3,9 +3,8 @@
 //! ```text
 //!  plan ──▶ session ──▶ trial ──┬── scenario    injects one fault and confirms it
 //!           (drill record,      ├── writer      submits canary graphs, and times the acknowledgements
-//!            canary foragers)   ├── sightings   epochs and rejections, from the canary foragers' logs
-//!                               ├── health      stops the trial at a real fault
-//!                               └── audit       lost writes, and duplicate starts in the ledger ──▶ report
+//!            canary foragers,   ├── sightings   epochs and rejections, from the canary foragers' logs
+//!            monitor)           └── audit       lost writes, and duplicate starts in the ledger ──▶ report
 //! ```
 //!
 //! The crate is internal. `bench failover` shares its writer, sightings and ledger.
@@ -15,6 +14,7 @@ mod canaries;
 mod health;
 mod ledger;
 mod local;
+mod monitor;
 mod outcome;
 mod plan;
 mod queens;

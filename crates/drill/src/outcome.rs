@@ -114,6 +114,13 @@ impl Outcome {
         longest_gap(&writes, &(self.faults.first()?.time.start..self.time.end))
     }
 
+    /// The longest time without an acknowledgement, whether or not a write was waiting.
+    pub(crate) fn longest_silence(&self) -> Duration {
+        let acks = || self.writes.iter().map(|write| write.acked);
+        let intervals = std::iter::once(self.time.start).chain(acks()).zip(acks().chain([self.time.end]));
+        intervals.map(|(start, end)| end.saturating_sub(start)).max().unwrap_or_default()
+    }
+
     pub(crate) fn write_gap(&self) -> Option<Duration> {
         self.gap().as_ref().map(length)
     }

@@ -48,7 +48,9 @@ impl Plan {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "Canaries run on {FORAGERS} temporary foragers on this host. Your foragers get none.");
         if let Some(budget) = self.budget {
-            let _ = writeln!(text, "Each failover must take at most {}.", format_ms(millis(budget)));
+            let has_outage = self.drills.iter().any(|step| step.name == Scenario::LoseQuorum);
+            let exempt = if has_outage { ", except in lose-quorum" } else { "" };
+            let _ = writeln!(text, "Each failover must take at most {}{exempt}.", format_ms(millis(budget)));
         }
         text
     }
@@ -59,7 +61,7 @@ impl Plan {
         if let Some(other) = latest.filter(|drill| drill.state == DrillState::Running || drill.has_canaries) {
             let doing = if other.state == DrillState::Running { "is running" } else { "still has canaries" };
             return Err(Stop::refused(format!(
-                "another drill {doing}: {} ({}); wait for it, or end its command and retry after 30 s",
+                "another drill {doing}: {} ({}); wait for it; if its command has exited, the leader clears it within 30 s",
                 other.id, other.plan
             )));
         }
@@ -68,7 +70,9 @@ impl Plan {
         })?;
         let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();
         match self.drills.iter().find_map(|step| Some((step.name, obstacle(step.name, &healthy, voters)?))) {
-            Some((scenario, obstacle)) => Err(Stop::refused(format!("cannot run {scenario}: {obstacle}"))),
+            Some((scenario, obstacle)) => {
+                Err(Stop::refused(format!("cannot run {scenario}: {obstacle}. Nothing was changed")))
+            }
             None => Ok(healthy),
         }
     }
@@ -76,7 +80,10 @@ impl Plan {
 
 fn obstacle(scenario: Scenario, healthy: &Healthy, voters: usize) -> Option<String> {
     if voters < scenario.min_voters() {
-        return Some(format!("it needs {} voting queens, and the cluster has {voters}", scenario.min_voters()));
+        return Some(format!(
+            "it needs {} voting queens, and the cluster has {voters}; name only drills that `antfarm drill list` allows for it",
+            scenario.min_voters()
+        ));
     }
     if !scenario.injects() {
         return None;

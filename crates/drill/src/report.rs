@@ -134,7 +134,7 @@ impl Report {
             let _ = writeln!(text, "{problem}"); // writing to a String cannot fail
         }
         let Totals { trials, acknowledged_writes, lost_writes, duplicate_starts, .. } = self.totals;
-        let verdict = if self.passed { "PASSED" } else { "FAILED" };
+        let verdict = self.state().as_str().to_uppercase();
         let _ = writeln!(
             text,
             "{verdict}. Trials: {trials}. Acknowledged writes: {acknowledged_writes}. Lost: {lost_writes}. Duplicate starts: \
@@ -157,7 +157,7 @@ impl Report {
                 (true, _, _) => "passed",
                 (false, true, _) => "FAILED",
                 (false, false, true) => "not run",
-                (false, false, false) => "stopped",
+                (false, false, false) => "aborted",
             };
             let totals = &drill.totals;
             [
@@ -184,7 +184,7 @@ impl Report {
         if self.violations.len() > MAX_LISTED {
             problems.push(format!("and {} more; --json lists all violations", self.violations.len() - MAX_LISTED));
         }
-        problems.extend(self.error.iter().map(|error| format!("stopped: {error}")));
+        problems.extend(self.error.iter().map(|error| format!("aborted: {error}")));
         problems.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
         problems
     }

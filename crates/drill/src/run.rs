@@ -46,7 +46,7 @@ pub(crate) struct Run {
     /// Trials of each drill [default: 3, and 1 for manual]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     trials: Option<u32>,
-    /// Fail if a write gap, or the time to the new leader's first assignment, exceeds this, such as 1s
+    /// Fail if a write gap, or the time to the new leader's first assignment, exceeds this, such as 1500ms; lose-quorum is exempt
     #[arg(long, value_name = "TIME", value_parser = positive)]
     budget: Option<Duration>,
     /// Check the cluster and print the plan, but change nothing
@@ -61,7 +61,7 @@ pub(crate) struct Run {
     /// Start a temporary cluster on this host instead of using --server; needs no confirmation
     #[arg(long)]
     local: bool,
-    /// Storage engine of the temporary cluster [default: segments]
+    /// Storage engine of the --local cluster [default: segments]
     #[arg(long, value_enum, requires = "local")]
     engine: Option<Engine>,
     /// Fail if the cluster is not healthy again this long after a fault
@@ -103,6 +103,7 @@ impl Run {
         let text = plan.describe(cluster);
         if self.dry_run {
             console.result(&json!({"dry_run": true, "drills": plan.drills}), || text)?;
+            console.say("dry run: the plan can run; nothing was changed or written");
         } else if self.yes || self.local {
             console.say(&text);
         } else {
@@ -119,7 +120,8 @@ impl Run {
         console: &Console,
     ) -> anyhow::Result<Exit> {
         let mut queens = Queens::discover(client, global).await?;
-        let leader = plan.check(&queens).await?.leader_id();
+        let mut healthy = plan.check(&queens).await?;
+        let leader = healthy.leader_id();
         let (name, addresses) = (&queens.cluster.cluster.cluster_id, queens.client.servers().join(", "));
         if self.show_plan(plan, &format!("cluster {name} at {addresses} (leader: queen {leader})"), console)? {
             return Ok(Exit::Done);
@@ -127,9 +129,9 @@ impl Run {
         if !self.yes {
             confirm(console).await?;
             queens = Queens::discover(client, global).await?;
-            plan.check(&queens).await?;
+            healthy = plan.check(&queens).await?;
         }
-        let report = Session::run(plan, &queens, None, console, &Interrupts::listen()?).await?;
+        let report = Session::run(plan, (&queens, healthy), None, console, &Interrupts::listen()?).await?;
         self.publish(&report, console)
     }
 
@@ -139,13 +141,16 @@ impl Run {
         let started = wait::until("the temporary cluster did not start", LOCAL_START_TIMEOUT, async || {
             let queens = Queens::discover(&local.client, global).await?;
             ensure!(!queens.cluster.cluster.members.is_empty(), "it has no members yet");
-            plan.check(&queens).await.map(|_| queens)
+            plan.check(&queens).await.map(|healthy| (queens, healthy))
         });
         let queens = tokio::select! {
             queens = started => queens,
             () = interrupts.reach(1) => Err(anyhow::anyhow!("interrupted")),
         };
-        let report = async { Session::run(plan, &queens?, Some(&local), console, &interrupts).await }.await;
+        let report = match queens {
+            Ok((queens, healthy)) => Session::run(plan, (&queens, healthy), Some(&local), console, &interrupts).await,
+            Err(error) => Err(error),
+        };
         local.stop().await;
         self.publish(&report?, console)
     }

@@ -70,6 +70,8 @@ impl Scenario {
 
     pub(crate) fn needs(self) -> Vec<&'static str> {
         let needs = [
+            (self.min_voters() == 2, "2 queens"),
+            (self.injects(), "3 queens"),
             (self.injects(), "drills.enabled"),
             (self == Self::KillLeader, "supervisor"),
             (self.is_local_only(), "--local"),

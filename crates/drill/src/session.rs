@@ -1,5 +1,6 @@
 //! One drill on a cluster: takes the drill record, runs the trials, and cleans up however they end.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_cli_support::console::Console;
@@ -10,10 +11,13 @@ use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{DrillId, WallTime};
 use anyhow::{anyhow, bail, ensure};
 use futures_util::future::join_all;
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::canaries::Canaries;
+use crate::health::Healthy;
 use crate::local::Local;
+use crate::monitor::Monitor;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, Step};
 use crate::queens::Queens;
@@ -36,14 +40,17 @@ pub(crate) struct Session<'a> {
     pub(crate) queens: &'a Queens,
     pub(crate) local: Option<&'a Local>,
     pub(crate) canaries: Canaries,
+    pub(crate) monitor: Monitor,
     pub(crate) console: &'a Console,
+    /// The first reason to stop early.
+    stop: watch::Sender<Option<String>>,
 }
 
 impl<'a> Session<'a> {
     /// Fails only if the drill cannot start. After that, every problem is in the report.
     pub(crate) async fn run(
         plan: &'a Plan,
-        queens: &'a Queens,
+        (queens, healthy): (&'a Queens, Healthy),
         local: Option<&'a Local>,
         console: &'a Console,
         interrupts: &Interrupts,
@@ -52,18 +59,15 @@ impl<'a> Session<'a> {
         let (id, started_at) = (DrillId(env.random()), WallTime(env.wall_ms()));
         let canaries = Canaries::prepare(id, queens.client.servers())?;
         queens.client.start_drill(id, &plan.summary()).await?;
-        let session = Self { id, env, plan, queens, local, canaries, console };
+        let (monitor, stop) = (Monitor::new(healthy), watch::Sender::default());
+        let session = Self { id, env, plan, queens, local, canaries, monitor, console, stop };
         let mut outcomes = Vec::new();
         let ended = tokio::select! {
             ended = session.run_trials(&mut outcomes) => ended,
-            error = session.renew() => Err(error),
-            () = interrupts.reach(1) => Err(anyhow!("interrupted")),
+            never = session.supervise(interrupts) => match never {},
+            () = interrupts.reach(2) => Err(anyhow!("interrupted")),
         };
         let mut report = Report::new(&session, started_at, outcomes, ended.err().map(|error| format!("{error:#}")));
-        if interrupts.any() {
-            console.end_progress();
-            console.tell("stopping and healing; press Ctrl-C again to exit at once");
-        }
         let cleaned = tokio::select! {
             cleaned = session.clean_up(report.state(), interrupts.any()) => cleaned,
             () = interrupts.reach(2) => Err(anyhow!("interrupted again")),
@@ -71,7 +75,7 @@ impl<'a> Session<'a> {
         if let Err(error) = cleaned {
             report
                 .warnings
-                .push(format!("cleanup is incomplete: {error:#}. Faults expire, and the leader removes the canaries"));
+                .push(format!("cleanup is incomplete: {error:#}. Faults expire, and the leader ends the drill and removes its canaries within about 30 s"));
         }
         Ok(report)
     }
@@ -92,7 +96,11 @@ impl<'a> Session<'a> {
     async fn run_trial(&self, step: Step, number: u32, outcomes: &mut Vec<Outcome>) -> anyhow::Result<()> {
         let title = format!("{} {number}/{}", step.name, step.trials);
         for _ in 0..TRIES {
-            let trial = Trial::begin(self, step.name, number, outcomes.len() + 1, title.clone()).await?;
+            let trial = tokio::select! {
+                biased;
+                reason = self.stopped() => return Err(reason),
+                trial = Trial::begin(self, step.name, number, outcomes.len() + 1, title.clone()) => trial?,
+            };
             let (outcome, ended) = trial.run().await;
             self.console.end_progress();
             self.console.say(&format!("{title}: {}", outcome.line()));
@@ -107,14 +115,40 @@ impl<'a> Session<'a> {
         bail!("{title}: the fault could not be confirmed in {TRIES} tries")
     }
 
+    /// Waits until the drill has to stop.
+    pub(crate) async fn stopped(&self) -> anyhow::Error {
+        let reason = self.stop.subscribe().wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
+        anyhow::Error::msg(reason.unwrap_or_default())
+    }
+
+    /// Stops the drill at a real fault, at Ctrl-C or when it has expired. Renewals continue while the last trial is checked.
+    async fn supervise(&self, interrupts: &Interrupts) -> Infallible {
+        let stop = |reason: String| {
+            if self.stop.borrow().is_none() {
+                self.console.end_progress();
+                self.console.tell(&format!("{reason}; healing and cleaning up, which can take several seconds"));
+                self.stop.send_replace(Some(reason));
+            }
+        };
+        tokio::join!(
+            async { stop(format!("a real fault appeared: {}", self.monitor.real_fault(self.queens, self.id).await)) },
+            async { stop(self.renew().await) },
+            async {
+                interrupts.reach(1).await;
+                stop("interrupted".to_owned());
+            },
+        );
+        std::future::pending().await
+    }
+
     /// Keeps the drill record from expiring. Returns once the cluster has ended the drill.
-    async fn renew(&self) -> anyhow::Error {
+    async fn renew(&self) -> String {
         loop {
             sleep(RENEW_INTERVAL).await;
             if let Err(ClientError::Refused(problem)) = self.queens.client.renew_drill(self.id).await
                 && !problem.problem_type().is_retryable()
             {
-                return anyhow!("the cluster ended the drill: {problem}");
+                return format!("the cluster ended the drill: {problem}");
             }
         }
     }

@@ -1,10 +1,7 @@
 //! One trial: canaries start, a scenario injects its fault, the cluster recovers, and the canaries are checked.
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::rc::Rc;
 use std::time::Duration;
 
 use antfarm_client::ClientError;
@@ -34,12 +31,6 @@ const BURST: Duration = Duration::from_millis(150);
 /// A random wait before the fault, so that it does not always hit the same phase of the cluster's timers.
 const JITTER: Duration = Duration::from_millis(250);
 
-const WATCH_INTERVAL: Duration = Duration::from_millis(250);
-const MIN_SURVEY_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// A problem that lasts this long is a real fault.
-const REAL_AFTER: Duration = Duration::from_secs(1);
-
 /// There is no evidence that the fault took effect, so the trial does not count.
 #[derive(Debug, thiserror::Error)]
 #[error("not confirmed: {0}")]
@@ -55,8 +46,6 @@ pub(crate) struct Trial<'a> {
     pub(crate) outcome: Outcome,
     pub(crate) excuse: Excuse,
     title: String,
-    /// The seats that this trial disturbs. Their problems are not real faults.
-    victims: Rc<RefCell<BTreeSet<usize>>>,
     hold: HoldFile,
 }
 
@@ -111,28 +100,41 @@ impl<'a> Trial<'a> {
         sleep(WRITE_PAUSE + session.env.jitter(JITTER)).await;
         let before = queens.healthy("the cluster did not become healthy", plan.recovery).await?;
         outcome.leaders.push((before.term(), before.leader_id()));
-        Ok(Self { session, name, before, writer, outcome, excuse: Excuse::None, title, victims: Rc::default(), hold })
+        Ok(Self { session, name, before, writer, outcome, excuse: Excuse::None, title, hold })
     }
 
     /// The outcome has what was measured even if the trial ends with an error.
     pub(crate) async fn run(mut self) -> (Outcome, anyhow::Result<()>) {
-        let real_fault = watch(self.session, self.before.clone(), self.victims.clone());
+        let session = self.session;
         let ended = tokio::select! {
             ended = self.disturb_and_recover() => ended,
-            fault = real_fault => Err(anyhow!("a real fault appeared: {fault}")),
+            reason = session.stopped() => Err(reason),
         };
         if let Err(error) = &ended {
             self.heal().await;
+            if let Some(fault) = self.outcome.faults.last_mut().filter(|fault| fault.time.is_empty()) {
+                fault.time.end = now();
+            }
             self.outcome.evidence = format!("{error:#}");
         }
         self.progress("checking the canaries");
-        let Self { session, name, writer, mut outcome, excuse, hold, .. } = self;
+        let Self { name, before, writer, mut outcome, excuse, hold, .. } = self;
         writer.stop();
         outcome.time.end = now();
         outcome.writes = writer.writes();
         outcome.unacknowledged = writer.pending_since().map(|sent| Write { sent, acked: outcome.time.end });
         drop(hold);
-        let audited = audit(session, &name, &excuse, &mut outcome).await;
+        // A long outage, or a stall of this host, ends the canaries' leases by design.
+        let silence = outcome.longest_silence();
+        let is_outage = matches!(excuse, Excuse::None) && silence >= before.fault_duration();
+        let audited = async {
+            session.canaries.start()?; // a killed one must report its attempts
+            audit(session, &name, &if is_outage { Excuse::All } else { excuse }, &mut outcome).await?;
+            let lost_leases = is_outage && outcome.reissued > 0 && outcome.scenario != Scenario::Manual;
+            ensure!(!lost_leases, "the canaries lost their leases while no write succeeded for {silence:.1?}");
+            Ok(())
+        };
+        let audited = audited.await;
         if let Some(budget) = session.plan.budget.filter(|_| outcome.scenario != Scenario::LoseQuorum) {
             outcome.check_budget(budget);
         }
@@ -144,6 +146,7 @@ impl<'a> Trial<'a> {
     async fn disturb_and_recover(&mut self) -> anyhow::Result<()> {
         self.outcome.evidence = self.outcome.scenario.run(self).await?;
         let healthy = self.recover().await?;
+        self.session.monitor.resume(&healthy);
         self.outcome.leaders.push((healthy.term(), healthy.leader_id()));
         let acked = timeout(self.session.plan.recovery, self.writer.acked_after(now())).await;
         acked.map_err(|_| {
@@ -159,7 +162,7 @@ impl<'a> Trial<'a> {
 
     /// Marks seats as disturbed by the drill.
     pub(crate) fn target(&self, seats: impl IntoIterator<Item = usize>) {
-        self.victims.borrow_mut().extend(seats);
+        self.session.monitor.excuse(seats);
     }
 
     /// Asks the queen at `seat` to inject a fault, and returns the earliest time at which it starts.
@@ -181,7 +184,11 @@ impl<'a> Trial<'a> {
             }
             fault => fault.with_context(|| format!("queen {} did not accept the fault", queen.member))?,
         };
-        let label = format!("{} on queen {}", kind.as_str().replace('_', " "), queen.member);
+        let label = if kind == FaultKind::DelayCanaries {
+            format!("queen {} delays an assignment", queen.member)
+        } else {
+            format!("{kind} queen {}", queen.member)
+        };
         Ok(self.record_fault(label, sent + Duration::from_micros(fault.delay_us)))
     }
 
@@ -217,8 +224,7 @@ impl<'a> Trial<'a> {
     }
 
     pub(crate) async fn heal(&self) {
-        let seats = self.victims.borrow().clone();
-        self.session.heal(seats).await;
+        self.session.heal(self.session.monitor.victims()).await;
     }
 
     pub(crate) async fn recover(&self) -> anyhow::Result<Healthy> {
@@ -237,21 +243,4 @@ pub(crate) fn hold_id(trial: &str) -> String {
 
 pub(crate) fn write_id(trial: &str, number: usize) -> String {
     format!("{trial}.write-{number}")
-}
-
-/// Returns when a real fault has appeared.
-async fn watch(session: &Session<'_>, before: Healthy, victims: Rc<RefCell<BTreeSet<usize>>>) -> String {
-    let mut since = None;
-    loop {
-        sleep(WATCH_INTERVAL).await;
-        let (began, survey) =
-            (now(), session.queens.survey_within(before.expected_failover().max(MIN_SURVEY_TIMEOUT)).await);
-        let Some(fault) = survey.real_fault(&before, &victims.borrow(), session.id) else {
-            since = None;
-            continue;
-        };
-        if began.saturating_sub(*since.get_or_insert(began)) >= REAL_AFTER {
-            return fault;
-        }
-    }
 }

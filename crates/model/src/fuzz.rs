@@ -258,7 +258,17 @@ fn names_times_and_spans() {
     }
     Target::new(FOLDER, "names_times_and_spans")
         .samples(["fan[3]", "a.b-c_D", "2026-12-01T06:00:00.123456789+01:00", "1970-01-01T00:00:00Z", "250ms", "3650d"])
-        .tokens(&["9999-12-31T23:59:60Z", "-23:59", "[4294967295]", "d", "ms", "t", "z", "\u{663}"])
+        .tokens(&[
+            "drill-00000000000000ab",
+            "9999-12-31T23:59:60Z",
+            "-23:59",
+            "[4294967295]",
+            "d",
+            "ms",
+            "t",
+            "z",
+            "\u{663}",
+        ])
         .takes(GROWTH + 1)
         .dense(|elements| many("", "\u{200b}", "", elements))
         .run(
@@ -266,7 +276,13 @@ fn names_times_and_spans() {
                 let text = std::str::from_utf8(bytes).ok()?;
                 let name = Name::new(text).inspect_err(|why| drop(why.to_string())).ok();
                 let name = name.map(|name| name.as_str() == text);
-                let all = [name, again::<InstanceName>(text), again::<WallTime>(text), again::<Span>(text)];
+                let all = [
+                    name,
+                    again::<InstanceName>(text),
+                    again::<WallTime>(text),
+                    again::<Span>(text),
+                    again::<crate::DrillId>(text),
+                ];
                 all.iter().any(Option::is_some).then_some(all)
             },
             |_, all| assert!(!all.contains(&Some(false)), "what was written is not read as the same: {all:?}"),

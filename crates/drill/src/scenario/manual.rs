@@ -6,8 +6,6 @@ use antfarm_report::longest_gap;
 use anyhow::{Context, ensure};
 use tokio::time::{sleep, timeout};
 
-use crate::audit::Excuse;
-use crate::outcome::length;
 use crate::trial::Trial;
 use crate::wait::{self, now};
 
@@ -60,9 +58,6 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     trial.end_fault();
     let _ = timeout(session.plan.recovery, trial.writer.acked_after(now())).await; // the trial checks this again
     let writes = trial.writer.writes();
-    if longest_gap(&writes, &(healthy_at..now())).is_some_and(|gap| length(&gap) >= before.fault_duration()) {
-        trial.excuse = Excuse::All;
-    }
     // Only the write that it delayed shows when the leader's fault began.
     if after.term() != before.term() {
         let assigned = timeout(session.plan.recovery, session.canaries.sightings.above(before.term())).await;

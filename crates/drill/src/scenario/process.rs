@@ -64,8 +64,11 @@ pub(super) async fn rolling_restart(trial: &mut Trial<'_>) -> anyhow::Result<Str
 async fn new_process(trial: &mut Trial<'_>, before: &Healthy, seat: usize) -> anyhow::Result<()> {
     let (old, session) = (&before.queens[seat], trial.session);
     trial.progress(&format!("waiting for queen {} to come back", old.member));
-    wait::until(&format!("queen {} did not come back", old.member), session.plan.recovery, async || {
-        ensure!(session.queens.status(seat).await?.process != old.process, "the old process still runs; see its log");
+    wait::until(&format!("queen {} did not restart", old.member), session.plan.recovery, async || {
+        ensure!(
+            session.queens.status(seat).await?.process != old.process,
+            "the old process still runs, as it does if its configuration has become invalid; see its log"
+        );
         Ok(())
     })
     .await?;

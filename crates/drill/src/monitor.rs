@@ -1,0 +1,61 @@
+//! Watches the cluster for real faults, during trials and between them.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antfarm_model::DrillId;
+use tokio::time::sleep;
+
+use crate::health::Healthy;
+use crate::queens::Queens;
+use crate::wait::now;
+
+const INTERVAL: Duration = Duration::from_millis(250);
+const MIN_SURVEY_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A problem that lasts this long is a real fault.
+const REAL_AFTER: Duration = Duration::from_secs(1);
+
+pub(crate) struct Monitor {
+    /// Each queen as it was when the drill last left it alone.
+    baseline: RefCell<Healthy>,
+    /// The seats that the current trial disturbs. Their problems are not real faults.
+    victims: RefCell<BTreeSet<usize>>,
+}
+
+impl Monitor {
+    pub(crate) fn new(baseline: Healthy) -> Self {
+        Self { baseline: baseline.into(), victims: RefCell::default() }
+    }
+
+    pub(crate) fn excuse(&self, seats: impl IntoIterator<Item = usize>) {
+        self.victims.borrow_mut().extend(seats);
+    }
+
+    pub(crate) fn victims(&self) -> BTreeSet<usize> {
+        self.victims.borrow().clone()
+    }
+
+    /// Watches the victims again, as they are in `recovered`.
+    pub(crate) fn resume(&self, recovered: &Healthy) {
+        for seat in self.victims.take() {
+            self.baseline.borrow_mut().queens[seat].clone_from(&recovered.queens[seat]);
+        }
+    }
+
+    /// Returns when a real fault has appeared.
+    pub(crate) async fn real_fault(&self, queens: &Queens, drill: DrillId) -> String {
+        let timeout = self.baseline.borrow().expected_failover().max(MIN_SURVEY_TIMEOUT);
+        let mut since = None;
+        loop {
+            sleep(INTERVAL).await;
+            let (began, survey) = (now(), queens.survey_within(timeout).await);
+            match survey.real_fault(&self.baseline.borrow(), &self.victims.borrow(), drill) {
+                None => since = None,
+                Some(fault) if began.saturating_sub(*since.get_or_insert(began)) >= REAL_AFTER => return fault,
+                Some(_) => {}
+            }
+        }
+    }
+}

@@ -209,7 +209,7 @@ fn the_manual_drill_measures_the_operators_fault() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["manual", "--yes"]);
     let prompt = |text: &str| {
-        wait_until(text, GRAPH_WITHIN, || running.stderr().contains(text).then_some(()).context("not yet"))
+        wait_until(text, GRAPH_WITHIN, || running.stderr().contains(text).then_some(()).context("not yet"));
     };
     prompt("Cause a fault now");
     let leader = cluster.leader();

@@ -55,7 +55,7 @@ enum Command {
     /// Shows what each drill does and what it needs. No cluster is contacted.
     #[command(after_long_help = include_str!("help/drill-list.txt"))]
     List,
-    Run(run::Run),
+    Run(run::RunArgs),
 }
 
 impl Drill {

@@ -36,7 +36,7 @@ const LOCAL_START_TIMEOUT: Duration = Duration::from_mins(1);
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("help/drill-run.txt"))]
 #[expect(clippy::struct_excessive_bools, reason = "they are command-line flags")]
-pub(crate) struct Run {
+pub(crate) struct RunArgs {
     /// The drills to run, in this order
     #[arg(value_name = "NAME", value_enum, required_unless_present = "all", conflicts_with = "all")]
     names: Vec<Scenario>,
@@ -69,7 +69,7 @@ pub(crate) struct Run {
     recovery_timeout: Duration,
 }
 
-impl Run {
+impl RunArgs {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         let plan = self.plan()?;
         self.report.as_deref().map(check_writable).transpose()?;

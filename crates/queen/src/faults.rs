@@ -35,7 +35,7 @@ pub(crate) struct Faults {
     latest: Mutex<Option<Injected>>,
     raft: Arc<Gate>,
     canaries: Arc<Gate>,
-    process_faults: (mpsc::Sender<ProcessFault>, tokio::sync::Mutex<mpsc::Receiver<ProcessFault>>),
+    signals: (mpsc::Sender<ProcessFault>, tokio::sync::Mutex<mpsc::Receiver<ProcessFault>>),
 }
 
 struct Injected {
@@ -62,7 +62,7 @@ impl Faults {
             latest: Mutex::default(),
             raft: Arc::default(),
             canaries: Arc::default(),
-            process_faults: (sender, receiver.into()),
+            signals: (sender, receiver.into()),
         }
     }
 
@@ -93,15 +93,17 @@ impl Faults {
             return None;
         }
         let (start, (keep, healed)) = (Instant::now() + LEAD_TIME, oneshot::channel());
-        let (gate, process_faults) = (self.gate(kind).cloned(), self.process_faults.0.clone());
-        gate.iter().for_each(|gate| gate.reset());
+        let (gate, signals) = (self.gate(kind).cloned(), self.signals.0.clone());
+        if let Some(gate) = &gate {
+            gate.reset();
+        }
         self.env.spawn(async move {
             let fault = async {
                 sleep_until(start).await;
                 tracing::warn!(%drill, fault = kind.as_str(), ?duration, "injecting a drill fault");
                 let _closed = gate.as_deref().map(Gate::close);
                 if let Some(fault) = process_fault(kind, duration) {
-                    let _ = process_faults.try_send(fault); // full only if the embedding program takes none
+                    let _ = signals.try_send(fault); // full only if the embedding program takes none
                 }
                 sleep_until(start + duration).await;
             };
@@ -129,15 +131,14 @@ impl Faults {
             return;
         }
         let Some(drill) = self.lock().as_ref().map(|fault| fault.drill) else { return };
-        let is_canary =
-            |message| matches!(message, &QueenMessage::Assign(ref assign) if drill.owns(assign.work.tool.as_str()));
+        let is_canary = |message: &QueenMessage| matches!(message, QueenMessage::Assign(assign) if drill.owns(assign.work.tool.as_str()));
         if messages.iter().any(is_canary) {
             self.canaries.opened().await;
         }
     }
 
     pub(crate) async fn next_process_fault(&self) -> ProcessFault {
-        self.process_faults.1.lock().await.recv().await.expect("the sender is a field of this value")
+        self.signals.1.lock().await.recv().await.expect("the sender is a field of this value")
     }
 
     fn view(&self, fault: &Injected) -> FaultView {

@@ -148,7 +148,7 @@ async fn until_restart(run: &Run, queen: &QueenHandle) {
             ProcessFault::Restart => match run.config() {
                 Ok(_) => return,
                 Err(error) => {
-                    tracing::error!("not restarting for the drill, because the queen would not start: {error:#}")
+                    tracing::error!("not restarting for the drill, because the queen would not start: {error:#}");
                 }
             },
             ProcessFault::Kill => process_fault::kill(),

@@ -43,7 +43,7 @@ impl QueenOptions {
         // This section holds only options, so whatever is left in it is reported as an unknown key.
         match file.remove(DRILLS) {
             Some(Value::Table(rest)) => {
-                options.extend(rest.into_iter().map(|(key, value)| (format!("{DRILLS}.{key}"), value)))
+                options.extend(rest.into_iter().map(|(key, value)| (format!("{DRILLS}.{key}"), value)));
             }
             other => options.extend(other.map(|value| (DRILLS.to_owned(), value))),
         }

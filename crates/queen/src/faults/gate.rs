@@ -85,7 +85,7 @@ struct Gated<T> {
 }
 
 impl<T> Gated<T> {
-    fn wrap<U>(&self, inner: U) -> Box<Gated<U>> {
+    fn wrap(&self, inner: Stream) -> Stream {
         Box::new(Gated { inner, gate: self.gate.clone() })
     }
 }
@@ -94,12 +94,15 @@ impl Network for Gated<Net> {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             self.gate.opened().await;
-            Ok(self.wrap(self.inner.connect(address).await?) as Stream)
+            Ok(self.wrap(self.inner.connect(address).await?))
         })
     }
 
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        Box::pin(async move { Ok(self.wrap(self.inner.listen(address).await?) as Box<dyn Listener>) })
+        Box::pin(async move {
+            let inner = self.inner.listen(address).await?;
+            Ok(Box::new(Gated { inner, gate: self.gate.clone() }) as Box<dyn Listener>)
+        })
     }
 }
 
@@ -107,7 +110,7 @@ impl Listener for Gated<Box<dyn Listener>> {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, String)>> {
         Box::pin(async move {
             let (stream, peer) = self.inner.accept().await?;
-            Ok((self.wrap(stream) as Stream, peer))
+            Ok((self.wrap(stream), peer))
         })
     }
 

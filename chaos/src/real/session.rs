@@ -99,7 +99,8 @@ impl Session {
     ) -> anyhow::Result<()> {
         let seed = std::mem::replace(&mut self.next_seed, self.seeds.below(SEEDS));
         let (name, setup, began) = (scenario.name, setup(seed), Instant::now());
-        let run = Run { scenario, seed, setup, tempo, folder: self.folder.join(format!("{name}-{seed}")) };
+        let folder = self.folder.join(format!("{name}-{seed}-{}", std::process::id()));
+        let run = Run { scenario, seed, setup, tempo, folder };
         let verdict = run.play();
         let evidence = Evidence::load(&run.folder).ok();
         let title = format!("{name:<26}seed {seed}, {setup}");

@@ -24,6 +24,7 @@ fn busy_cluster() -> Cluster {
     let file = cluster.scratch().path("held");
     cluster.submit(&json!({"id": "user", "nodes": {"only": {"tool": "hold", "args": file}}}));
     wait_until("the user's program", GRAPH_WITHIN, || Ok(std::fs::metadata(&file)?));
+    wait_until_fit(&cluster); // the forager may not have reached the followers yet
     cluster
 }
 
@@ -59,13 +60,17 @@ fn drill_events(cluster: &Cluster) -> Vec<String> {
         .collect()
 }
 
-/// Waits until the cluster is fit for the next drill, and checks that only the user's work is there, started once.
-fn assert_untouched(cluster: &Cluster) {
+fn wait_until_fit(cluster: &Cluster) {
     wait_until("a healthy cluster without canaries", GRAPH_WITHIN, || {
         let finished = drill(cluster, &["--all", "--dry-run"]).finish();
         ensure!(finished.code == Some(0), "{}", finished.stderr);
         Ok(())
     });
+}
+
+/// Waits until the cluster is fit for the next drill, and checks that only the user's work is there, started once.
+fn assert_untouched(cluster: &Cluster) {
+    wait_until_fit(cluster);
     for list in ["graphs", "foragers", "tools"] {
         let answer = cluster.get(&format!("/v1/{list}")).expect("a queen responds");
         assert!(answer.status == 200 && !answer.body.contains("drill-"), "{}", answer.body);
@@ -136,7 +141,9 @@ fn a_real_fault_stops_the_drill() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-forager", "--yes"]);
     wait_until("the loss of a canary forager", GRAPH_WITHIN, || {
-        ensure!(statuses(&cluster).iter().any(|status| status["missing_foragers"][0].is_string()), "none is missing");
+        let foragers = cluster.get("/v1/foragers")?.ok()?;
+        let is_dead_canary = |one: &Value| one["name"] != "forager-1" && one["state"] == "suspect";
+        ensure!(foragers["foragers"].as_array().context("a list")?.iter().any(is_dead_canary), "none is suspect");
         Ok(())
     });
     let follower = cluster.followers()[0];

@@ -27,15 +27,15 @@ fn its_guarded_work_is_ended_there_and_given_to_another_a_lease_and_at_most_a_se
         leader,
         &json!({"id": "g", "nodes": {"each": {"tool": "append", "array": {"count": 10}, "args": args}}}),
     );
-    let first = wait_until("the nodes to run", SOON, || {
+    // The forager that registered first fills its slots, and that can be either one. The other has room for its work.
+    let full = wait_until("the nodes to run", SOON, || {
         let attempts: Vec<_> = ledger.attempts().into_values().flatten().collect();
         ensure!(attempts.len() == 10, "{} run", attempts.len());
-        let first = attempts.iter().find(|attempt| attempt.forager == "forager-1").context("none runs there")?.clone();
-        Ok(first)
+        let running_on = |name: &str| attempts.iter().filter(|attempt| attempt.forager == name).count();
+        ["forager-1", "forager-2"].into_iter().find(|name| running_on(name) == SLOTS).context("no forager is full")
     });
-    assert_eq!(first.forager, "forager-1");
     let cut_at = now_ms();
-    site.hosts.cut(leader, "forager-1");
+    site.hosts.cut(leader, full);
     let cut_took = now_ms() - cut_at;
     let free_slots = 2 * SLOTS - 10;
     let again = wait_until("another attempt at what it had", SOON, || {
@@ -49,7 +49,7 @@ fn its_guarded_work_is_ended_there_and_given_to_another_a_lease_and_at_most_a_se
         println!("given to {} {after} ms after the cut, with a lease of {LEASE_MS} ms", attempt.forager);
         assert!(after >= LEASE_MS - HEARTBEAT_MS, "its lease was not over: {attempt:?}");
         assert!(after <= cut_took + LEASE_MS + 1_000 + SLACK_MS, "it was left open for too long: {attempt:?}");
-        assert_ne!(attempt.forager, "forager-1");
+        assert_ne!(attempt.forager, full);
     }
     assert_eq!(
         site.leader_among(&crate::machines::site::QUEENS),

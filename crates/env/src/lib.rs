@@ -6,10 +6,12 @@
 mod env;
 mod memory_limit;
 mod net;
+mod peer;
 mod system;
 mod tcp;
 
 pub use env::{Env, Environment, Task, Work};
 pub use net::{ByteStream, Listener, Net, Network, Stream};
+pub use peer::{Identity, Peer};
 pub use system::{SystemClocks, SystemEnvironment};
 pub use tcp::TcpNetwork;

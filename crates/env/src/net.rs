@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use crate::Peer;
+
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// A connection that carries bytes in both directions.
@@ -31,6 +33,12 @@ pub trait Network: Send + Sync + 'static {
 pub trait Listener: Send + 'static {
     /// Waits for the next connection; also tells the address it came from.
     fn accept(&mut self) -> Pending<'_, (Stream, String)>;
+
+    /// Like [`Listener::accept`], with the peer's identity if the listener authenticates peers.
+    fn accept_peer(&mut self) -> Pending<'_, (Stream, Peer)> {
+        let accepted = self.accept();
+        Box::pin(async move { accepted.await.map(|(stream, address)| (stream, Peer::plaintext(address))) })
+    }
 
     /// The address that is listened at, with the real port.
     fn local_address(&self) -> String;

@@ -3,9 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_env::{Listener, Stream};
+use antfarm_env::{Listener, Peer, Stream};
 use axum::Router;
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::sync::{Semaphore, watch};
@@ -35,17 +38,17 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
     loop {
         let accepted = async {
             let permit = permits.clone().acquire_owned().await;
-            (permit, listener.accept().await)
+            (permit, listener.accept_peer().await)
         };
         let (permit, accepted) = tokio::select! {
             accepted = accepted => accepted,
             _ = stop.wait_for(|stop| *stop) => break,
         };
         match accepted {
-            Ok((stream, _)) => {
+            Ok((stream, peer)) => {
                 let (router, stop) = (router.clone(), stop.clone());
                 env.spawn(async move {
-                    converse(stream, router, stop).await;
+                    converse(stream, peer, router, stop).await;
                     drop(permit);
                 });
             }
@@ -59,12 +62,18 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
     let _ = timeout(FINISH_WITHIN * 2, permits.acquire_many(connections)).await; // what is late is cut off
 }
 
-async fn converse(stream: Stream, router: Router, mut stop: watch::Receiver<bool>) {
+/// Serves one connection. Each request carries the [`Peer`] as an extension.
+async fn converse(stream: Stream, peer: Peer, router: Router, mut stop: watch::Receiver<bool>) {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(peer.clone());
+        router.call(request)
+    });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_WITHIN)
         .max_buf_size(MAX_BUFFER_BYTES)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(router))
+        .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
@@ -98,7 +107,7 @@ mod tests {
             "late"
         });
         let router = Router::new().route("/", get(async || "here")).route("/slow", slow);
-        (near, stop, tokio::spawn(converse(Box::new(far), router, stopped)))
+        (near, stop, tokio::spawn(converse(Box::new(far), Peer::plaintext("test".to_owned()), router, stopped)))
     }
 
     #[tokio::test(start_paused = true)]

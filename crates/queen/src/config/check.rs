@@ -19,7 +19,7 @@ pub(super) fn faults(config: &QueenConfig, options: &QueenOptions) -> Vec<String
     times(config, &mut faults);
     sizes(config, &mut faults);
     members(config, &mut faults);
-    exposure(config, &mut faults);
+    exposure(config, options, &mut faults);
     faults
 }
 
@@ -168,14 +168,21 @@ pub(super) fn not_listed(id: &dyn std::fmt::Display) -> String {
     format!("initial_members does not list this queen, whose id is {id}: add it, and use the same list on every queen")
 }
 
-fn exposure(config: &QueenConfig, faults: &mut Vec<String>) {
+fn exposure(config: &QueenConfig, options: &QueenOptions, faults: &mut Vec<String>) {
+    let gap = if options.tls_cert.is_none() {
+        Some("TLS is off")
+    } else if options.tls_allow_plaintext {
+        Some("tls.allow_plaintext is set")
+    } else {
+        (!options.auth_enabled).then_some("auth.enabled is not set")
+    };
     for (key, address) in [("http", &config.http), ("raft.address", &config.raft.address)] {
         if port(address).is_none() {
             faults.push(format!("{key} is {address:?}, but must be host:port, such as 127.0.0.1:7101"));
-        } else if !config.insecure && !is_loopback(address) {
+        } else if let Some(gap) = gap.filter(|_| !config.insecure && !is_loopback(address)) {
             faults.push(format!(
-                "{key} is {address}, which is not a loopback address, and this version has no TLS: listen on 127.0.0.1, or set \
-                 insecure = true (--insecure) on a trusted network"
+                "{key} is {address}, which is not a loopback address, and {gap}: use TLS and tokens (see `antfarm \
+                 cluster init`), listen on 127.0.0.1, or set insecure = true (--insecure) on a trusted network"
             ));
         }
     }

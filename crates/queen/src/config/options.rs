@@ -1,13 +1,15 @@
 //! Keys of the configuration file that [`QueenConfig`](super::QueenConfig) cannot hold.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::Size;
 use super::settings::SETTINGS;
 
-/// A section that version 0.1.0 rejects, even if it is empty.
-pub(super) const DRILLS: &str = "drills";
+/// Sections that hold only options. Version 0.1.0 rejects them, even if they are empty.
+pub(super) const SECTIONS: [&str; 3] = ["tls", "auth", "drills"];
 
 /// Further settings of a queen. Callers build `QueenConfig` with literals, so new keys go here.
 ///
@@ -29,6 +31,24 @@ pub struct QueenOptions {
     /// Whether drills may make this queen inject faults into itself.
     #[serde(rename = "drills.enabled", skip_serializing_if = "std::ops::Not::not")]
     pub drills_enabled: bool,
+    /// The PEM file of trusted CA certificates. The three files are set together, and turn TLS on.
+    #[serde(rename = "tls.ca", skip_serializing_if = "Option::is_none")]
+    pub tls_ca: Option<PathBuf>,
+    /// The PEM file of this queen's certificate chain.
+    #[serde(rename = "tls.cert", skip_serializing_if = "Option::is_none")]
+    pub tls_cert: Option<PathBuf>,
+    /// The PEM file of its private key.
+    #[serde(rename = "tls.key", skip_serializing_if = "Option::is_none")]
+    pub tls_key: Option<PathBuf>,
+    /// Whether plaintext connections work too, while a cluster moves to TLS.
+    #[serde(rename = "tls.allow_plaintext", skip_serializing_if = "std::ops::Not::not")]
+    pub tls_allow_plaintext: bool,
+    /// Whether API requests need a token.
+    #[serde(rename = "auth.enabled", skip_serializing_if = "std::ops::Not::not")]
+    pub auth_enabled: bool,
+    /// The SHA-256 hash, in hex, of an `operate` token that the cluster accepts until it is revoked.
+    #[serde(rename = "auth.bootstrap_token_sha256", skip_serializing_if = "Option::is_none")]
+    pub bootstrap_token_sha256: Option<String>,
 }
 
 impl QueenOptions {
@@ -40,12 +60,14 @@ impl QueenOptions {
         };
         let keys = SETTINGS.iter().filter(|setting| setting.is_option).map(|setting| setting.key);
         let mut options: Table = keys.filter_map(|key| Some((key.to_owned(), remove(key)?))).collect();
-        // This section holds only options, so whatever is left in it is reported as an unknown key.
-        match file.remove(DRILLS) {
-            Some(Value::Table(rest)) => {
-                options.extend(rest.into_iter().map(|(key, value)| (format!("{DRILLS}.{key}"), value)));
+        // Whatever is left in these sections is reported as an unknown key.
+        for section in SECTIONS {
+            match file.remove(section) {
+                Some(Value::Table(rest)) => {
+                    options.extend(rest.into_iter().map(|(key, value)| (format!("{section}.{key}"), value)));
+                }
+                other => options.extend(other.map(|value| (section.to_owned(), value))),
             }
-            other => options.extend(other.map(|value| (DRILLS.to_owned(), value))),
         }
         options.try_into()
     }
@@ -60,7 +82,20 @@ impl QueenOptions {
         let is_name =
             |host: &str| !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
         let invalid = self.allowed_hosts.iter().filter(move |host| !is_name(host));
-        invalid.map(|host| format!("allowed_hosts: {host:?} must be a host name without a scheme, port or wildcard"))
+        let hosts = invalid
+            .map(|host| format!("allowed_hosts: {host:?} must be a host name without a scheme, port or wildcard"));
+        let files = [&self.tls_ca, &self.tls_cert, &self.tls_key].into_iter().flatten().count();
+        let is_hash = |text: &str| text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let hash = self.bootstrap_token_sha256.as_deref();
+        let rules = [
+            (files == 1 || files == 2, "tls.ca, tls.cert and tls.key must be set together"),
+            (files == 0 && self.tls_allow_plaintext, "tls.allow_plaintext needs tls.ca, tls.cert and tls.key"),
+            (files == 0 && self.auth_enabled, "auth.enabled needs TLS: set tls.ca, tls.cert and tls.key"),
+            (hash.is_some() && !self.auth_enabled, "auth.bootstrap_token_sha256 needs auth.enabled = true"),
+            // The value is not shown, because it may be the token itself.
+            (hash.is_some_and(|hash| !is_hash(hash)), "auth.bootstrap_token_sha256 must be 64 hexadecimal digits"),
+        ];
+        hosts.chain(rules.into_iter().filter(|(broken, _)| *broken).map(|(_, error)| error.to_owned()))
     }
 }
 

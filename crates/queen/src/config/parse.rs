@@ -10,12 +10,6 @@ use super::{QueenConfig, QueenOptions, check};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct InvalidConfig(pub Vec<String>);
 
-/// Keys that this version refuses, and what to do without them.
-const NOT_YET: [(&str, &str); 2] = [
-    ("tls", "remove it, and listen on loopback or set insecure = true on a trusted network"),
-    ("auth", "remove it, and restrict access to the http address to trusted clients"),
-];
-
 /// Placement policies that are planned but not implemented.
 const PLACEMENTS_NOT_YET: [&str; 2] = ["least_loaded", "spread"];
 
@@ -102,9 +96,7 @@ fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
 }
 
 fn unsupported(table: &Table) -> Vec<String> {
-    let keys = NOT_YET.iter().filter(|(key, _)| table.contains_key(*key));
-    let mut faults: Vec<String> =
-        keys.map(|(key, instead)| format!("{key} is not supported yet by this version: {instead}")).collect();
+    let mut faults = Vec::new();
     let placement = table.get("scheduler").and_then(|scheduler| scheduler.get("placement")).and_then(Value::as_str);
     if let Some(placement) = placement.filter(|name| PLACEMENTS_NOT_YET.contains(name)) {
         faults.push(format!(

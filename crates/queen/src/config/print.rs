@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use antfarm_model::{MemberId, Name};
 
 use super::check::{find, table};
-use super::options::DRILLS;
+use super::options::SECTIONS;
 use super::settings::{Bounds, SETTINGS, Setting};
 use super::{
     InitialMember, LeaseConfig, LimitsConfig, QueenConfig, QueenOptions, RaftConfig, RetentionConfig, SchedulerConfig,
@@ -14,6 +14,9 @@ use super::{
 
 /// Keys that every configuration must state: they have no default.
 const REQUIRED: [&str; 6] = ["id", "cluster_id", "data_dir", "http", "initial_members", "raft.address"];
+
+/// Options that are off unless set to `true`.
+const SWITCHES: [&str; 3] = ["tls.allow_plaintext", "auth.enabled", "drills.enabled"];
 
 impl QueenConfig {
     /// A first queen on this machine, with the defaults: what `antfarm config print queen` shows without a file.
@@ -57,18 +60,18 @@ impl QueenConfig {
                 Some((section, name)) => (Some(section), name),
                 None => (None, setting.key),
             };
-            if section == Some(DRILLS) && !options.contains_key(setting.key) {
-                let _ = write!(text, "\n# [{DRILLS}]\n# {}\n# {name} = true\n", setting.meaning);
-                continue;
-            }
             if section != current {
-                let _ = write!(text, "\n[{}]\n", section.unwrap_or_default()); // writing to a String cannot fail
+                let header = section.unwrap_or_default();
+                let is_set = |key: &String| key.split_once('.').is_some_and(|(of, _)| of == header);
+                let comment = if SECTIONS.contains(&header) && !options.keys().any(is_set) { "# " } else { "" };
+                let _ = write!(text, "\n{comment}[{header}]\n"); // writing to a String cannot fail
                 current = section;
             }
             let default = find(&defaults, setting.key).filter(|_| !REQUIRED.contains(&setting.key));
             let _ = writeln!(text, "# {}{}", setting.meaning, limits(setting, default));
             let _ = match find(&values, setting.key).or(options.get(setting.key)) {
                 Some(value) => writeln!(text, "{name} = {value}"),
+                None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
                 None => writeln!(text, "# {name} = \"\""),
             };
         }

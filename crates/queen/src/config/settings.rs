@@ -125,5 +125,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("limits.connections", Number(64, 65_536), "Maximum number of concurrent client and forager connections."),
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),
     setting("retention.dedupe_window", Span("0ms", "3650d"), "How long the id of a removed graph stays reserved."),
+    option("tls.ca", Free, "PEM file of the trusted CA certificates. Set ca, cert and key to turn TLS on."),
+    option("tls.cert", Free, "PEM file of this queen's certificate, followed by any intermediate certificates."),
+    option("tls.key", Free, "PEM file of this queen's private key."),
+    option("tls.allow_plaintext", Free, "Also allow plaintext, while a cluster moves to TLS. Defaults to false."),
+    option("auth.enabled", Free, "Whether API requests need a token. Defaults to false."),
+    option("auth.bootstrap_token_sha256", Free, "SHA-256 hash of an operate token that is valid until it is revoked."),
     option("drills.enabled", Free, "Whether `antfarm drill` may kill, pause or isolate this queen. Defaults to false."),
 ];

@@ -17,6 +17,9 @@ def before_call(context, case, kwargs):
     elif path == "/v1/cluster/members/{id}":
         if re.fullmatch(r"(\+|%2B)?0*[123]", str(parameters.get("id"))):
             parameters["id"] = 4  # keep all three queens
+    elif path == "/v1/foragers/{name}/revoke":
+        if parameters.get("name") == "forager-1":
+            parameters["name"] = "forager-2"  # keep the only forager
     elif case.method.upper() == "DELETE":
         if parameters.get("id") == "fixture":
             parameters["id"] = "hello"

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{DrillState, ForagerState, GraphState, InstanceState, RejectReason};
+use crate::{DrillState, ForagerState, GraphState, InstanceState, RejectReason, TokenState};
 
 /// The `data` of one server-sent event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,6 +13,9 @@ pub struct Event<'a> {
     /// What changed.
     #[serde(flatten, borrow)]
     pub change: Change<'a>,
+    /// The token whose request caused the change, if one did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<&'a str>,
 }
 
 /// A change of the cluster's state.
@@ -104,6 +107,26 @@ pub enum Change<'a> {
         plan: String,
         /// The new state.
         state: DrillState,
+    },
+    /// A token was created or revoked.
+    Token {
+        /// The token name.
+        token: &'a str,
+        /// `active` or `revoked`.
+        state: TokenState,
+    },
+    /// A forager name was revoked.
+    ForagerRevoked {
+        /// The forager name.
+        forager: &'a str,
+    },
+    /// A token changed the membership, the leader or the feature level.
+    Cluster {
+        /// What it did, such as `member_added`.
+        action: &'a str,
+        /// The member that it concerns.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        member: Option<u64>,
     },
     /// An event that this build does not know. Queens never send it.
     #[serde(other)]

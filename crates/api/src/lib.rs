@@ -4,6 +4,7 @@
 //! builds; they fail if that file or a table in `docs/api.md` is out of date. To regenerate both, run
 //! `UPDATE_EXPECT=1 cargo test -p antfarm-api`.
 
+mod access;
 mod event;
 pub mod headers;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod string_enum;
 mod tests;
 pub mod views;
 
+pub use access::Access;
 pub use event::{Change, Event};
 pub use operation::Operation;
 pub use problem::{Fault, Problem, ProblemType};

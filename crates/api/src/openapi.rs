@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use self::builder::{Builder, Components};
 use crate::requests::{
     ClusterQuery, CommonQuery, DecideRequest, DrillRequest, EndDrillRequest, EventsQuery, FaultRequest, GraphQuery,
-    MemberRequest, RemoveMemberQuery, TransferRequest,
+    MemberRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
 };
 use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
 
@@ -17,6 +17,9 @@ const JSON: &str = "application/json";
 const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. Every request is safe to retry. \
     The Antfarm-Index response header is a log index that the response reflects. Forwarded responses carry the \
     leader's address in Antfarm-Leader. Clients must tolerate unknown fields, enum values and event types.";
+
+const TOKEN_DESCRIPTION: &str = "Needed if the queen has auth.enabled. Each operation lists the weakest role that may \
+    use it: read, submit or operate.";
 
 fn document() -> Value {
     let (mut components, mut paths) = (Components::default(), json!({}));
@@ -27,8 +30,14 @@ fn document() -> Value {
         assert!(slot.is_null(), "{operation:?} repeats another operation's method and path");
         *slot = builder.finish();
     }
-    let problem =
-        json!({"description": "An error.", "content": {Problem::MEDIA_TYPE: {"schema": components.add::<Problem>()}}});
+    let content = json!({Problem::MEDIA_TYPE: {"schema": components.add::<Problem>()}});
+    let challenge = json!({"WWW-Authenticate": {"schema": {"type": "string"}}});
+    let responses = json!({
+        "Problem": {"description": "An error.", "content": content},
+        "Unauthorized": {"description": "The token is missing, unknown, expired or revoked.", "headers": challenge, "content": content},
+        "Forbidden": {"description": "The token's role is too weak, or the request is not allowed.", "content": content},
+    });
+    let token = json!({"type": "http", "scheme": "bearer", "description": TOKEN_DESCRIPTION});
     let mut schemas = components.finish();
     let changes = schemas["Change"]["oneOf"].as_array_mut().expect("an enum has variants");
     changes.retain(|change| change["properties"]["type"]["enum"][0] != "unrecognized");
@@ -37,7 +46,7 @@ fn document() -> Value {
         "info": {"title": "Antfarm", "version": "1", "description": DESCRIPTION},
         "x-generated-by": "UPDATE_EXPECT=1 cargo test -p antfarm-api",
         "paths": paths,
-        "components": {"schemas": schemas, "responses": {"Problem": problem}},
+        "components": {"schemas": schemas, "responses": responses, "securitySchemes": {"token": token}},
     })
 }
 
@@ -68,7 +77,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().json::<views::GraphPage>(),
         O::SubmitGraph => graph_body(op).json::<views::GraphView>().or_created(),
-        O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphView>(),
+        O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphDetails>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph | O::PauseGraph | O::ResumeGraph => op.json::<views::GraphView>(),
         O::ListResults => op.page().json::<views::ResultPage>(),
@@ -85,6 +94,12 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ListTools => op.page().json::<views::ToolDefinitionPage>(),
         O::ShowTool => op.query::<CommonQuery>().json::<views::ToolDefinition>(),
         O::PutTool => op.body_as(JSON, &manifest_body()).json::<views::ToolDefinition>(),
+        O::RevokeForager => op.json::<views::RevokedForager>(),
+        O::ListRevokedForagers => op.query::<CommonQuery>().json::<views::RevokedForagerList>(),
+        O::ShowOwnToken => op.query::<CommonQuery>().json::<views::TokenView>(),
+        O::ListTokens => op.query::<CommonQuery>().json::<views::TokenList>(),
+        O::CreateToken => op.body::<TokenRequest>().json::<views::TokenView>().or_created(),
+        O::RevokeToken => op.empty("204", "Revoked."),
         O::ShowDrill => op.json::<views::DrillStatus>(),
         O::PutDrill => op.body::<DrillRequest>().json::<views::DrillView>(),
         O::EndDrill => op.body::<EndDrillRequest>().json::<views::DrillView>(),

@@ -99,6 +99,10 @@ operations! {
     DrainForager: POST "/v1/foragers/{name}/drain",
     /// Ends a drain or quarantine.
     UndrainForager: POST "/v1/foragers/{name}/undrain",
+    /// Permanently revokes a forager name; needs feature level 2.
+    RevokeForager: POST "/v1/foragers/{name}/revoke",
+    /// Lists all revoked forager names.
+    ListRevokedForagers: GET "/v1/revoked-foragers",
     /// Lists tools by name.
     ListTools: GET "/v1/tools",
     /// Returns a tool's manifest.
@@ -107,6 +111,14 @@ operations! {
     PutTool: PUT "/v1/tools/{name}",
     /// Deletes a manifest that no stored graph uses.
     DeleteTool: DELETE "/v1/tools/{name}",
+    /// Returns the token that the request presents.
+    ShowOwnToken: GET "/v1/token",
+    /// Lists all tokens by name, without secrets or hashes.
+    ListTokens: GET "/v1/tokens",
+    /// Creates a token from the hash of its secret; needs feature level 2.
+    CreateToken: PUT "/v1/tokens/{name}",
+    /// Revokes a token; needs feature level 2.
+    RevokeToken: DELETE "/v1/tokens/{name}",
     /// Returns this queen's readiness for a drill, its latest fault, and the latest drill.
     ShowDrill: GET "/v1/drill",
     /// Starts or renews a drill; needs feature level 2.

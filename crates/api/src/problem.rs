@@ -62,6 +62,7 @@ macro_rules! problem_types {
 
 problem_types! {
     BadRequest = "bad-request", 400, retry: false, "The request is malformed";
+    Unauthorized = "unauthorized", 401, retry: false, "The request needs a valid token";
     Forbidden = "forbidden", 403, retry: false, "The request is not allowed";
     NotFound = "not-found", 404, retry: false, "The resource was not found";
     MethodNotAllowed = "method-not-allowed", 405, retry: false, "The method is not allowed";

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::views::JsonText;
-use crate::{DrillState, FaultKind, Verdict};
+use crate::{DrillState, FaultKind, TokenRole, Verdict};
 
 /// Resolves an instance in `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -57,6 +57,21 @@ pub struct TransferRequest {
     pub to: Option<u64>,
     /// Without `to`: do nothing unless this member is the leader, which makes a retry safe.
     pub from: Option<u64>,
+}
+
+/// Creates a token. The client generates the secret and sends only its hash, which makes a retry safe.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct TokenRequest {
+    /// What the token may do.
+    pub role: TokenRole,
+    /// The SHA-256 hash of the secret's text, in hexadecimal.
+    #[cfg_attr(test, schema(pattern = "^[0-9a-fA-F]{64}$"))]
+    pub sha256: String,
+    /// The time until it expires, such as `30d`; by default it never does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires_in: Option<String>,
 }
 
 /// Starts a drill or postpones its expiry.

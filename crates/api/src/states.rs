@@ -54,6 +54,25 @@ string_enum! {
         Lost = "lost",
         Quarantined = "quarantined",
         Stopped = "stopped",
+        Revoked = "revoked",
+    }
+}
+
+string_enum! {
+    /// What a token may do. Each role includes the ones before it.
+    TokenRole {
+        Read = "read",
+        Submit = "submit",
+        Operate = "operate",
+    }
+}
+
+string_enum! {
+    /// Whether a token is accepted.
+    TokenState {
+        Active = "active",
+        Expired = "expired",
+        Revoked = "revoked",
     }
 }
 

@@ -11,6 +11,7 @@ mod graph;
 mod health;
 mod json_text;
 mod node;
+mod token;
 mod tool;
 
 pub use attempt::*;
@@ -21,4 +22,5 @@ pub use graph::*;
 pub use health::*;
 pub use json_text::*;
 pub use node::*;
+pub use token::*;
 pub use tool::*;

@@ -8,7 +8,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
     forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, node::Node, queen::Queen, submit::Submit,
-    tool::Tool, version::Version,
+    token::Token, tool::Tool, version::Version,
 };
 use crate::console::Console;
 use crate::dev::Dev;
@@ -44,6 +44,7 @@ enum Command {
     Queen(Queen),
     Forager(Forager),
     Cluster(Cluster),
+    Token(Token),
     Drill(Drill),
     Bench(Bench),
     Config(Config),
@@ -80,6 +81,7 @@ impl Cli {
             Command::Forager(forager) => forager.run(global, console),
             Command::Tool(tool) => tool.run(global, console),
             Command::Cluster(cluster) => cluster.run(global, console),
+            Command::Token(token) => token.run(global, console),
             Command::Fence(fence) => fence.run(console),
             Command::Events(events) => events.run(global, console),
             Command::Drill(drill) => drill.run(global, console),

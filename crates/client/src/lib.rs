@@ -16,6 +16,7 @@ mod graph_watch;
 mod scripted;
 mod search;
 mod sse;
+mod tokens;
 mod transport;
 
 pub use answer::Answer;

@@ -260,6 +260,7 @@ fn names_times_and_spans() {
         .samples(["fan[3]", "a.b-c_D", "2026-12-01T06:00:00.123456789+01:00", "1970-01-01T00:00:00Z", "250ms", "3650d"])
         .tokens(&[
             "drill-00000000000000ab",
+            "0123456789abcdefABCDEF0123456789abcdef0123456789abcdef0123456789",
             "9999-12-31T23:59:60Z",
             "-23:59",
             "[4294967295]",
@@ -280,6 +281,7 @@ fn names_times_and_spans() {
                     name,
                     again::<InstanceName>(text),
                     again::<WallTime>(text),
+                    again::<crate::TokenHash>(text),
                     again::<Span>(text),
                     again::<crate::DrillId>(text),
                 ];

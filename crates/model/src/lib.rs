@@ -20,6 +20,7 @@ mod render;
 mod rfc3339;
 mod soundness;
 mod time;
+mod token;
 mod warnings;
 
 pub use drill_id::{DrillId, InvalidDrillId};
@@ -34,3 +35,4 @@ pub use render::{Referent, RenderError, Results, render};
 pub use rfc3339::InvalidTime;
 pub use soundness::Unsound;
 pub use time::{Elapsed, InvalidSpan, Span, WallTime};
+pub use token::{InvalidTokenHash, TokenHash, TokenRole, TokenSecret};

@@ -5,6 +5,8 @@
 
 mod ask;
 mod attempts;
+mod authenticate;
+mod authorize;
 mod body;
 mod cluster;
 mod convert;
@@ -36,12 +38,14 @@ mod results;
 mod routes;
 mod server;
 mod submit;
+mod tokens;
 mod tools;
 mod upgrade;
 mod upload;
 
 use std::sync::Arc;
 
+use antfarm_model::TokenHash;
 use tokio::sync::Semaphore;
 
 use crate::shared::Shared;
@@ -74,11 +78,20 @@ pub(crate) struct Api {
     upload_locks: Arc<upload::UploadLocks>,
     event_streams: Arc<Semaphore>,
     digest: Arc<digest::Digest>,
+    bootstrap_token: Option<TokenHash>,
+    token_lookups: Arc<Semaphore>,
+    refusal_log: Arc<authorize::RefusalLog>,
+    /// The token of the request that this clone handles.
+    caller: Option<authenticate::Caller>,
 }
 
 impl Api {
     pub(crate) fn new(shared: Shared) -> Self {
         Self {
+            bootstrap_token: shared.options.bootstrap_token_sha256.as_ref().and_then(|hash| hash.parse().ok()),
+            token_lookups: Arc::new(Semaphore::new(authenticate::MAX_TOKEN_LOOKUPS)),
+            refusal_log: Arc::default(),
+            caller: None,
             shared,
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),

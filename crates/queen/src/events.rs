@@ -105,6 +105,8 @@ impl Events {
             | Event::Forager { .. }
             | Event::ForagerForgotten { .. }
             | Event::Drill { .. }
+            | Event::Access(_)
+            | Event::Author(_)
             | Event::Tool { .. } => None,
         });
         let mut waiters = self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner);
@@ -137,14 +139,19 @@ async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics:
             Ok(outcome) if outcome.position.index <= events.head() => {}
             Ok(outcome) => {
                 let leads = matches!(*leadership.borrow(), Leadership::Leading { .. });
-                let mut published = Vec::new();
+                let (mut published, mut author) = (Vec::new(), None);
                 for some in outcome.events.chunks(EVENTS_AT_ONCE) {
                     published.extend(replica.read(|state| {
                         if leads {
                             count::count(state, some, &metrics);
                         }
                         some.iter()
-                            .filter_map(|event| Published::new(state, outcome.position.index, event))
+                            .filter_map(|event| {
+                                if let Event::Author(next) = event {
+                                    author.clone_from(next);
+                                }
+                                Some(Published::new(state, outcome.position.index, event)?.by(author.clone()))
+                            })
                             .collect::<Vec<_>>()
                     }));
                 }

@@ -1,5 +1,6 @@
 //! The transitions: one file per command, and what they share.
 
+mod access;
 mod assign;
 mod cancel_graph;
 mod configure;
@@ -86,7 +87,7 @@ impl State {
         step.begin_phase();
         step.fire_timers();
         step.begin_phase();
-        let answers = entry.commands.iter().map(|command| step.apply(command)).collect();
+        let answers = entry.commands.iter().map(|command| step.attributed(|step| step.apply(command))).collect();
         step.begin_phase();
         step.run_backlog();
         let events = step.finish();
@@ -123,6 +124,7 @@ impl Step<'_> {
             Command::PutTool(manifest) => self.put_tool(manifest, None),
             Command::Lease(command) => self.lease(command),
             Command::Drill(command) => self.drill(command),
+            Command::Access(command) => self.access(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),

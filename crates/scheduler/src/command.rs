@@ -5,6 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{CostClass, FeatureLevel, Fence, ForagerNo, Graph, GraphNo, Incarnation, Manifest, Name, Span};
 use serde::{Deserialize, Serialize};
 
+use crate::access::AccessCommand;
 use crate::codec::{self, CodecError};
 use crate::drill::DrillCommand;
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
@@ -159,6 +160,8 @@ pub enum Command {
     RewindWall,
     /// Starts, renews or ends a drill. Needs feature level 2.
     Drill(DrillCommand),
+    /// A command about tokens, revoked foragers or authorship. Needs feature level 2.
+    Access(AccessCommand),
 }
 
 impl Command {

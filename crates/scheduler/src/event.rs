@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{DrillId, Fence, ForagerNo, GraphNo, Name};
 
+use crate::access::AccessEvent;
 use crate::command::RejectReason;
 use crate::drill::DrillOutcome;
 use crate::forager::ForagerState;
@@ -80,4 +81,8 @@ pub enum Event {
         /// How it ended; `None` at its start.
         outcome: Option<DrillOutcome>,
     },
+    /// A token or a revocation changed.
+    Access(AccessEvent),
+    /// The token with this name caused the events that follow, up to `Author(None)` in the same entry.
+    Author(Option<Name>),
 }

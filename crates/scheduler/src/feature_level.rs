@@ -17,6 +17,7 @@ impl Command {
             | Self::SetClusterUid(_)
             | Self::RewindWall
             | Self::Drill(_)
+            | Self::Access(_)
             | Self::Lease(_)
             | Self::SetWorkBudget { .. }
             | Self::Configure(_) => FeatureLevel::V2,

@@ -76,6 +76,7 @@ impl InFlight {
                     noted.graphs.insert(*graph);
                 }
                 Command::Lease(command) => noted.foragers.extend(command.blocked_forager(state)),
+                Command::Access(command) => noted.foragers.extend(command.revoked_forager(state)),
                 Command::Submit(_) => noted.submits = true,
                 Command::PutTool(_)
                 | Command::DeleteTool { .. }

@@ -40,6 +40,7 @@ impl State {
         foragers_keep_their_slots(core);
         tool_users_are_counted(core);
         self.check_leases();
+        self.check_access();
         only_active_graphs_have_tasks(core);
         self.tools_are_known_for_a_reason();
         self.indexes_are_derived();

@@ -4,6 +4,7 @@
 //! [`decide()`] looks at a state and proposes commands; it may be wrong or late, since apply checks everything again.
 //! What a forager should run follows from the state ([`State::forager`]); nothing is sent from here.
 
+mod access;
 mod apply;
 mod backlog;
 mod chunked;
@@ -41,6 +42,7 @@ mod state;
 mod tombstone;
 mod turns;
 
+pub use access::{AccessCommand, AccessEvent, Stamp, Token};
 pub use chunked::Chunked;
 pub use cluster_uid::ClusterUid;
 pub use codec::CodecError;

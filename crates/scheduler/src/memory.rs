@@ -57,7 +57,11 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let names: usize = core.tombstones.iter().map(|(name, _)| of_text(name.as_str())).sum();
     let summaries =
         core.tombstones.iter().filter(|(_, kept)| kept.summary.is_some()).count() * of_shared::<GraphSummary>();
-    let maps = core.tombstones.bytes() + of_map(&core.graphs) + of_map(&core.foragers) + of_map(&core.tools);
+    let maps = core.access.bytes()
+        + core.tombstones.bytes()
+        + of_map(&core.graphs)
+        + of_map(&core.foragers)
+        + of_map(&core.tools);
     graphs + foragers + uploads + names + summaries + maps + core.leases.bytes() + core.backlog.bytes()
 }
 

@@ -178,6 +178,27 @@ pub enum Refusal {
     /// The drill has ended, or never started.
     #[error("{0} is not running: it has ended or expired")]
     DrillNotRunning(DrillId),
+    /// A valid token has this name, or the name is reserved.
+    #[error("the token name {0} is in use or reserved: choose another name, or revoke that token first")]
+    TokenNameTaken(Name),
+    /// Another token has this secret, or had it until it was revoked.
+    #[error("this secret belongs to another token or was revoked: generate a new one")]
+    TokenSecretUsed,
+    /// There is no such token.
+    #[error("there is no token {0}: `antfarm token list` shows the existing ones")]
+    UnknownToken(Name),
+    /// The limit on valid tokens is reached.
+    #[error("a cluster holds at most {0} valid tokens: revoke one first")]
+    TooManyTokens(usize),
+    /// The limit on revoked bootstrap tokens is reached.
+    #[error("at most {0} bootstrap tokens can be revoked: remove this one from every queen's configuration instead")]
+    TooManyBootstrapTokens(usize),
+    /// The forager's name is revoked.
+    #[error("the forager name {0} is permanently revoked: use another name, with a new certificate")]
+    ForagerRevoked(Name),
+    /// The limit on revoked foragers is reached.
+    #[error("at most {0} forager names can be revoked: rotate the CA to exclude more")]
+    TooManyRevokedForagers(usize),
 }
 
 fn tools(names: &[Name]) -> String {

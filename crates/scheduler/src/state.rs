@@ -8,6 +8,7 @@ use antfarm_model::{
     WallTime,
 };
 
+use crate::access::Access;
 use crate::backlog::Backlog;
 use crate::cluster_uid::ClusterUid;
 use crate::drill::Drill;
@@ -61,6 +62,7 @@ pub(crate) struct Core {
     pub(crate) leases: Leases,
     pub(crate) cluster_uid: Option<ClusterUid>,
     pub(crate) drill: Option<Drill>,
+    pub(crate) access: Access,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -90,6 +92,7 @@ impl Core {
             leases: Leases::default(),
             cluster_uid: None,
             drill: None,
+            access: Access::default(),
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),
@@ -205,7 +208,10 @@ impl State {
 
     /// Whether a timer is due by these clocks or work is left over, so that an entry is needed even without commands.
     pub fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
-        self.index.timers.is_due(wall, elapsed) || self.has_backlog() || self.index.ready.is_moving()
+        self.index.timers.is_due(wall, elapsed)
+            || self.has_backlog()
+            || self.index.ready.is_moving()
+            || self.is_expiry_due(wall)
     }
 
     /// The graph with that number.

@@ -5,8 +5,8 @@ use utoipa::openapi::{RefOr, Schema};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
 
 use super::JSON;
-use crate::Operation;
 use crate::requests::{CommonQuery, Page};
+use crate::{Access, Operation};
 
 /// The named schemas that operations refer to.
 #[derive(Default)]
@@ -39,11 +39,16 @@ impl<'a> Builder<'a> {
             let schema = if is_number { u64::schema() } else { String::schema() };
             json!({"name": name, "in": "path", "required": true, "schema": schema})
         });
-        let object = json!({
+        let mut object = json!({
             "operationId": format!("{operation:?}"),
             "summary": operation.summary(),
             "responses": {"default": {"$ref": "#/components/responses/Problem"}},
         });
+        if let Access::Token(role) = operation.access() {
+            object["security"] = json!([{"token": [role.as_str()]}]);
+            object["responses"]["401"] = json!({"$ref": "#/components/responses/Unauthorized"});
+            object["responses"]["403"] = json!({"$ref": "#/components/responses/Forbidden"});
+        }
         Self { components, parameters: parameters.collect(), object }
     }
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::document;
-use crate::{Operation, ProblemType};
+use crate::{Access, Operation, ProblemType};
 
 #[test]
 fn the_tables_in_the_reference_are_up_to_date() {
@@ -13,18 +13,27 @@ fn the_tables_in_the_reference_are_up_to_date() {
     let schemas = &document["components"]["schemas"];
     let states = ["GraphState", "InstanceState", "AttemptState", "ForagerState"]
         .map(|name| [format!("`{name}`"), code_list(items(&schemas[name]["enum"]).map(text))]);
-    replace_table(&mut page, ["Route", "Query", "Description"], Operation::ALL.iter().map(|op| route(&document, *op)));
+    replace_table(
+        &mut page,
+        ["Route", "Role", "Query", "Description"],
+        Operation::ALL.iter().map(|op| route(&document, *op)),
+    );
     replace_table(&mut page, ["Type", "Values"], states.into_iter());
     replace_table(&mut page, ["Event", "Fields", "Meaning"], items(&schemas["Change"]["oneOf"]).map(event));
     replace_table(&mut page, ["Problem", "Status", "Retry", "Title"], ProblemType::ALL.iter().copied().map(problem));
     file.assert_eq(&page);
 }
 
-fn route(document: &Value, operation: Operation) -> [String; 3] {
+fn route(document: &Value, operation: Operation) -> [String; 4] {
     let (method, path) = (operation.method(), operation.path());
     let parameters = items(&document["paths"][path][method.as_str().to_lowercase()]["parameters"]);
     let query = parameters.filter(|parameter| parameter["in"] == "query").map(|parameter| text(&parameter["name"]));
-    [format!("`{method} {path}`"), code_list(query), operation.summary().to_owned()]
+    let role = match operation.access() {
+        Access::Public => "none".to_owned(),
+        Access::Forager => "forager certificate".to_owned(),
+        Access::Token(role) => format!("`{role}`"),
+    };
+    [format!("`{method} {path}`"), role, code_list(query), operation.summary().to_owned()]
 }
 
 fn event(schema: &Value) -> [String; 3] {

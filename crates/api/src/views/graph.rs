@@ -54,6 +54,18 @@ impl GraphView {
     }
 }
 
+/// A graph with its submitter.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct GraphDetails {
+    /// The graph.
+    #[serde(flatten)]
+    pub graph: GraphView,
+    /// The token that submitted it, if one did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submitted_by: Option<String>,
+}
+
 /// One page of graphs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -12,7 +12,7 @@ use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
 
-/// Print events about graphs, nodes, foragers, tools and drills
+/// Print events about graphs, nodes, foragers, tools, tokens and drills
 ///
 /// Events are printed in log order, each with its log index. A failover only pauses the stream.
 #[derive(Debug, Args)]
@@ -61,14 +61,18 @@ pub(crate) fn sentence(WatchedEvent { index, document }: &WatchedEvent) -> Strin
     let name = match (text("graph"), text("node")) {
         (Some(graph), Some(node)) => Some(format!("{graph}/{node}{}", range(number("first"), number("count")))),
         (Some(graph), None) => Some(graph.to_owned()),
-        (None, _) => text("forager").or(text("tool")).or(text("drill")).map(str::to_owned),
+        (None, _) => {
+            text("forager").or(text("tool")).or(text("drill")).or(text("token")).or(text("action")).map(str::to_owned)
+        }
     };
     words.extend(name);
+    words.extend(number("member").map(|member| member.to_string()));
     words.extend(text("state").map(str::to_owned));
     if text("graph").is_some() {
         words.extend(text("forager").map(|forager| format!("on {forager}")));
     }
     words.extend(text("reason").or(text("plan")).map(|reason| format!("({reason})")));
+    words.extend(text("by").map(|by| format!("by {by}")));
     format!("{index:>10}  {}\n", escape::line(&words.join(" ")))
 }
 
@@ -95,6 +99,8 @@ mod tests {
         let rejected =
             json!({"type": "rejected", "graph": "g", "node": "a", "forager": "f", "fence": 7, "reason": "no_slot"});
         assert_eq!(sentence(rejected), "      4711  rejected g/a on f (no_slot)\n");
+        let removed = json!({"type": "cluster", "action": "member_removed", "member": 3, "by": "ops"});
+        assert_eq!(sentence(removed), "      4711  cluster member_removed 3 by ops\n");
         assert_eq!(sentence(json!({"type": "graph_removed", "graph": "g"})), "      4711  graph removed g\n");
         assert_eq!(
             sentence(json!({"type": "forager", "forager": "f", "state": "lost"})),

@@ -12,5 +12,6 @@ pub(crate) mod keeper;
 pub(crate) mod node;
 pub(crate) mod queen;
 pub(crate) mod submit;
+pub(crate) mod token;
 pub(crate) mod tool;
 pub(crate) mod version;

@@ -40,7 +40,7 @@ impl KeeperCommand {
         if let Some(process) = self.exit_with {
             command.arg("--exit-with").arg(process.to_string());
         }
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).env_remove("ANTFARM_TOKEN");
         command.spawn().map_err(|source| KeeperError::Program { program: self.program.clone(), source })
     }
 }

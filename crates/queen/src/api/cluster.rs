@@ -58,6 +58,8 @@ pub(super) async fn transfer(
     if is_done {
         return Ok(Json(Transferred { leader: own.0 }));
     }
+    // Afterwards this queen cannot write to the log.
+    api.announce("transfer_requested", to).await?;
     match api.shared.replica.transfer(to).await {
         Ok(leader) => Ok(Json(Transferred { leader: leader.0 })),
         Err(TransferError::NotLeader { .. }) => Err(Problem::no_leader()),

@@ -53,12 +53,24 @@ pub(super) async fn post(
         instance,
         fence: Fence(request.fence),
         verdict,
-        by: short("by", &request.by, "somebody")?,
+        by: api.decider(&request.by)?,
         why: short("why", &request.why, "no reason was given")?,
     };
     let reply = api.propose(Command::Decide(decision)).await?;
     let picture = api.picture(&id)?;
     Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: picture.detailed_node_view(place) }))
+}
+
+impl Api {
+    /// A client can claim any name, so the record also names its token.
+    fn decider(&self, claimed: &str) -> Result<Arc<str>, Problem> {
+        let by = short("by", claimed, "somebody")?;
+        Ok(match &self.caller {
+            Some(caller) if claimed.is_empty() => format!("token {}", caller.name).into(),
+            Some(caller) => format!("{by} (token {})", caller.name).into(),
+            None => by,
+        })
+    }
 }
 
 fn short(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {

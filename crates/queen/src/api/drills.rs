@@ -118,6 +118,7 @@ impl Api {
         self.shared.replica.read(|state| {
             let alive =
                 state.foragers().filter(|one| !matches!(one.state(), ForagerState::Lost | ForagerState::Stopped));
+            let alive = alive.filter(|one| !state.is_forager_revoked(one.name.as_str()));
             let missing = alive.filter(|one| !present.contains(&(one.name.clone(), one.process)));
             missing.take(MAX_MISSING_FORAGERS).map(|one| one.name.to_string()).collect()
         })

@@ -98,6 +98,7 @@ impl Streaming {
             return Some(greeting);
         }
         let text = self.news().await?;
+        self.api.check_caller().ok()?;
         self.alive_at = Instant::now() + ALIVE_EVERY;
         Some(text)
     }

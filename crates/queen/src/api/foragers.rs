@@ -1,18 +1,20 @@
-//! Foragers: list, look, drain, undrain.
+//! Foragers: list, look, drain, undrain, remove, revoke.
 
+use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, ForagerPage, ForagerView, HeldView, QuarantineView, ToolQuarantineView,
+    BackoffView, ByClass, ForagerPage, ForagerView, HeldView, QuarantineView, RevokedForager, RevokedForagerList,
+    ToolQuarantineView,
 };
-use antfarm_model::{Elapsed, ForagerNo};
-use antfarm_scheduler::{Command, Forager, Liveness, Now, Standing, State as Scheduler};
+use antfarm_model::{Elapsed, ForagerNo, Name};
+use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Stamp, Standing, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 
 use super::Api;
 use super::ask::{Asked, page_limit};
-use super::convert::ToApi;
+use super::convert::{ToApi, moment};
 use super::problem::Problem;
 
 /// Open attempts that are listed with a forager.
@@ -28,7 +30,7 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
             None => Box::new(state.foragers()),
         };
         let wanted = |forager: &&Forager| {
-            page.state.as_deref().is_none_or(|wanted| wanted == state.forager_state(forager).to_api().as_str())
+            page.state.as_deref().is_none_or(|wanted| wanted == shown_state(state, forager).as_str())
         };
         let mut foragers = all.filter(wanted);
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
@@ -72,6 +74,22 @@ pub(super) async fn remove(
     Ok(StatusCode::NO_CONTENT)
 }
 
+pub(super) async fn revoke(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Json<RevokedForager>, Problem> {
+    let name = Name::new(&name).map_err(|error| Problem::bad_request(format!("invalid forager name: {error}")))?;
+    api.propose(Command::Access(AccessCommand::RevokeForager(name.clone()))).await?;
+    let view = api.shared.replica.read(|state| state.revoked_foragers().get_key_value(&name).map(revoked_view));
+    view.map(Json).ok_or_else(Problem::outcome_unknown)
+}
+
+pub(super) async fn list_revoked(State(api): State<Api>, _: Asked<NoQuery>) -> Json<RevokedForagerList> {
+    let revoked = api.shared.replica.read(|state| state.revoked_foragers().iter().map(revoked_view).collect());
+    Json(RevokedForagerList { revoked })
+}
+
 async fn change(
     State(api): State<Api>,
     Path(name): Path<String>,
@@ -112,10 +130,25 @@ impl Api {
 
 fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
     state.forager_named(name).ok_or_else(|| {
+        if state.is_forager_revoked(name) {
+            return Problem::not_found(format!("the forager name {name} is revoked, and not registered"));
+        }
         Problem::not_found(format!(
             "no forager {name:?} has registered, or it was removed: `antfarm forager list` shows the registered ones"
         ))
     })
+}
+
+fn shown_state(state: &Scheduler, forager: &Forager) -> ForagerState {
+    if state.is_forager_revoked(forager.name.as_str()) {
+        ForagerState::Revoked
+    } else {
+        state.forager_state(forager).to_api()
+    }
+}
+
+fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
+    RevokedForager { name: name.to_string(), revoked_at: moment(*at), revoked_by: by.as_ref().map(Name::to_string) }
 }
 
 fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerView {
@@ -125,10 +158,14 @@ fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>)
     let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
     ForagerView {
         name: forager.name.to_string(),
-        state: state.forager_state(forager).to_api().into(),
+        state: shown_state(state, forager).into(),
         incarnation: forager.incarnation.0,
         slots: forager.slots,
-        free_slots: if forager.lost { 0 } else { forager.slots.saturating_sub(forager.open_count()) },
+        free_slots: if forager.lost || state.is_forager_revoked(forager.name.as_str()) {
+            0
+        } else {
+            forager.slots.saturating_sub(forager.open_count())
+        },
         class_slots: ByClass::new(|class| forager.class_slots[class.index()]),
         prefetch: forager.prefetch,
         open_attempts: ByClass::new(|class| forager.open[class.index()].len() as u64),

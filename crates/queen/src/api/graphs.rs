@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::GraphState;
 use antfarm_api::requests::{GraphQuery, NoQuery, Page};
-use antfarm_api::views::{GraphPage, GraphView};
+use antfarm_api::views::{GraphDetails, GraphPage, GraphView};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::Command;
 use antfarm_scheduler::Drill;
@@ -60,12 +60,14 @@ pub(super) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
     Asked(query): Asked<GraphQuery>,
-) -> Result<Dated<GraphView>, Problem> {
+) -> Result<Dated<GraphDetails>, Problem> {
     let picture = api.picture(&id)?;
     if let Some(wait) = query.wait.filter(|_| picture.graph.finished_at.is_none()) {
         api.wait_for_end(picture.graph.no, wait_time(&wait)?).await;
     }
-    api.graph_view(&id).await
+    let Dated { at, view: graph } = api.graph_view(&id).await?;
+    let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
+    Ok(Dated { at, view: GraphDetails { graph, submitted_by } })
 }
 
 pub(super) async fn cancel(

@@ -52,7 +52,7 @@ pub(super) async fn at_leader(State((api, care)): State<(Api, Care)>, request: R
     }
     let (parts, body) = request.into_parts();
     match api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await {
-        Ok(held) => api.have_answered(&parts, &held.bytes, care.certainty, &next).await,
+        Ok(held) => api.have_answered(&parts, &held.bytes, care.certainty, |request| next.clone().run(request)).await,
         Err(problem) => problem.into_response(),
     }
 }
@@ -64,7 +64,14 @@ fn asks_for_stale(request: &Request) -> bool {
 }
 
 impl Api {
-    async fn have_answered(&self, parts: &Parts, body: &Bytes, certainty: Certainty, next: &Next) -> Response {
+    /// Responds with `answer_here` if this queen leads, and otherwise forwards the request.
+    pub(super) async fn have_answered<F: Future<Output = Response>>(
+        &self,
+        parts: &Parts,
+        body: &Bytes,
+        certainty: Certainty,
+        answer_here: impl Fn(Request) -> F,
+    ) -> Response {
         let is_forwarded = parts.headers.contains_key(FORWARDED);
         let mut leadership = self.shared.replica.leadership();
         let began = Instant::now();
@@ -75,7 +82,7 @@ impl Api {
             match now {
                 Leadership::Leading { .. } => {
                     if self.is_certain(certainty).await {
-                        let response = next.clone().run(rebuilt(parts, body)).await;
+                        let response = answer_here(rebuilt(parts, body)).await;
                         if is_forwarded || !response.headers().contains_key(NOT_LEADING) {
                             return response;
                         }
@@ -116,7 +123,7 @@ impl Api {
         let acked = self.shared.replica.quorum_acked();
         let fresh =
             self.shared.config.raft.election_timeout_max.to_std() + 2 * self.shared.replica.latency().round_trip;
-        if certainty == Certainty::Quorum && acked.is_some_and(|ago| ago < fresh) {
+        if certainty == Certainty::Quorum && acked.is_some_and(|ago| ago < fresh) && self.knows_revocations() {
             return true;
         }
         let mut read = pin!(self.shared.replica.read_index());
@@ -126,6 +133,15 @@ impl Api {
                 Err(_) if self.may_commit() => {}
                 Err(_) => return false,
             }
+        }
+    }
+
+    /// Whether this leader has applied every token revocation that an earlier one acknowledged, or checks no tokens.
+    fn knows_revocations(&self) -> bool {
+        let replica = &self.shared.replica;
+        !self.shared.options.auth_enabled || {
+            let term = replica.read(|state| state.applied().term);
+            *replica.leadership().borrow() == Leadership::Leading { term }
         }
     }
 

@@ -53,7 +53,15 @@ pub(super) async fn delete(
 
 impl Api {
     async fn change(&self, change: Change) -> Result<Changed, Problem> {
-        Ok(self.shared.replica.change_membership(&change).await?)
+        let changed = self.shared.replica.change_membership(&change).await?;
+        let (action, id) = match change {
+            Change::Add { id, .. } => ("member_added", id),
+            Change::Promote { id } => ("member_promoted", id),
+            Change::Remove { id, .. } => ("member_removed", id),
+        };
+        // Also if nothing changed: an earlier attempt may have failed between the two steps.
+        self.announce(action, Some(id)).await?;
+        Ok(changed)
     }
 
     /// Whoever says where a learner is must be right.

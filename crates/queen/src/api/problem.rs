@@ -12,6 +12,8 @@ pub(super) const NOT_LEADING: HeaderName = HeaderName::from_static("antfarm-not-
 
 const CONTENT_TYPE: HeaderValue = HeaderValue::from_static(antfarm_api::Problem::MEDIA_TYPE);
 
+const CHALLENGE: HeaderValue = HeaderValue::from_static(r#"Bearer realm="antfarm""#);
+
 /// After how many seconds a refused client should try again.
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
@@ -82,6 +84,9 @@ impl IntoResponse for Problem {
         headers.insert(header::CONTENT_TYPE, CONTENT_TYPE);
         if kind == Kind::NoLeader {
             headers.insert(NOT_LEADING, HeaderValue::from_static("true"));
+        }
+        if kind == Kind::Unauthorized {
+            headers.insert(header::WWW_AUTHENTICATE, CHALLENGE);
         }
         if kind.is_retryable() {
             headers.insert(header::RETRY_AFTER, RETRY_AFTER);

@@ -3,8 +3,9 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use antfarm_model::{MemberId, Name};
 use antfarm_replication::Leadership;
-use antfarm_scheduler::{Command, Reply};
+use antfarm_scheduler::{AccessCommand, Command, Reply};
 use tokio::time::{Instant, timeout};
 
 use super::Api;
@@ -22,7 +23,19 @@ const PROPOSE_WITHIN: Duration = Duration::from_secs(30);
 impl Api {
     /// Proposes one command, and tells what came of it.
     pub(super) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
-        self.propose_together(vec![command]).await
+        let author = self.caller.as_ref().map(|caller| Command::Access(AccessCommand::Author(caller.name.clone())));
+        self.propose_together(author.into_iter().chain([command]).collect()).await
+    }
+
+    /// Records in the log that the caller made a change that is not a command. Does nothing without a caller, or at
+    /// feature level 1.
+    pub(super) async fn announce(&self, action: &'static str, member: Option<MemberId>) -> Result<(), Problem> {
+        let action = Name::new(action).expect("actions are names");
+        let command = Command::Access(AccessCommand::Announce { action, member });
+        if self.caller.is_some() && self.shared.replica.read(|state| state.permits(&command).is_ok()) {
+            self.propose(command).await?;
+        }
+        Ok(())
     }
 
     /// Proposes commands in one entry, and returns the answer to the last.

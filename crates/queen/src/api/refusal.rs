@@ -18,9 +18,11 @@ impl From<Refusal> for Problem {
             Refusal::BadGraph(_) | Refusal::UnsoundGraph(_) | Refusal::ResultTooLarge => {
                 Self::new(Kind::Invalid, detail)
             }
-            Refusal::UnknownGraph | Refusal::UnknownTool(_) | Refusal::UnknownForager | Refusal::UnknownInstance => {
-                Self::not_found(detail)
-            }
+            Refusal::UnknownGraph
+            | Refusal::UnknownTool(_)
+            | Refusal::UnknownForager
+            | Refusal::UnknownInstance
+            | Refusal::UnknownToken(_) => Self::not_found(detail),
             Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::UploadIncomplete | Refusal::StaleEpoch { .. } => Self::outcome_unknown(),
@@ -44,6 +46,12 @@ impl From<Refusal> for Problem {
             | Refusal::ForagerNotLost(_)
             | Refusal::DrillInProgress(_)
             | Refusal::DrillNotRunning(_)
+            | Refusal::TokenNameTaken(_)
+            | Refusal::TokenSecretUsed
+            | Refusal::TooManyTokens(_)
+            | Refusal::TooManyBootstrapTokens(_)
+            | Refusal::ForagerRevoked(_)
+            | Refusal::TooManyRevokedForagers(_)
             | Refusal::BacksOff
             | Refusal::ToolQuarantined => Self::conflict(detail),
         }

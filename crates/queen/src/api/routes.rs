@@ -1,6 +1,6 @@
 //! Builds the router from the route table of `antfarm-api`.
 
-use antfarm_api::{OPENAPI, Operation};
+use antfarm_api::{Access, OPENAPI, Operation};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{HeaderValue, Method, header};
@@ -8,6 +8,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 
+use super::authorize::{as_caller, authorize};
 use super::dated::INDEX;
 use super::leader::{Care, Certainty, at_leader};
 use super::origin::refuse_foreign;
@@ -15,7 +16,7 @@ use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
     Api, attempts, cluster, decide, drills, events, explain, faults, foragers, graphs, health, members, nodes, results,
-    submit, tools, upgrade,
+    submit, tokens, tools, upgrade,
 };
 
 /// The longest body of a request that submits no graph.
@@ -28,17 +29,23 @@ pub(super) fn router(api: Api) -> Router {
     let mut router = Router::new();
     for &operation in Operation::ALL {
         let (handler, care) = handler(operation);
+        let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
+        let handler = if needs_token { as_caller(operation, handler) } else { handler };
         let handler = match care {
             Some(care) => handler.layer(from_fn_with_state((api.clone(), care), at_leader)),
             None => handler,
         };
         router = router.route(operation.path(), handler);
     }
-    router
+    router = router
         .fallback(async || Problem::not_found("unknown path; /openapi.json lists the routes"))
         .method_not_allowed_fallback(async || {
             Problem::new(Kind::MethodNotAllowed, "unsupported method; the Allow header lists the methods of this path")
-        })
+        });
+    if api.shared.options.auth_enabled {
+        router = router.layer(from_fn_with_state(api.clone(), authorize));
+    }
+    router
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn_with_state(api.clone(), refuse_foreign))
         .layer(from_fn_with_state(api.clone(), finish_response))
@@ -85,6 +92,12 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::DrainForager => (on(method, foragers::drain), current),
         Operation::RemoveForager => (on(method, foragers::remove), current),
         Operation::UndrainForager => (on(method, foragers::undrain), current),
+        Operation::RevokeForager => (on(method, foragers::revoke), proposed),
+        Operation::ListRevokedForagers => (on(method, foragers::list_revoked), current),
+        Operation::ShowOwnToken => (on(method, tokens::show_own), current),
+        Operation::ListTokens => (on(method, tokens::list), current),
+        Operation::CreateToken => (on(method, tokens::create), current),
+        Operation::RevokeToken => (on(method, tokens::revoke), proposed),
         Operation::ListTools => (on(method, tools::list), current),
         Operation::ShowTool => (on(method, tools::show), current),
         Operation::PutTool => (on(method, tools::put), proposed),

@@ -1,8 +1,8 @@
 //! Events as people and programs read them: names instead of numbers.
 
-use antfarm_api::{Change, DrillState};
+use antfarm_api::{Change, DrillState, TokenState};
 use antfarm_model::{LogIndex, Name};
-use antfarm_scheduler::{Event, State};
+use antfarm_scheduler::{AccessEvent, Event, State};
 
 use crate::api::ToApi;
 
@@ -17,6 +17,8 @@ pub(crate) struct Published {
     pub(super) node: Option<(Box<str>, bool)>,
     pub(super) forager: Option<Name>,
     pub(super) event: Event,
+    /// The token whose request caused it.
+    pub(super) by: Option<Name>,
 }
 
 impl Published {
@@ -35,17 +37,23 @@ impl Published {
             }
             Event::Forager { forager, .. } => (None, None, Some(name(*forager)?)),
             Event::ForagerForgotten { name, .. } => (None, None, Some(name.clone())),
-            Event::Tool { .. } | Event::Drill { .. } => (None, None, None),
+            Event::Tool { .. } | Event::Drill { .. } | Event::Access(_) => (None, None, None),
+            Event::Author(_) => return None,
         };
         let node = node.and_then(|instances| state.graph(instances.graph)?.shape().node(instances.node));
         let node = node.map(|node| (node.id.into(), node.array.is_some()));
-        Some(Self { index, graph: graph.cloned(), node, forager, event: event.clone() })
+        Some(Self { index, graph: graph.cloned(), node, forager, event: event.clone(), by: None })
+    }
+
+    pub(super) fn by(self, by: Option<Name>) -> Self {
+        Self { by, ..self }
     }
 
     /// The document, JSON without a line break.
     pub(crate) fn json(&self) -> String {
         let mut drill = String::new();
-        let event = antfarm_api::Event { index: self.index.0, change: self.change(&mut drill) };
+        let by = self.by.as_ref().map(Name::as_str);
+        let event = antfarm_api::Event { index: self.index.0, change: self.change(&mut drill), by };
         serde_json::to_string(&event).expect("strings and numbers serialize to JSON")
     }
 
@@ -87,6 +95,15 @@ impl Published {
             }
             Event::ForagerForgotten { name, .. } => Change::ForagerForgotten { forager: name.as_str() },
             Event::Tool { name } => Change::Tool { tool: name.as_str() },
+            Event::Access(AccessEvent::Token { name, revoked }) => Change::Token {
+                token: name.as_str(),
+                state: if *revoked { TokenState::Revoked } else { TokenState::Active },
+            },
+            Event::Access(AccessEvent::ForagerRevoked(name)) => Change::ForagerRevoked { forager: name.as_str() },
+            Event::Access(AccessEvent::Announced { action, member }) => {
+                Change::Cluster { action: action.as_str(), member: member.map(|member| member.0) }
+            }
+            Event::Author(_) => unreachable!("an author is not published as an event"),
             Event::Drill { id, plan, outcome } => {
                 *drill = id.to_string();
                 let state = outcome.map_or(DrillState::Running, |outcome| outcome.to_api());

@@ -116,7 +116,14 @@ mod tests {
 
     fn event(index: u64, node: &str) -> Published {
         let event = Event::Forager { forager: ForagerNo(0), state: ForagerState::Ready };
-        Published { index: LogIndex(index), graph: None, node: Some((node.into(), false)), forager: None, event }
+        Published {
+            index: LogIndex(index),
+            graph: None,
+            node: Some((node.into(), false)),
+            forager: None,
+            event,
+            by: None,
+        }
     }
 
     fn texts(read: Result<Vec<Arc<Published>>, Gone>) -> Vec<String> {

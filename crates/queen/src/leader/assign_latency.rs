@@ -40,6 +40,8 @@ impl AssignLatency {
                 | Event::Forager { .. }
                 | Event::ForagerForgotten { .. }
                 | Event::Drill { .. }
+                | Event::Access(_)
+                | Event::Author(_)
                 | Event::Tool { .. } => {}
             }
         }

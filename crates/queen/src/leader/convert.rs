@@ -15,7 +15,7 @@ pub(super) fn attempt_ref(attempt: AttemptId) -> AttemptRef {
 }
 
 pub(super) fn refused(refusal: &Refusal) -> protocol::Refused {
-    protocol::Refused { reason: refusal.to_string().into(), retry: true }
+    protocol::Refused { reason: refusal.to_string().into(), retry: !matches!(refusal, Refusal::ForagerRevoked(_)) }
 }
 
 pub(super) fn outcome(outcome: protocol::Outcome) -> AttemptOutcome {

@@ -9,7 +9,8 @@ use antfarm_protocol::{
     Heartbeat, HeartbeatAck, Hello, MAX_ATTEMPTS, Outcome, Recall, Reject, Returned, TaskResult, Welcome,
 };
 use antfarm_scheduler::{
-    AttemptOutcome, Command, Event, InFlight, LeaseCommand, Liveness, Refusal, RejectReason, Reply, recalls,
+    AccessEvent, AttemptOutcome, Command, Event, InFlight, LeaseCommand, Liveness, Refusal, RejectReason, Reply,
+    recalls,
 };
 
 use super::assign_latency::AssignLatency;
@@ -316,6 +317,15 @@ impl Foragers {
     /// Takes the events of an entry that was applied at monotonic time `now`.
     pub(super) fn on_events(&mut self, events: &[Event], now: Duration) {
         self.assign_latency.on_events(events, now);
+        for event in events {
+            // No report counts from here on. The leader task closes the connection at its next tick.
+            if let Event::Access(AccessEvent::ForagerRevoked(name)) = event
+                && let Some(session) =
+                    self.context.read(|state| self.sessions.of(state.forager_named(name.as_str())?.no))
+            {
+                self.on_session_closed(session.id);
+            }
+        }
     }
 
     pub(super) fn flush_due_in(&self) -> Option<Duration> {

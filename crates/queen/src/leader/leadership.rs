@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
 use antfarm_protocol::{ForagerMessage, Goodbye, Heartbeat, Hello, Refused};
 use antfarm_replication::{NotLeading, ProposeError};
-use antfarm_scheduler::{Command, Entry, Outcome, Refusal, Settings};
+use antfarm_scheduler::{AccessCommand, Command, Entry, Outcome, Refusal, Settings};
 
 use super::clock_sync::ClockSync;
 use super::connections::{Connection, Connections};
@@ -100,7 +100,12 @@ impl Leadership {
         self.proposals.queued() < MAX_QUEUED
     }
 
-    pub(super) fn on_request(&mut self, request: Request) {
+    pub(super) fn on_request(&mut self, mut request: Request) {
+        // At feature level 1, a change goes ahead without its author.
+        request.commands.retain(|command| {
+            !matches!(command, Command::Access(AccessCommand::Author(_)))
+                || self.context.read(|state| state.permits(command).is_ok())
+        });
         // A command above the cluster's level must not reach the log: older members would stop at it.
         // They would stop at a raise too, so `apply` alone checks what follows one.
         let mut before_raise =

@@ -69,14 +69,20 @@ pub(super) fn revoke_for(context: &Context, sessions: &ActiveSessions, command: 
     {
         renewals.revoke(session.id);
     }
+    if let Command::Access(command) = command
+        && let Some(session) = context.read(|state| sessions.of(command.revoked_forager(state)?))
+    {
+        renewals.revoke(session.id);
+    }
     true
 }
 
 fn is_eligible(context: &Context, Session { forager, incarnation, .. }: Session, in_flight: &InFlight) -> bool {
     !in_flight.touches_forager(forager)
         && context.read(|state| {
-            let is_current =
-                state.forager(forager).is_some_and(|record| !record.lost && record.incarnation == incarnation);
+            let is_current = state.forager(forager).is_some_and(|record| {
+                !record.lost && record.incarnation == incarnation && !state.is_forager_revoked(record.name.as_str())
+            });
             is_current && state.silent_since(forager).is_none()
         })
 }

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::ForagerNo;
+use antfarm_model::{ForagerNo, Name};
 use antfarm_protocol::AttemptRef;
 use antfarm_replication::{Pending, ProposeError};
 use antfarm_scheduler::{AttemptOutcome, Command, DrillCommand, GraphSource, LeaseCommand, Outcome};
@@ -173,6 +173,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Decide(_) => 1 << 17,
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
+        Command::Access(_) => Name::MAX_LENGTH,
         Command::PutTool(_)
         | Command::Lease(_)
         | Command::DeleteTool { .. }

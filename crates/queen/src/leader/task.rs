@@ -3,11 +3,13 @@
 //! A replica failure, such as a failed sync, ends the leadership as a whole. The process exits soon afterwards, but this
 //! task may run first, so it checks for a failure before it handles an event and before it sends anything.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antfarm_model::Epoch;
+use antfarm_model::{Epoch, Name};
 use antfarm_protocol::{ForagerMessage, HeartbeatAck};
 use antfarm_replication::{Leadership as Hint, NotLeading, Office as Confirmation};
+use antfarm_scheduler::Refusal;
 use tokio::sync::{mpsc, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -49,6 +51,7 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
         hint: Hint::Following { leader: None },
         reading_quorum: false,
         quorum_reads,
+        logged_revocations: BTreeSet::new(),
     };
     let mut events = Vec::new();
     loop {
@@ -113,6 +116,8 @@ struct Task {
     hint: Hint,
     reading_quorum: bool,
     quorum_reads: mpsc::Sender<Result<Confirmation, NotLeading>>,
+    /// A revoked forager keeps reconnecting, so each name is logged once.
+    logged_revocations: BTreeSet<Name>,
 }
 
 impl Task {
@@ -214,6 +219,24 @@ impl Task {
             leadership.tick();
         }
         self.follow_settings();
+        if self.shared.replica.read(|state| !state.revoked_foragers().is_empty()) {
+            let mut sessions = self.shared.sessions.presence.names();
+            self.shared.replica.read(|state| sessions.retain(|(_, name)| state.is_forager_revoked(name.as_str())));
+            for (id, name) in sessions {
+                self.close_revoked(id, name);
+            }
+        }
+    }
+
+    /// Sends a revoked forager the reason, and closes its session.
+    fn close_revoked(&mut self, id: SessionId, name: Name) {
+        let Some(connection) = self.connections.get_mut(id) else { return };
+        if self.logged_revocations.insert(name.clone()) {
+            tracing::warn!(forager = %name, "forager is revoked; closing its sessions");
+        }
+        connection.queue(convert::refused(&Refusal::ForagerRevoked(name)));
+        self.send();
+        self.close(id);
     }
 
     /// The settings are fixed for one leadership. To change them, the leader starts another one in the same epoch.
@@ -306,6 +329,11 @@ impl Task {
     }
 
     fn on_message(&mut self, id: SessionId, message: ForagerMessage) {
+        if let ForagerMessage::Hello(hello) = &message
+            && self.shared.replica.read(|state| state.is_forager_revoked(hello.name.as_str()))
+        {
+            return self.close_revoked(id, hello.name.clone());
+        }
         let Some(connection) = self.connections.get_mut(id) else { return };
         match (message, &mut self.leadership) {
             (ForagerMessage::Log(log), _) => connection.on_log(&log),

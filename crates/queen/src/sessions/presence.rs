@@ -33,6 +33,11 @@ impl Presence {
         self.all().values().filter(|(_, seen_at)| *seen_at >= since).map(|(process, _)| process.clone()).collect()
     }
 
+    /// Each session that has sent a hello, with the name in its latest one.
+    pub(crate) fn names(&self) -> Vec<(SessionId, Name)> {
+        self.all().iter().map(|(id, ((name, _), _))| (*id, name.clone())).collect()
+    }
+
     fn all(&self) -> MutexGuard<'_, BTreeMap<SessionId, (Process, Duration)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

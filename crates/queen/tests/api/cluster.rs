@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use antfarm_client::views::{ClusterView, GraphView};
 use antfarm_client::{Answer, Ask, Client, ClientError, Problem};
-use antfarm_env::{Env, Net};
+use antfarm_env::{Env, Identity, Net};
 use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, FeatureLevel, Manifest, Name};
+use antfarm_model::{CostClass, FeatureLevel, Manifest, Name, TokenHash};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle, QueenOptions};
 use antfarm_replication::SystemRuntime;
 use antfarm_storage::{MemoryDisk, MemoryEngine};
@@ -19,12 +19,17 @@ use crate::network::MemoryNetwork;
 /// No test waits longer for anything.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
+/// The secret of the bootstrap token in [`Cluster::with_auth`].
+pub(crate) const BOOTSTRAP: &str = "aft_bootstrap";
+
 /// Queens in one process, with ids from 1.
 pub(crate) struct Cluster {
     pub(crate) network: MemoryNetwork,
     /// Those of all queens.
     pub(crate) clocks: Clocks,
     env: Env,
+    /// What clients present by default.
+    token: Option<String>,
     configs: Vec<(QueenConfig, QueenOptions)>,
     /// By position; what outlives the queens.
     engines: Vec<Arc<MemoryEngine>>,
@@ -54,6 +59,15 @@ impl Cluster {
 
     /// Like [`Cluster::of`], with one queen for each of these highest supported levels.
     pub(crate) async fn with_levels(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
+        Self::build(levels, overrides, None).await
+    }
+
+    /// Like [`Cluster::with_levels`], with `auth.enabled`. Clients present the bootstrap token.
+    pub(crate) async fn with_auth(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
+        Self::build(levels, overrides, Some(BOOTSTRAP)).await
+    }
+
+    async fn build(levels: &[FeatureLevel], overrides: &[(&str, &str)], token: Option<&str>) -> Self {
         let number = levels.len();
         let network = MemoryNetwork::default();
         let clocks = Clocks::new();
@@ -65,12 +79,14 @@ impl Cluster {
             network,
             clocks,
             env,
+            token: token.map(str::to_owned),
             configs: (1..=number).map(config).collect(),
             engines: (1..=number).map(|_| Arc::new(MemoryEngine::new())).collect(),
             disks: (1..=number).map(|_| Arc::new(MemoryDisk::new())).collect(),
             queens: (1..=number).map(|_| None).collect(),
         };
         for id in 1..=number {
+            cluster.set_bootstrap_token(id, token);
             cluster.start_with_level(id, levels[id - 1]).await;
         }
         let manifest = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
@@ -90,8 +106,24 @@ impl Cluster {
 
     /// A client of some queens that gives up earlier.
     pub(crate) fn client_within(&self, ids: &[usize], timeout: Duration) -> Client {
+        self.client_with(ids, self.token.clone(), timeout)
+    }
+
+    /// A client of some queens that presents this secret.
+    pub(crate) fn client_as(&self, ids: &[usize], secret: &str) -> Client {
+        self.client_with(ids, Some(secret.to_owned()), PATIENCE)
+    }
+
+    /// Sets `auth.enabled` and the bootstrap token for a queen's next start, or neither.
+    pub(crate) fn set_bootstrap_token(&mut self, id: usize, secret: Option<&str>) {
+        let options = &mut self.configs[id - 1].1;
+        options.auth_enabled = secret.is_some();
+        options.bootstrap_token_sha256 = secret.map(|secret| TokenHash::of(secret.as_bytes()).to_string());
+    }
+
+    fn client_with(&self, ids: &[usize], token: Option<String>, timeout: Duration) -> Client {
         let servers: Vec<String> = ids.iter().map(|id| format!("http://{}", http(*id))).collect();
-        Client::new(self.env.clone(), Net::new(self.network.clone()), &servers, None, timeout)
+        Client::new(self.env.clone(), Net::new(self.network.clone()), &servers, token, timeout)
             .expect("addresses are valid")
     }
 
@@ -124,7 +156,7 @@ impl Cluster {
         let position = id - 1;
         let engine = Arc::new(self.engines[position].restart());
         self.engines[position] = engine.clone();
-        let (disk, net) = (self.disks[position].clone(), Net::new(self.network.clone()));
+        let (disk, net) = (self.disks[position].clone(), Net::new(self.network.certified(Identity::Queen(id as u64))));
         let config = self.configs[position].clone();
         let env = Env::new(self.clocks.clone());
         let queen =

@@ -102,6 +102,12 @@ impl Forager {
         self.heard.pop_front().expect("there is one")
     }
 
+    /// Waits until the queen closes the session.
+    pub(crate) async fn closed(&mut self) {
+        let next = timeout(PATIENCE, self.socket.next()).await.expect("the queen closes the session");
+        assert!(matches!(next, Some(Ok(Message::Close(_))) | None), "{next:?}");
+    }
+
     /// Skips messages until one is like this.
     pub(crate) async fn until<T>(&mut self, is: impl Fn(QueenMessage) -> Option<T>) -> T {
         loop {

@@ -3,6 +3,7 @@
 //! Tests run on tokio's paused clock, so load causes no elections and time bounds are exact.
 
 mod alarms;
+mod authorization;
 mod capacity;
 mod clocks;
 mod cluster;
@@ -20,9 +21,11 @@ mod outages;
 mod power_cut;
 mod reads;
 mod registration;
+mod revocation;
 mod settings;
 mod storage_failure;
 mod submissions;
+mod tokens;
 mod tools;
 mod upgrades;
 mod views;

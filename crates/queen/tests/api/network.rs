@@ -6,7 +6,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use antfarm_env::{Listener, Network, Stream};
+use antfarm_env::{Identity, Listener, Network, Peer, Stream};
 use tokio::sync::mpsc;
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
@@ -16,11 +16,11 @@ const BACKLOG: usize = 1_024;
 
 /// All addresses of one network. A clone is the same network.
 #[derive(Clone, Default)]
-pub(crate) struct MemoryNetwork(Arc<Mutex<Addresses>>);
+pub(crate) struct MemoryNetwork(Arc<Mutex<Addresses>>, Option<Identity>);
 
 #[derive(Default)]
 struct Addresses {
-    listeners: BTreeMap<String, mpsc::Sender<Stream>>,
+    listeners: BTreeMap<String, mpsc::Sender<(Stream, Option<Identity>)>>,
     /// Where connections are taken and nothing is ever answered: what a stopped process looks like.
     silent: BTreeSet<String>,
     /// The far ends of connections to silent addresses.
@@ -28,6 +28,11 @@ struct Addresses {
 }
 
 impl MemoryNetwork {
+    /// The same network, for a peer whose connections count as made with a certificate for `identity`.
+    pub(crate) fn certified(&self, identity: Identity) -> Self {
+        Self(self.0.clone(), Some(identity))
+    }
+
     /// From now on, new connections to that address are taken and nothing is answered.
     pub(crate) fn silence(&self, address: &str) {
         self.with(|addresses| addresses.silent.insert(address.to_owned()));
@@ -52,7 +57,7 @@ impl Network for MemoryNetwork {
                 Ok::<_, io::Error>(Some((listener, far)))
             })?;
             if let Some((listener, far)) = listener {
-                listener.send(Box::new(far)).await.map_err(|_| refused())?;
+                listener.send((Box::new(far), self.1.clone())).await.map_err(|_| refused())?;
             }
             Ok(Box::new(near) as Stream)
         })
@@ -69,14 +74,18 @@ impl Network for MemoryNetwork {
 
 struct MemoryListener {
     address: String,
-    incoming: mpsc::Receiver<Stream>,
+    incoming: mpsc::Receiver<(Stream, Option<Identity>)>,
 }
 
 impl Listener for MemoryListener {
     fn accept(&mut self) -> Pending<'_, (Stream, String)> {
+        Box::pin(async move { self.accept_peer().await.map(|(stream, peer)| (stream, peer.address)) })
+    }
+
+    fn accept_peer(&mut self) -> Pending<'_, (Stream, Peer)> {
         Box::pin(async move {
-            let stream = self.incoming.recv().await;
-            stream.map(|stream| (stream, "memory".to_owned())).ok_or_else(|| io::ErrorKind::BrokenPipe.into())
+            let (stream, identity) = self.incoming.recv().await.ok_or(io::ErrorKind::BrokenPipe)?;
+            Ok((stream, Peer { address: "memory".to_owned(), encrypted: identity.is_some(), identity }))
         })
     }
 

@@ -16,6 +16,9 @@ use crate::standing::Standing;
 
 impl Step<'_> {
     pub(super) fn register(&mut self, registration: &Registration) -> Answer {
+        if self.state.is_forager_revoked(registration.name.as_str()) {
+            return Err(Refusal::ForagerRevoked(registration.name.clone()));
+        }
         let incarnation = Incarnation(self.fence().0);
         let known = self.state.index.foragers.get(&registration.name).copied();
         let forager = match known {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, Incarnation, WallTime};
+use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, Incarnation, Name, WallTime};
 use antfarm_planted::{Bug, noise, planted};
 
 use super::work::{Work, cost};
@@ -23,6 +23,10 @@ pub(super) struct Step<'a> {
     pub(super) state: &'a mut State,
     pub(super) drafts: &'a mut Drafts,
     pub(super) work: Work,
+    /// The author of the command that is being applied.
+    pub(super) author: Option<Name>,
+    /// The author of the command after it.
+    pub(super) next_author: Option<Name>,
     events: Vec<Event>,
     /// Foragers whose indexes are brought up to date at the end.
     changed: BTreeSet<ForagerNo>,
@@ -30,7 +34,21 @@ pub(super) struct Step<'a> {
 
 impl<'a> Step<'a> {
     pub(super) fn new(state: &'a mut State, drafts: &'a mut Drafts) -> Self {
-        Self { state, drafts, work: Work::default(), events: Vec::new(), changed: BTreeSet::new() }
+        let (work, events, changed) = Default::default();
+        Self { state, drafts, work, author: None, next_author: None, events, changed }
+    }
+
+    /// Applies one command. If the previous command named its author, [`Event::Author`] encloses its events.
+    pub(super) fn attributed<T>(&mut self, apply: impl FnOnce(&mut Self) -> T) -> T {
+        let Some(author) = self.next_author.take() else { return apply(self) };
+        self.author = Some(author.clone());
+        self.events.push(Event::Author(Some(author)));
+        let answer = apply(self);
+        self.author = None;
+        if self.events.pop_if(|last| matches!(last, Event::Author(_))).is_none() {
+            self.events.push(Event::Author(None));
+        }
+        answer
     }
 
     /// Brings the indexes up to date that only decisions and dispatch look at.

@@ -31,6 +31,9 @@ impl Step<'_> {
             return answer;
         }
         let graph = self.insert_graph(content)?;
+        if let Some(author) = &self.author {
+            self.state.core.access.submitters.insert(graph, author.clone());
+        }
         Ok(Reply::Submitted { graph, new: true })
     }
 

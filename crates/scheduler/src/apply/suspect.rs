@@ -32,7 +32,7 @@ impl Step<'_> {
 
     pub(super) fn trust(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Answer {
         let record = self.incarnation(forager, incarnation)?;
-        if record.lost {
+        if record.lost || self.state.is_forager_revoked(record.name.as_str()) {
             return Ok(Reply::Done);
         }
         let open: Vec<_> = record.attempts().map(|(id, attempt)| (*id, attempt.started_at.is_some())).collect();

@@ -1,5 +1,6 @@
 //! Format version 2: the commands and snapshot records that feature level 2 adds. New variants go at the end.
 
+mod access;
 mod backlog;
 mod drill;
 mod lease;
@@ -52,6 +53,7 @@ enum CommandV2 {
     SetClusterUid([u64; 2]),
     RewindWall,
     Drill(drill::DrillCommandV2),
+    Access(access::AccessCommandV2),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -66,6 +68,7 @@ impl Frozen<Command> for CommandV2 {
             Command::SetClusterUid(bits) => Self::SetClusterUid(*bits),
             Command::RewindWall => Self::RewindWall,
             Command::Drill(command) => Self::Drill(Frozen::freeze(command)),
+            Command::Access(command) => Self::Access(Frozen::freeze(command)),
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -80,6 +83,7 @@ impl Frozen<Command> for CommandV2 {
             Self::SetClusterUid(bits) => Command::SetClusterUid(bits),
             Self::RewindWall => Command::RewindWall,
             Self::Drill(command) => Command::Drill(command.thaw()),
+            Self::Access(command) => Command::Access(command.thaw()),
             Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
         }
     }
@@ -94,6 +98,7 @@ pub(super) enum RecordV2 {
     ClusterUid(ClusterUidV2),
     RemovedGraph { name: Name, until: u64, summary: Box<GraphSummaryV2> },
     Drill(drill::DrillV2),
+    Access(access::AccessRecordV2),
 }
 
 impl RecordV2 {
@@ -112,6 +117,7 @@ impl RecordV2 {
                 Self::RemovedGraph { name: name.clone(), until: until.0, summary: Frozen::freeze(summary) }
             }
             Record::Drill(drill) => Self::Drill(Frozen::freeze(drill)),
+            Record::Access(record) => Self::Access(Frozen::freeze(record)),
             _ => return None,
         })
     }
@@ -119,6 +125,7 @@ impl RecordV2 {
     pub(super) fn thaw(self) -> Record {
         match self {
             Self::Drill(drill) => Record::Drill(drill.thaw()),
+            Self::Access(record) => Record::Access(record.thaw()),
             Self::Backlog(record) => Record::Backlog(record.thaw()),
             Self::Lease(record) => Record::Lease(record.thaw()),
             Self::ClusterUid(uid) => Record::ClusterUid(uid.thaw()),

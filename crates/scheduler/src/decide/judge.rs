@@ -42,7 +42,8 @@ fn verdict(state: &State, forager: &Forager, now: Elapsed, liveness: &Liveness, 
     }
     let is_doubted = forager.suspect || state.silent_since(no).is_some();
     let is_connected = contact.is_some_and(|contact| contact.broken_at.is_none());
-    (is_doubted && is_connected).then_some(Command::Trust { forager: no, incarnation })
+    (is_doubted && is_connected && !state.is_forager_revoked(forager.name.as_str()))
+        .then_some(Command::Trust { forager: no, incarnation })
 }
 
 /// A forager without a contact has no broken connection: after a failover it may still be opening one.

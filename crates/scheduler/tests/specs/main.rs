@@ -2,6 +2,7 @@
 
 mod farm;
 
+mod access;
 mod attempts;
 mod back_off;
 mod backlog;

@@ -1,4 +1,4 @@
-//! `antfarm forager drain|undrain|remove`.
+//! `antfarm forager drain|undrain|remove|revoke`.
 
 use antfarm_client::Client;
 use antfarm_client::views::ForagerView;
@@ -39,6 +39,30 @@ pub(super) struct Undrain {
 pub(super) struct Remove {
     /// The forager
     name: String,
+}
+
+/// Permanently bar a forager name from the cluster
+///
+/// Use it when a host or its key is compromised or retired. Every queen closes the forager's sessions and refuses new
+/// ones. Its attempts are handled as those of a lost forager once its lease has expired.
+///
+/// This cannot be undone: the host needs a certificate with another name to come back. The name need not be registered.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/forager-revoke.txt"))]
+pub(super) struct Revoke {
+    /// The forager, as named in its certificate
+    name: String,
+}
+
+impl Revoke {
+    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        let revoked = client.revoke_forager(&self.name).await?;
+        console.result(&revoked, || format!("{} revoked\n", revoked.name))?;
+        if client.forager(&self.name).await.is_err_and(|error| error.is_not_found()) {
+            console.say("no forager of this name is registered; check the spelling with `antfarm forager list`");
+        }
+        Ok(Exit::Done)
+    }
 }
 
 impl Remove {

@@ -16,7 +16,7 @@ use crate::table::{Table, shortened};
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-list.txt"))]
 pub(super) struct List {
-    /// Hide foragers that have stopped or are lost
+    /// Hide foragers that have stopped, are lost or are revoked
     #[arg(long)]
     active: bool,
 }
@@ -26,8 +26,11 @@ impl List {
         let mut foragers = all(client).await?;
         let none_registered = foragers.is_empty();
         if self.active {
-            foragers.retain(|forager| !matches!(forager.state(), ForagerState::Lost | ForagerState::Stopped));
+            foragers.retain(|forager| {
+                !matches!(forager.state(), ForagerState::Lost | ForagerState::Stopped | ForagerState::Revoked)
+            });
         }
+        let revoked = if self.active { Vec::new() } else { client.revoked_foragers().await? };
         let mut table = Table::new(&["forager", "state", "slots", "free", "running", "heard", "tools"]);
         for forager in &foragers {
             let open = &forager.open_attempts;
@@ -41,7 +44,15 @@ impl List {
                 shortened(&forager.tools.join(", "), 80),
             ]);
         }
-        console.result(&json!({"foragers": foragers}), || table.render())?;
+        for revoked in revoked.iter().filter(|revoked| foragers.iter().all(|forager| forager.name != revoked.name)) {
+            let [slots, free, running, heard, tools] = ["-"; 5].map(str::to_owned);
+            table.row([revoked.name.clone(), ForagerState::Revoked.into(), slots, free, running, heard, tools]);
+        }
+        let mut document = json!({"foragers": foragers});
+        if !revoked.is_empty() {
+            document["revoked"] = json!(revoked);
+        }
+        console.result(&document, || table.render())?;
         if none_registered {
             console.say("no forager has registered yet; start one with `antfarm forager run`");
         }

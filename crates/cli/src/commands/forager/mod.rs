@@ -31,6 +31,7 @@ enum Command {
     Drain(change::Drain),
     Undrain(change::Undrain),
     Remove(change::Remove),
+    Revoke(change::Revoke),
 }
 
 impl Forager {
@@ -41,6 +42,7 @@ impl Forager {
             Command::Show(show) => connection::with(global, async |client| show.run(&client, console).await),
             Command::Drain(drain) => connection::with(global, async |client| drain.run(&client, console).await),
             Command::Remove(remove) => connection::with(global, async |client| remove.run(&client, console).await),
+            Command::Revoke(revoke) => connection::with(global, async |client| revoke.run(&client, console).await),
             Command::Undrain(undrain) => connection::with(global, async |client| undrain.run(&client, console).await),
         }
     }

@@ -1,9 +1,11 @@
 //! `antfarm forager show`: one forager, with what it was told to run.
 
 use antfarm_client::Client;
-use antfarm_client::views::ForagerView;
+use antfarm_client::api::ForagerState;
+use antfarm_client::views::{ForagerView, RevokedForager};
 use clap::Args;
 
+use crate::commands::token::stamp;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::table::{self, Table};
@@ -21,12 +23,15 @@ pub(super) struct Show {
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let forager = client.forager(&self.name).await?;
-        console.result(&forager, || format!("{}{}", summary(&forager), listing(&forager)))?;
+        let revoked =
+            if forager.state() == ForagerState::Revoked { client.revoked_foragers().await? } else { Vec::new() };
+        let revoked = revoked.iter().find(|revoked| revoked.name == forager.name);
+        console.result(&forager, || format!("{}{}", summary(&forager, revoked), listing(&forager)))?;
         Ok(Exit::Done)
     }
 }
 
-fn summary(forager: &ForagerView) -> String {
+fn summary(forager: &ForagerView, revoked: Option<&RevokedForager>) -> String {
     let open = &forager.open_attempts;
     let limits =
         [("cpu", forager.class_slots.cpu), ("io", forager.class_slots.io), ("model", forager.class_slots.model)];
@@ -43,6 +48,7 @@ fn summary(forager: &ForagerView) -> String {
         ("rejects", forager.rejects.to_string()),
         ("tools", forager.tools.join(", ")),
     ];
+    rows.extend(revoked.map(|revoked| ("revoked", stamp(&revoked.revoked_at, revoked.revoked_by.as_deref()))));
     rows.extend(against(forager).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)
 }

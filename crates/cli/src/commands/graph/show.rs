@@ -1,6 +1,6 @@
 //! `antfarm graph show`: one graph, and its nodes if asked for.
 
-use antfarm_client::views::{GraphView, NodeView};
+use antfarm_client::views::{GraphDetails, GraphView, NodeView};
 use antfarm_client::{Client, GraphWatch, Page, Seen};
 use clap::Args;
 use serde_json::json;
@@ -55,21 +55,22 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let graph = if self.follow {
-            follow(client.watch_graph(&self.id).await?, console).await?
+        let details = if self.follow {
+            GraphDetails { graph: follow(client.watch_graph(&self.id).await?, console).await?, submitted_by: None }
         } else {
-            client.graph(&self.id).await?
+            client.graph_details(&self.id).await?
         };
+        let (graph, by) = (&details.graph, details.submitted_by.as_deref());
         if !self.nodes && self.state.is_none() {
-            console.result(&graph, || summary(&graph))?;
-            console.hint(&hints::of(&graph));
+            console.result(&details, || summary(graph, by))?;
+            console.hint(&hints::of(graph));
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
-        let mut document = json!(graph);
+        let mut document = json!(details);
         document["node_list"] = json!(nodes);
-        console.result(&document, || format!("{}\n{}", summary(&graph), listing(&nodes)))?;
-        console.hint(&hints::of(&graph));
+        console.result(&document, || format!("{}\n{}", summary(graph, by), listing(&nodes)))?;
+        console.hint(&hints::of(graph));
         if nodes.len() >= MAX_NODES {
             console.say(&format!("only the first {MAX_NODES} are listed; filter them with --state"));
         }
@@ -94,7 +95,7 @@ impl Show {
 /// Prints all but the end.
 async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphView> {
     if watch.graph().finished_at.is_none() {
-        console.result(watch.graph(), || summary(watch.graph()))?;
+        console.result(watch.graph(), || summary(watch.graph(), None))?;
     }
     let ended = watch::each_seen(watch, console, false, |graph, seen| {
         console.ensure_open()?;
@@ -102,14 +103,14 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
             Seen::Event(event) => console.result(&event.document, || sentence(event)),
             Seen::Gap => {
                 console.tell("some events are no longer available; showing the current state of the graph");
-                console.result(graph, || summary(graph))
+                console.result(graph, || summary(graph, None))
             }
         }
     });
     ended.await
 }
 
-fn summary(graph: &GraphView) -> String {
+fn summary(graph: &GraphView, submitted_by: Option<&str>) -> String {
     let nodes = &graph.nodes;
     let states = [
         ("waiting", nodes.waiting),
@@ -134,7 +135,10 @@ fn summary(graph: &GraphView) -> String {
         ("graph", graph.id.clone()),
         ("state", graph.state.clone()),
         ("nodes", format!("{}: {}", nodes.total, counts.join(", "))),
-        ("submitted", graph.submitted_at.clone()),
+        (
+            "submitted",
+            submitted_by.map_or_else(|| graph.submitted_at.clone(), |by| format!("{} by {by}", graph.submitted_at)),
+        ),
         ("finished", finished),
     ]);
     text.push_str(&fate::troubles(graph));

@@ -1,0 +1,69 @@
+//! The credentials that each operation needs when authentication is on.
+
+use antfarm_model::TokenRole;
+
+use crate::Operation;
+
+/// What a request must present.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// Nothing.
+    Public,
+    /// A forager's client certificate, which the session checks.
+    Forager,
+    /// A bearer token with at least this role.
+    Token(TokenRole),
+}
+
+impl Operation {
+    /// What a request for this operation must present. The match is exhaustive, so that no route lacks a decision.
+    pub const fn access(self) -> Access {
+        match self {
+            Self::FrontPage | Self::Health | Self::Readiness => Access::Public,
+            Self::ForagerSession => Access::Forager,
+            Self::OpenApi
+            | Self::Metrics
+            | Self::Events
+            | Self::ShowCluster
+            | Self::ListGraphs
+            | Self::ShowGraph
+            | Self::ListResults
+            | Self::ListNodes
+            | Self::ShowNode
+            | Self::ShowResult
+            | Self::ExplainNode
+            | Self::ListAttempts
+            | Self::ShowLog
+            | Self::ListForagers
+            | Self::ShowForager
+            | Self::ListRevokedForagers
+            | Self::ListTools
+            | Self::ShowTool
+            | Self::ShowDrill
+            | Self::ShowOwnToken => Access::Token(TokenRole::Read),
+            Self::SubmitGraph
+            | Self::DeleteGraph
+            | Self::CancelGraph
+            | Self::PauseGraph
+            | Self::ResumeGraph
+            | Self::DecideNode => Access::Token(TokenRole::Submit),
+            Self::PutMember
+            | Self::RemoveMember
+            | Self::TransferLeadership
+            | Self::UpgradeCluster
+            | Self::RemoveForager
+            | Self::DrainForager
+            | Self::UndrainForager
+            | Self::RevokeForager
+            | Self::PutTool
+            | Self::DeleteTool
+            | Self::PutDrill
+            | Self::EndDrill
+            | Self::InjectFault
+            | Self::HealFault
+            | Self::ListTokens
+            | Self::CreateToken
+            | Self::RevokeToken => Access::Token(TokenRole::Operate),
+        }
+    }
+}

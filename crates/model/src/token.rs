@@ -1,0 +1,146 @@
+//! API tokens: their secrets, hashes and roles.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+/// What a token may do. Each role includes the ones before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum TokenRole {
+    /// Reads everything except the list of tokens.
+    Read,
+    /// Also submits and controls graphs.
+    Submit,
+    /// Does everything.
+    Operate,
+}
+
+/// The text that a client presents. It has no `Display`, and its `Debug` output is redacted.
+#[derive(Clone)]
+pub struct TokenSecret(String);
+
+/// The SHA-256 hash of a secret's text, which is all that a queen stores.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TokenHash(pub [u8; 32]);
+
+/// The text is not a [`TokenHash`]. The error does not quote it, because it may be a secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("a token's hash is 64 hexadecimal digits")]
+pub struct InvalidTokenHash;
+
+impl TokenRole {
+    /// Every role, from the weakest to the strongest.
+    pub const ALL: [Self; 3] = [Self::Read, Self::Submit, Self::Operate];
+
+    /// The name in documents.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Submit => "submit",
+            Self::Operate => "operate",
+        }
+    }
+
+    /// The role with this name.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|role| role.as_str() == name)
+    }
+}
+
+impl TokenSecret {
+    /// The start of every generated secret, by which secret scanners can find one.
+    pub const PREFIX: &str = "aft_";
+
+    /// A new secret. `bytes` must come from a cryptographically secure generator.
+    pub fn from_random(bytes: [u8; 32]) -> Self {
+        Self(format!("{}{}", Self::PREFIX, Hex(&bytes)))
+    }
+
+    /// The text, for an `Authorization` header or for the one time that it is shown.
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+
+    /// The hash under which a cluster knows it.
+    pub fn hash(&self) -> TokenHash {
+        TokenHash::of(self.0.as_bytes())
+    }
+}
+
+impl From<String> for TokenSecret {
+    fn from(text: String) -> Self {
+        Self(text)
+    }
+}
+
+impl TokenHash {
+    /// Hashes a secret. Generated secrets have 256 random bits, so they need neither a salt nor a slow hash.
+    pub fn of(secret: &[u8]) -> Self {
+        Self(Sha256::digest(secret).into())
+    }
+}
+
+impl FromStr for TokenHash {
+    type Err = InvalidTokenHash;
+
+    fn from_str(text: &str) -> Result<Self, InvalidTokenHash> {
+        let mut digits = text.chars().map(|digit| digit.to_digit(16).and_then(|value| u8::try_from(value).ok()));
+        let mut bytes = [0; 32];
+        for byte in &mut bytes {
+            let (high, low) = digits.next().flatten().zip(digits.next().flatten()).ok_or(InvalidTokenHash)?;
+            *byte = (high << 4) | low;
+        }
+        digits.next().is_none().then_some(Self(bytes)).ok_or(InvalidTokenHash)
+    }
+}
+
+impl fmt::Display for TokenRole {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl fmt::Debug for TokenSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TokenSecret(redacted)")
+    }
+}
+
+impl fmt::Display for TokenHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Hex(&self.0).fmt(f)
+    }
+}
+
+struct Hex<'a>(&'a [u8]);
+
+impl fmt::Display for Hex<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hash_is_what_sha256sum_prints_for_the_whole_secret() {
+        let secret = TokenSecret::from_random([0xab; 32]);
+        assert_eq!(secret.expose(), format!("aft_{}", "ab".repeat(32)));
+        assert_eq!(secret.hash().to_string(), "036279b62375292648db9b82da5c2991012d9cdc6591e9faee479a6e98f9cef4");
+        assert!(!format!("{secret:?}").contains("abab"));
+    }
+
+    #[test]
+    fn a_hash_has_exactly_64_digits_of_either_case() {
+        let hash = TokenHash::of(b"x");
+        let text = hash.to_string();
+        assert_eq!((text.parse(), text.to_uppercase().parse()), (Ok(hash), Ok(hash)));
+        for invalid in ["", &text[1..], &format!("{text}0"), &format!("+{}", &text[1..]), &"é".repeat(32)] {
+            assert_eq!(invalid.parse::<TokenHash>(), Err(InvalidTokenHash), "{invalid}");
+        }
+    }
+}

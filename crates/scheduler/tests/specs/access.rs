@@ -1,0 +1,201 @@
+//! Tokens and forager revocations are bounded and safe to retry, and changes carry their author.
+
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo, LogIndex, MemberId, Span, TokenHash, TokenRole};
+use antfarm_scheduler::{
+    AccessCommand, AccessEvent, Command, Entry, Event, ForagerState, InstanceState, LoadError, Position, Refusal,
+    Reply, Stamp, State, Token,
+};
+use expect_test::expect;
+
+use crate::farm::{Farm, name, submission};
+
+const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
+const DONE: Result<Reply, Refusal> = Ok(Reply::Done);
+
+fn hash(number: usize) -> TokenHash {
+    TokenHash::of(&number.to_le_bytes())
+}
+
+fn author(token: &str) -> Command {
+    Command::Access(AccessCommand::Author(name(token)))
+}
+
+fn create(token: &str, hash: TokenHash, ttl: Option<Span>) -> Command {
+    Command::Access(AccessCommand::CreateToken { name: name(token), role: TokenRole::Submit, hash, ttl })
+}
+
+fn revoke(token: &str) -> Command {
+    Command::Access(AccessCommand::RevokeToken(name(token)))
+}
+
+fn revoke_bootstrap(hash: TokenHash) -> Command {
+    Command::Access(AccessCommand::RevokeBootstrapToken(hash))
+}
+
+fn revoke_forager(forager: &str) -> Command {
+    Command::Access(AccessCommand::RevokeForager(name(forager)))
+}
+
+fn upgraded() -> Farm {
+    let mut farm = Farm::new();
+    farm.apply(vec![RAISE]);
+    farm
+}
+
+fn reload(farm: &mut Farm) {
+    let snapshot = farm.state.snapshot();
+    farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
+    farm.state.check();
+    assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
+}
+
+fn entry(farm: &Farm, commands: Vec<Command>) -> Entry {
+    Entry { epoch: farm.state.epoch(1), wall: farm.now.wall, elapsed: farm.now.elapsed, commands }
+}
+
+#[test]
+fn access_commands_need_level_2() {
+    let answers = Farm::new().apply(vec![author("a"), create("a", hash(1), None), revoke_forager("f")]);
+    assert!(answers.iter().all(|answer| matches!(answer, Err(Refusal::UpgradeRequired { .. }))), "{answers:?}");
+}
+
+#[test]
+fn a_retry_changes_nothing_and_never_revives_a_revoked_token() {
+    let mut farm = upgraded();
+    farm.apply(vec![author("ops"), create("ci", hash(1), Some(Span(5_000)))]);
+    let created = farm.state.token(&hash(1)).cloned().expect("it was created");
+    assert_eq!(created.created, Some(Stamp { at: farm.now.wall, by: Some(name("ops")) }));
+    farm.pass(Span(1_000));
+    reload(&mut farm);
+    assert_eq!(farm.one(create("ci", hash(1), Some(Span(5_000)))), DONE);
+    assert_eq!(farm.state.token(&hash(1)), Some(&created));
+    assert_eq!(farm.one(create("ci", hash(2), None)), Err(Refusal::TokenNameTaken(name("ci"))));
+    assert_eq!(farm.one(create("other", hash(1), None)), Err(Refusal::TokenSecretUsed));
+    assert_eq!(farm.one(create("bootstrap", hash(2), None)), Err(Refusal::TokenNameTaken(name("bootstrap"))));
+
+    assert_eq!(farm.apply(vec![revoke("ci"), revoke("ci")]), [DONE, DONE]);
+    assert_eq!(farm.one(revoke("other")), Err(Refusal::UnknownToken(name("other"))));
+    reload(&mut farm);
+    assert_eq!(farm.one(create("ci", hash(1), Some(Span(5_000)))), Err(Refusal::TokenSecretUsed));
+    assert_eq!(farm.one(create("ci", hash(2), None)), DONE, "the name is free again");
+}
+
+#[test]
+fn an_expiry_moves_the_clock_of_an_idle_cluster_and_frees_the_name() {
+    let mut farm = upgraded();
+    farm.apply(vec![create("ci", hash(1), Some(Span(5_000)))]);
+    reload(&mut farm);
+    let is_due = |farm: &Farm, span| farm.state.is_due(farm.now.wall.plus(Span(span)), farm.now.elapsed);
+    assert!(!is_due(&farm, 4_999) && is_due(&farm, 5_000));
+    farm.pass(Span(5_000));
+    assert!(!is_due(&farm, 1_000_000));
+    assert_eq!(farm.one(create("ci", hash(2), None)), DONE);
+    assert!(farm.state.token(&hash(1)).is_some_and(|old| old.revoked.is_some()));
+}
+
+#[test]
+fn a_full_table_drops_only_ended_tokens_and_never_a_revoked_bootstrap_token() {
+    let mut farm = upgraded();
+    let (configured, new) = (hash(9_000), |number| create(&format!("t{number}"), hash(number), None));
+    farm.apply(std::iter::once(revoke_bootstrap(configured)).chain((0..Token::MAX_CREATED).map(new)).collect());
+    assert_eq!(farm.one(new(5_000)), Err(Refusal::TooManyTokens(Token::MAX_CREATED)));
+    farm.apply(vec![revoke("t7")]);
+    farm.pass(Span(1));
+    farm.apply(vec![revoke("t3")]);
+    assert_eq!(farm.one(new(5_000)), DONE);
+    let stored = [hash(7), hash(3), configured].map(|hash| farm.state.token(&hash).is_some());
+    assert_eq!(stored, [false, true, true]);
+
+    let answers = farm.apply((0..Token::MAX_BOOTSTRAP).map(|number| revoke_bootstrap(hash(10_000 + number))).collect());
+    assert_eq!(answers[Token::MAX_BOOTSTRAP - 2..], [DONE, Err(Refusal::TooManyBootstrapTokens(Token::MAX_BOOTSTRAP))]);
+    assert_eq!(farm.one(revoke_bootstrap(configured)), DONE);
+}
+
+#[test]
+fn a_revoked_forager_gets_no_work_and_keeps_guarded_work_until_its_lease_is_over() {
+    let mut farm = upgraded();
+    farm.tool("write", CostClass::Io, EffectClass::Guarded);
+    let revoked = farm.forager("revoked", 2, &["write"]);
+    farm.submit("{id: g, nodes: {a: {tool: write}}}").expect("it is valid");
+    farm.work();
+    assert_eq!(farm.one(revoke_forager("revoked")), DONE);
+    reload(&mut farm);
+    farm.hear(revoked);
+    farm.apply(vec![Command::Trust { forager: revoked, incarnation: farm.incarnation(revoked) }]);
+    farm.submit("{id: h, nodes: {a: {tool: write}}}").expect("it is valid");
+    farm.work();
+    let state = |farm: &Farm| farm.state.forager(revoked).map(|record| (record.state(), record.open_count()));
+    assert_eq!(state(&farm), Some((ForagerState::Suspect, 1)));
+
+    farm.pass_and_work(Span::from_secs(11));
+    assert_eq!(state(&farm), Some((ForagerState::Lost, 0)));
+    assert_eq!(farm.instance(farm.id("g", "a")).state, InstanceState::Ready);
+    assert_eq!(farm.one(Command::RemoveForager { forager: revoked }), DONE);
+    let again = farm.register(Farm::registration("revoked", 1, &["write"]));
+    assert_eq!(again, Err(Refusal::ForagerRevoked(name("revoked"))));
+}
+
+#[test]
+fn unregistered_names_can_be_revoked_up_to_a_limit() {
+    let (mut farm, most) = (upgraded(), State::MAX_REVOKED_FORAGERS);
+    let answers = farm.apply((0..=most).map(|number| revoke_forager(&format!("f{number}"))).collect());
+    assert_eq!(answers[most - 1..], [DONE, Err(Refusal::TooManyRevokedForagers(most))]);
+    assert_eq!(farm.one(revoke_forager("f0")), DONE);
+    assert_eq!(farm.register(Farm::registration("f0", 1, &[])), Err(Refusal::ForagerRevoked(name("f0"))));
+}
+
+#[test]
+fn an_author_applies_to_the_next_command_only() {
+    let mut farm = upgraded();
+    let commands = vec![
+        author("a"),
+        revoke_forager("f"),
+        revoke_forager("g"),
+        author("b"),
+        revoke("unknown"),
+        revoke_forager("h"),
+    ];
+    let position = Position { index: LogIndex(farm.state.applied().index.0 + 1), term: 1 };
+    let entry = entry(&farm, commands);
+    let revoked = |forager| Event::Access(AccessEvent::ForagerRevoked(name(forager)));
+    let expected = [Event::Author(Some(name("a"))), revoked("f"), Event::Author(None), revoked("g"), revoked("h")];
+    assert_eq!(farm.state.apply(position, &entry).events, expected);
+}
+
+#[test]
+fn a_graph_keeps_its_first_submitter_until_it_is_removed() {
+    let (mut farm, graph) = (upgraded(), GraphNo(1));
+    let submit = || submission("{id: g, nodes: {a: {tool: noop}}}");
+    farm.apply(vec![author("first"), submit(), author("second"), submit()]);
+    reload(&mut farm);
+    assert_eq!(farm.state.submitter(graph), Some(&name("first")));
+    farm.apply(vec![Command::CancelGraph { graph }, Command::RemoveGraph { graph, dedupe_window: Span(1) }]);
+    assert_eq!(farm.state.submitter(graph), None);
+}
+
+#[test]
+fn commands_and_records_keep_their_bytes() {
+    let mut farm = upgraded();
+    let commands = vec![
+        author("ops"),
+        create("ci", TokenHash([1; 32]), Some(Span(9))),
+        revoke("ci"),
+        revoke_bootstrap(TokenHash([2; 32])),
+        revoke_forager("f"),
+        Command::Access(AccessCommand::Announce { action: name("member_added"), member: Some(MemberId(4)) }),
+    ];
+    let entry = entry(&farm, commands.clone());
+    assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
+    farm.apply(commands);
+    farm.apply(vec![author("ci"), submission("{id: g, nodes: {a: {tool: noop}}}")]);
+    let snapshot = farm.state.snapshot();
+    let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
+    let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    expect![[r#"
+        01020001fc40420f0000060900036f7073090102636901010101010101010101010101010101010101010101010101010101010101010101090902026369090302020202020202020202020202020202020202020202020202020202020202020904016609050c6d656d6265725f61646465640104
+        0202000002
+        020200070001010101010101010101010101010101010101010101010101010101010101010263690101fc49420f0001fc40420f0001036f707301fc40420f0000
+        0202000700020202020202020202020202020202020202020202020202020202020202020209626f6f74737472617002000001fc40420f0000
+        02020007010166fc40420f0000
+        020200070201026369"#]].assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
+}

@@ -39,6 +39,7 @@ mod sink;
 mod slow;
 #[cfg(test)]
 mod tests;
+mod tokens;
 mod upgrade;
 mod verdict;
 mod watch;

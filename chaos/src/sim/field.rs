@@ -47,6 +47,8 @@ pub(super) struct Parts {
     pub(super) clients: Life,
     pub(super) env: Env,
     pub(super) net: Net,
+    /// What clients present, if queens require tokens.
+    secret: Option<&'static str>,
     ops: AtomicU64,
     phase: AtomicU8,
     /// Clients begin nothing new any more.
@@ -70,6 +72,7 @@ pub(super) struct Ground {
     pub(super) clients: Life,
     pub(super) env: Env,
     pub(super) net: Net,
+    pub(super) secret: Option<&'static str>,
 }
 
 impl std::ops::Deref for Field {
@@ -87,7 +90,8 @@ pub(super) fn http(queen: u16) -> String {
 
 impl Field {
     pub(super) fn new(ground: Ground) -> Self {
-        let Ground { time, fabric, sink, chronicle, queens, machines, impostor, newcomers, clients, env, net } = ground;
+        let Ground { time, fabric, sink, chronicle, queens, machines, impostor, newcomers, clients, env, net, secret } =
+            ground;
         let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
         let working = watch::Sender::new(());
         Self(Arc::new(Parts {
@@ -103,6 +107,7 @@ impl Field {
             clients,
             env,
             net,
+            secret,
             ops,
             phase,
             rests: AtomicBool::new(false),
@@ -193,8 +198,14 @@ impl Field {
 
     /// A client of some queens.
     pub(super) fn client(&self, queens: &[u16], patience: Duration) -> Client {
+        self.client_as(queens, self.secret, patience)
+    }
+
+    /// A client of some queens that presents this secret.
+    pub(super) fn client_as(&self, queens: &[u16], secret: Option<&str>, patience: Duration) -> Client {
         let servers: Vec<String> = queens.iter().map(|queen| format!("http://{}", http(*queen))).collect();
-        Client::new(self.env.clone(), self.net.clone(), &servers, None, patience).expect("these are addresses")
+        Client::new(self.env.clone(), self.net.clone(), &servers, secret.map(str::to_owned), patience)
+            .expect("these are addresses")
     }
 
     /// Asks a queen for something, and writes down that it was asked and what came of it.

@@ -46,6 +46,8 @@ pub(super) struct Machine {
     pub(super) clocks: Clocks,
     pub(super) health: Health,
     daemon: Daemon,
+    /// The bootstrap token, if a queen requires tokens.
+    secret: Option<&'static str>,
     /// Of a queen; that of a forager stays empty.
     diary: Diary,
     disk: SimulatedDisk,
@@ -96,11 +98,12 @@ pub(super) struct Place {
     pub(super) diary: Diary,
     pub(super) exits: mpsc::UnboundedSender<Exit>,
     pub(super) random: Random,
+    pub(super) secret: Option<&'static str>,
 }
 
 impl Machine {
     pub(super) fn new(place: Place, daemon: Daemon) -> Self {
-        let Place { number, name, host, clocks, pace, sink, fabric, diary, exits, mut random } = place;
+        let Place { number, name, host, clocks, pace, sink, fabric, diary, exits, mut random, secret } = place;
         let health = Health::default();
         let disk = SimulatedDisk::new(health.clone(), sink.clone(), diary.clone(), &name);
         let (programs, keeper) = boot(&name, 1, &clocks, &sink, &mut random);
@@ -126,6 +129,7 @@ impl Machine {
             clocks,
             health,
             daemon,
+            secret,
             diary,
             disk,
             sink,
@@ -310,10 +314,11 @@ impl Machine {
         let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
         let (life_number, shown) = (life.number(), self.handle.clone());
+        let config = (config, super::tokens::options(self.secret));
         let level = if self.old_build.swap(false, Ordering::Relaxed) { FeatureLevel::V1 } else { FeatureLevel::LATEST };
         life.spawn(Box::pin(async move {
             let queen =
-                Queen::start_with_max_level::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config, level)
+                Queen::start_with_options::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config, level)
                     .await;
             let why = match queen {
                 Ok(handle) => {

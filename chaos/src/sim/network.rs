@@ -12,8 +12,11 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 
-use antfarm_env::{Listener, Net, Network, Stream};
+use antfarm_env::{Identity, Listener, Net, Network, Peer, Stream};
 use tokio::sync::mpsc;
+
+use super::field::HTTP_PORT;
+use super::world::FORAGER_HOSTS;
 
 pub(super) use fabric::{Counts, Fabric};
 pub(super) use link::{Shape, Weather};
@@ -79,6 +82,17 @@ struct Accepting {
 impl Listener for Accepting {
     fn accept(&mut self) -> Pending<'_, (Stream, String)> {
         Box::pin(async move { self.incoming.recv().await.ok_or_else(|| io::ErrorKind::BrokenPipe.into()) })
+    }
+
+    /// Queens count as presenting their certificates at the HTTP port. Their hosts have the numbers of their ids.
+    fn accept_peer(&mut self) -> Pending<'_, (Stream, Peer)> {
+        Box::pin(async move {
+            let (stream, address) = self.accept().await?;
+            let is_http = self.address.ends_with(&format!(":{HTTP_PORT}"));
+            let queen = Host::of(&address).filter(|host| is_http && host.0 < FORAGER_HOSTS);
+            let identity = queen.map(|host| Identity::Queen(host.0.into()));
+            Ok((stream, Peer { address, encrypted: identity.is_some(), identity }))
+        })
     }
 
     fn local_address(&self) -> String {

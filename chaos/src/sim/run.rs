@@ -105,6 +105,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     come_up(field, plan).await?;
     let operator = upgrade::Operator::start(field, plan)?;
     let drills = super::drills::Operator::start(field, plan);
+    let tokens = super::tokens::Operator::start(field, plan);
     field.enter(Phase::Calm, &mut pen);
     populate(field, plan, &mut random);
     sleep(CALM).await;
@@ -139,6 +140,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     scan(field, &mut pen).await?;
     operator.finish(field).await?;
     drills.finish(field).await?;
+    tokens.finish(field).await?;
     field.enter(Phase::Closing, &mut pen);
     mistakes::make_at_rest(field, plan, &mut pen).await;
     warden.abort();

@@ -35,7 +35,7 @@ const KILL_GRACE: &str = "500ms";
 const NEWCOMERS: u16 = 3;
 
 /// Where foragers are.
-const FORAGER_HOSTS: u16 = 10;
+pub(super) const FORAGER_HOSTS: u16 = 10;
 
 /// Where clients are.
 pub(super) const CLIENTS_HOST: Host = Host(200);
@@ -60,6 +60,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
             fabric: fabric.clone(),
             diary: Diary::new(&chronicle, host.0),
             exits: exits.clone(),
+            secret: super::tokens::secret(plan),
             random: Random::new(random.next()),
         };
         machines.push(Arc::new(Machine::new(place, daemon)));
@@ -89,6 +90,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
         newcomers,
         env: env(&clients, &Clocks::new(time, 0)),
         net: net(&fabric, CLIENTS_HOST),
+        secret: super::tokens::secret(plan),
         clients,
         fabric,
         machines,

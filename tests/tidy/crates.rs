@@ -6,7 +6,7 @@ use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
-const MAY_DEPEND_ON: [(&str, &[&str]); 21] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
@@ -14,14 +14,15 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 21] = [
     ("report", &[]),
     ("api", &["model"]),
     ("env", &[]),
+    ("tls", &["env"]),
     ("scheduler", &["binary", "model", "planted"]),
     ("protocol", &["binary", "model"]),
     ("storage", &["model", "planted"]),
     ("replication", &["binary", "env", "model", "planted", "scheduler", "storage"]),
-    ("queen", &["api", "env", "model", "planted", "protocol", "replication", "scheduler", "storage"]),
-    ("forager", &["binary", "env", "model", "planted", "protocol", "storage"]),
-    ("client", &["api", "env", "model", "planted", "protocol"]),
-    ("cli-support", &["client", "env", "forager", "model", "queen"]),
+    ("queen", &["api", "env", "model", "planted", "protocol", "replication", "scheduler", "storage", "tls"]),
+    ("forager", &["binary", "env", "model", "planted", "protocol", "storage", "tls"]),
+    ("client", &["api", "env", "model", "planted", "protocol", "tls"]),
+    ("cli-support", &["client", "env", "forager", "model", "queen", "tls"]),
     ("drill", &["cli-support", "client", "env", "forager", "model", "queen", "report"]),
     ("bench", &["cli-support", "client", "drill", "env", "forager", "model", "queen", "report", "scheduler"]),
     (
@@ -39,6 +40,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 21] = [
             "replication",
             "scheduler",
             "storage",
+            "tls",
         ],
     ),
     ("testkit", &["client", "env", "forager", "model", "queen"]),
@@ -63,12 +65,14 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 21] = [
 ];
 
 /// Libraries that only one crate names.
-const ONLY_IN: [(&str, &str); 6] = [
+const ONLY_IN: [(&str, &str); 8] = [
     ("bincode", "binary"),
     ("openraft", "replication"),
     ("openraft-macros", "replication"),
     ("openraft-rt", "replication"),
     ("openraft-rt-tokio", "replication"),
+    ("rcgen", "tls"),
+    ("rustls", "tls"),
     ("sled", "storage"),
 ];
 

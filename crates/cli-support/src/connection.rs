@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use antfarm_client::{Client, ClientError};
+use antfarm_client::{Client, ClientError, Trust};
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use tokio::time::timeout;
 
@@ -31,10 +31,16 @@ pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result
     })
 }
 
-/// A client of some queens.
+/// A client of some queens. Addresses without a scheme use TLS if a CA is given.
 pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
-    Ok(Client::new(env, net, servers, global.token.clone(), global.timeout.to_std())?)
+    let (token, timeout) = (global.token.clone(), global.timeout.to_std());
+    let any = |scheme: &str| servers.iter().any(|server| server.trim().starts_with(scheme));
+    if any("https://") || (global.ca.is_some() && !any("http://")) {
+        let trust = Trust::load(global.ca.as_deref()).map_err(|error| Stop::usage(format!("--ca: {error}")))?;
+        return Ok(Client::with_tls(env, (net, &trust), servers, token, timeout)?);
+    }
+    Ok(Client::new(env, net, servers, token, timeout)?)
 }
 
 /// «Nobody leads» is another matter than «nobody is there»: the way out of the latter is to start a cluster, or to name one.

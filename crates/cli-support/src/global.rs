@@ -1,5 +1,7 @@
 //! The options that every command accepts.
 
+use std::path::PathBuf;
+
 use antfarm_model::Span;
 use clap::Args;
 
@@ -13,6 +15,9 @@ pub struct Global {
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
     #[arg(default_value = "http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103")]
     pub server: Vec<String>,
+    /// CA certificates (PEM) for https addresses [default: the system's]
+    #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_CA", value_name = "FILE")]
+    pub ca: Option<PathBuf>,
     /// Token that identifies the caller
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
     pub token: Option<String>,

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use antfarm_cli_support::logging::{LOG, LOG_MONOTONIC};
 pub(crate) use antfarm_cli_support::runtime::block_on;
-use antfarm_env::{Env, SystemClocks, SystemEnvironment};
-use antfarm_forager::ProcessMark;
+use antfarm_env::{Env, Identity, SystemClocks, SystemEnvironment};
+use antfarm_forager::{ForagerConfig, ForagerOptions, ProcessMark};
+use antfarm_model::Name;
+use antfarm_queen::{QueenConfig, QueenOptions};
 use anyhow::Context;
 use clap::Args;
 use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
@@ -93,6 +95,39 @@ impl ConfigText {
             set(&mut table, key, value).map_err(|why| Stop::usage(format!("--set {key}={value}: {why}")))?;
         }
         Ok(table.to_string())
+    }
+
+    /// The directory against which the file's relative paths are resolved.
+    pub(crate) fn directory(&self) -> PathBuf {
+        let directory = Path::new(&self.name).parent().unwrap_or(Path::new(""));
+        std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()) // an empty path stays relative
+    }
+
+    /// Reads a queen's configuration, and checks its TLS files.
+    pub(crate) fn queen(&self) -> anyhow::Result<(QueenConfig, QueenOptions)> {
+        let (config, options) =
+            QueenConfig::parse_with_options(&self.text, &self.overrides).map_err(|why| self.faulty(&why))?;
+        let options = options.resolved_in(&self.directory());
+        if let Some(files) = options.tls_files() {
+            files
+                .check(Some(config.cluster_id.as_str()), &Identity::Queen(config.id.0))
+                .map_err(|why| self.faulty(&why))?;
+        }
+        Ok((config, options))
+    }
+
+    /// Reads a forager's configuration, and checks its TLS files.
+    pub(crate) fn forager(&self) -> anyhow::Result<(ForagerConfig, ForagerOptions)> {
+        let (config, options) =
+            ForagerConfig::parse_with_options(&self.overridden()?).map_err(|why| self.faulty(&why))?;
+        let (config, options) = (config.resolved_in(&self.directory()), options.resolved_in(&self.directory()));
+        config.check().map_err(|why| self.faulty(&why))?;
+        if let Some(files) = options.tls_files() {
+            let (cluster, identity) =
+                (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));
+            files.check(cluster, &identity).map_err(|why| self.faulty(&why))?;
+        }
+        Ok((config, options))
     }
 
     /// The error of a text that is no configuration.

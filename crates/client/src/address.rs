@@ -6,10 +6,10 @@ use antfarm_api::Operation;
 
 use crate::error::ClientError;
 
-/// `http://host:port` or `host:port`, as `host:port`.
-pub(crate) fn server(text: &str) -> Result<String, ClientError> {
+/// `host:port`, with or without `scheme` before it, as `host:port`.
+pub(crate) fn server(scheme: &str, text: &str) -> Result<String, ClientError> {
     let bad = || ClientError::BadServer(text.to_owned());
-    let rest = text.trim().strip_prefix("http://").unwrap_or(text.trim());
+    let rest = text.trim().strip_prefix(scheme).unwrap_or(text.trim());
     let rest = rest.strip_suffix('/').unwrap_or(rest);
     let (host, port) = rest.rsplit_once(':').ok_or_else(bad)?;
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '[' | ']' | ':');
@@ -63,15 +63,15 @@ mod tests {
     #[test]
     fn a_server_may_be_written_with_or_without_its_scheme() {
         for text in ["http://127.0.0.1:7101", "127.0.0.1:7101", " http://127.0.0.1:7101/ "] {
-            assert_eq!(server(text).as_deref(), Ok("127.0.0.1:7101"));
+            assert_eq!(server("http://", text).as_deref(), Ok("127.0.0.1:7101"));
         }
-        assert_eq!(server("[::1]:7101").as_deref(), Ok("[::1]:7101"));
+        assert_eq!(server("http://", "[::1]:7101").as_deref(), Ok("[::1]:7101"));
     }
 
     #[test]
     fn what_is_no_server_is_refused() {
         for text in ["", "localhost", "https://localhost:7101", "http://:7101", "a b:1", "x:99999", "http://h:1/v1"] {
-            assert_eq!(server(text), Err(ClientError::BadServer(text.to_owned())));
+            assert_eq!(server("http://", text), Err(ClientError::BadServer(text.to_owned())));
         }
     }
 

@@ -8,6 +8,7 @@ use antfarm_api::Operation;
 use antfarm_api::requests::{MemberRequest, Page, TransferRequest};
 use antfarm_env::{Env, Net};
 use antfarm_model::document::ManifestDocument;
+use antfarm_tls::Trust;
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde::Serialize;
@@ -33,6 +34,7 @@ pub(crate) const JSON: &str = "application/json";
 #[derive(Debug, Clone)]
 pub struct Client {
     pub(crate) transport: Transport,
+    scheme: &'static str,
     pub(crate) servers: Arc<[String]>,
     timeout: Duration,
     /// The position of the queen that is asked first: the leader, if it is one of them and has been named, else who answered
@@ -60,12 +62,36 @@ impl Client {
         token: Option<String>,
         timeout: Duration,
     ) -> Result<Self, ClientError> {
-        let servers: Vec<String> = servers.iter().map(|text| server(text)).collect::<Result<_, _>>()?;
+        Self::with_scheme(Transport::new(env, net, token), "http://", servers, timeout)
+    }
+
+    /// Like [`Client::new`], for queens with TLS (`https://host:port`).
+    pub fn with_tls(
+        env: Env,
+        (net, trust): (Net, &Trust),
+        servers: &[String],
+        token: Option<String>,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        Self::with_scheme(Transport::new(env, trust.network(net), token), "https://", servers, timeout)
+    }
+
+    fn with_scheme(
+        transport: Transport,
+        scheme: &'static str,
+        servers: &[String],
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        let servers: Vec<String> = servers.iter().map(|text| server(scheme, text)).collect::<Result<_, _>>()?;
         if servers.is_empty() {
             return Err(ClientError::NoServer);
         }
-        let transport = Transport::new(env, net, token);
-        Ok(Self { transport, servers: servers.into(), timeout, preferred: Arc::default() })
+        Ok(Self { transport, scheme, servers: servers.into(), timeout, preferred: Arc::default() })
+    }
+
+    /// `http://` or `https://`.
+    pub fn scheme(&self) -> &'static str {
+        self.scheme
     }
 
     /// The queens that are asked (`host:port`).

@@ -6,7 +6,7 @@ use antfarm_api::Problem;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// An address cannot be used.
-    #[error("{0:?} is not a queen address: expected http://host:port")]
+    #[error("{0:?} is not a queen address: expected http://host:port, or https://host:port for all queens")]
     BadServer(String),
     /// No queen is named.
     #[error("no queen address was given: use --server http://host:port[,…]")]

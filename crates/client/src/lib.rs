@@ -22,6 +22,7 @@ mod transport;
 pub use answer::Answer;
 pub use antfarm_api::requests::Page;
 pub use antfarm_api::{self as api, Fault, Problem, views};
+pub use antfarm_tls::Trust;
 pub use client::{Client, Submitted};
 pub use error::ClientError;
 pub use events::{EventStream, WatchedEvent};

@@ -46,6 +46,8 @@ pub(crate) struct Search<'a> {
     may_have_arrived: bool,
     /// What the queens said last.
     last: Option<String>,
+    /// The latest failure of a TLS handshake.
+    untrusted: Option<String>,
 }
 
 impl<'a> Search<'a> {
@@ -62,6 +64,7 @@ impl<'a> Search<'a> {
             first_no_quorum: None,
             may_have_arrived: false,
             last: None,
+            untrusted: None,
         }
     }
 
@@ -81,6 +84,12 @@ impl<'a> Search<'a> {
                     None => Ok((answer, server)),
                     Some(problem) => Err(ClientError::Refused(problem)),
                 };
+            }
+            if let Some(cause) =
+                self.untrusted.take().filter(|_| !self.transport.has_answered() && !self.may_have_arrived)
+            {
+                let detail = format!("{cause}; check the address, and --ca or ANTFARM_CA");
+                return Err(ClientError::Refused(Problem::new(ProblemType::Forbidden, detail)));
             }
             let again = Instant::now() + ROUND_PAUSE;
             if again >= self.end() {
@@ -134,7 +143,7 @@ impl<'a> Search<'a> {
                 biased;
                 result = self.transport.ask(&self.servers[server], self.ask) => result,
                 _ = timeout(limit, self.until_silent(server)) => {
-                    Err(NoAnswer { may_have_arrived: true, why: "no response".to_owned() })
+                    Err(NoAnswer::sent(&"no response"))
                 }
             };
             if let Some(answer) = self.settle(server, sent_at, result) {
@@ -171,7 +180,10 @@ impl<'a> Search<'a> {
     fn settle(&mut self, server: usize, sent_at: Instant, result: Result<Answer, NoAnswer>) -> Option<Answer> {
         match result {
             Ok(answer) => matches!(self.note(&answer, sent_at.elapsed()), Verdict::Final).then_some(answer),
-            Err(NoAnswer { may_have_arrived, why }) => {
+            Err(NoAnswer { may_have_arrived, is_untrusted, why }) => {
+                if is_untrusted {
+                    self.untrusted = Some(format!("{}: {why}", self.servers[server]));
+                }
                 self.may_have_arrived |= may_have_arrived;
                 // What a queen said about the quorum explains more than that another one is not there.
                 if self.first_no_quorum.is_none() {

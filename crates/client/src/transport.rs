@@ -74,16 +74,18 @@ impl Ask {
 pub(crate) struct NoAnswer {
     /// Whether the request may have arrived all the same.
     pub(crate) may_have_arrived: bool,
+    /// Whether the TLS handshake failed for a reason that a retry does not change.
+    pub(crate) is_untrusted: bool,
     pub(crate) why: String,
 }
 
 impl NoAnswer {
     fn not_sent(why: &impl ToString) -> Self {
-        Self { may_have_arrived: false, why: why.to_string() }
+        Self { may_have_arrived: false, is_untrusted: false, why: why.to_string() }
     }
 
-    fn sent(why: &impl ToString) -> Self {
-        Self { may_have_arrived: true, why: why.to_string() }
+    pub(crate) fn sent(why: &impl ToString) -> Self {
+        Self { may_have_arrived: true, is_untrusted: false, why: why.to_string() }
     }
 }
 
@@ -137,7 +139,11 @@ impl Transport {
                 return Ok((response, sender));
             }
         }
-        let stream = self.net.connect(server).await.map_err(|error| NoAnswer::not_sent(&error))?;
+        let stream = self.net.connect(server).await;
+        let stream = stream.map_err(|error| NoAnswer {
+            is_untrusted: antfarm_tls::is_refusal(&error),
+            ..NoAnswer::not_sent(&error)
+        })?;
         let (mut sender, connection) =
             handshake(TokioIo::new(stream)).await.map_err(|error| NoAnswer::not_sent(&error))?;
         self.env.spawn(async move {

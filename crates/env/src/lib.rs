@@ -11,7 +11,7 @@ mod system;
 mod tcp;
 
 pub use env::{Env, Environment, Task, Work};
-pub use net::{ByteStream, Listener, Net, Network, Stream};
+pub use net::{ByteStream, Handshake, Listener, Net, Network, Stream};
 pub use peer::{Identity, Peer};
 pub use system::{SystemClocks, SystemEnvironment};
 pub use tcp::TcpNetwork;

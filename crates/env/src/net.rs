@@ -20,6 +20,9 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for T {}
 /// A boxed [`ByteStream`].
 pub type Stream = Box<dyn ByteStream>;
 
+/// Authenticates an accepted connection. It has its own timeout, and logs why it refuses a peer.
+pub type Handshake = Pending<'static, (Stream, Peer)>;
+
 /// What a [`Net`] is made of. The system's own is [`TcpNetwork`](crate::TcpNetwork).
 pub trait Network: Send + Sync + 'static {
     /// Opens a connection to `address` (`host:port`).
@@ -34,10 +37,13 @@ pub trait Listener: Send + 'static {
     /// Waits for the next connection; also tells the address it came from.
     fn accept(&mut self) -> Pending<'_, (Stream, String)>;
 
-    /// Like [`Listener::accept`], with the peer's identity if the listener authenticates peers.
-    fn accept_peer(&mut self) -> Pending<'_, (Stream, Peer)> {
+    /// Like [`Listener::accept`], but leaves any handshake to the caller, so that a slow peer delays no other.
+    fn accept_peer(&mut self) -> Pending<'_, Handshake> {
         let accepted = self.accept();
-        Box::pin(async move { accepted.await.map(|(stream, address)| (stream, Peer::plaintext(address))) })
+        Box::pin(async move {
+            let (stream, address) = accepted.await?;
+            Ok(Box::pin(std::future::ready(Ok((stream, Peer::plaintext(address))))) as Handshake)
+        })
     }
 
     /// The address that is listened at, with the real port.

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::binding_file::BindingFile;
-use crate::config::ForagerConfig;
+use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
 use crate::executor::{self, ResultLimit, Run, StopCause, Tools};
 use crate::foreman::{Binding, Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
@@ -57,19 +57,20 @@ impl Forager {
         host: Host,
         config: ForagerConfig,
     ) -> Result<ForagerHandle, StartError> {
-        Self::start_boxed(env, disk, net, host, config).await
+        Self::start_with_options(env, disk, net, host, (config, ForagerOptions::default())).await
     }
 
-    /// Keeps the forager's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
+    /// Like [`Forager::start`], with the result of [`ForagerConfig::parse_with_options`].
+    // Boxed to keep the forager's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
     #[inline(never)]
-    fn start_boxed(
+    pub fn start_with_options(
         env: Env,
         disk: Arc<dyn Disk>,
         net: Net,
         host: Host,
-        config: ForagerConfig,
+        (config, options): (ForagerConfig, ForagerOptions),
     ) -> BoxFuture<'static, Result<ForagerHandle, StartError>> {
-        Box::pin(Self::recover_and_spawn(env, disk, net, host, config))
+        Box::pin(Self::recover_and_spawn(env, disk, net, host, config, options))
     }
 
     async fn recover_and_spawn(
@@ -78,8 +79,11 @@ impl Forager {
         net: Net,
         host: Host,
         mut config: ForagerConfig,
+        options: ForagerOptions,
     ) -> Result<ForagerHandle, StartError> {
         config.check()?;
+        let net = session::secure(&env, net, &config, &options);
+        let net = net.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
         let folder = DataFolderLock::acquire(disk.as_ref(), &data)?;
@@ -126,6 +130,7 @@ impl Forager {
             env: env.clone(),
             disk,
             forager: config.name.clone(),
+            append_dirs: options.append_confinement(),
             keeper: keeper.clone(),
             result_bytes,
         };
@@ -133,6 +138,10 @@ impl Forager {
             env: env.clone(),
             net,
             events,
+            canary_token: options
+                .canary_token
+                .clone()
+                .filter(|_| options.tls.is_some() && options.tls_files().is_none()),
             frame_bytes: limits.frame_bytes as usize,
             next: AtomicU64::new(0),
             hurry: Notify::new(),

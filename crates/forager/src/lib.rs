@@ -35,8 +35,8 @@ mod take_over;
 
 pub use calls::Calls;
 pub use config::{
-    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, InvalidQueenAddress, MAX_SLOTS,
-    QueenAddress, ToolProgram,
+    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, ForagerOptions, ForagerTls,
+    InvalidQueenAddress, MAX_SLOTS, QueenAddress, ToolProgram,
 };
 pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};

@@ -13,6 +13,7 @@ use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
 pub(crate) use line::{Line, Surroundings};
+pub(crate) use socket::secure;
 
 /// Messages that wait to be sent. A session that falls further behind is closed. A whole presentation fits in four times.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;

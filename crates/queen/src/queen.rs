@@ -10,6 +10,7 @@ use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
 use antfarm_scheduler::{Command, State};
 use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
+use antfarm_tls::Tls;
 use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
 
@@ -55,13 +56,17 @@ pub enum StartError {
     #[error(transparent)]
     Replica(#[from] antfarm_replication::StartError),
     /// It cannot take connections.
-    #[error("cannot listen on {address} for clients and foragers: {error}; is another process using the port?")]
+    #[error("cannot listen on {address} for clients and foragers: {error}{}", listen_hint(error))]
     Listen {
         /// Where.
         address: String,
         /// Why not.
         error: std::io::Error,
     },
+}
+
+fn listen_hint(error: &std::io::Error) -> &'static str {
+    if error.kind() == std::io::ErrorKind::AddrInUse { "; is another process using the port?" } else { "" }
 }
 
 impl Queen {
@@ -123,11 +128,20 @@ impl Queen {
         log.time_syncs(Box::new(move || clock.monotonic()));
         let faults = Faults::new(env.clone());
         let peers = if options.drills_enabled { faults.raft_network(net.clone()) } else { net.clone() };
+        let tls = options.start_tls(&env, &config);
+        let tls = tls.map_err(|error| StartError::Listen {
+            address: config.http.clone(),
+            error: std::io::Error::other(error),
+        })?;
+        let [net, peers] = [net, peers].map(|net| match &tls {
+            Some(tls) => tls.network(net, options.tls_allow_plaintext),
+            None => net,
+        });
         let (replicated, theirs) = (config.replica(), consensus.clone());
         let replica = consensus.within(async move {
             Replica::start_with_max_level::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
-        start_services(env, net, log, files, replica.await?, (config, options), faults).await
+        start_services(env, (net, tls), log, files, replica.await?, (config, options), faults).await
     }
 }
 
@@ -136,7 +150,7 @@ impl Queen {
 #[inline(never)]
 fn start_services(
     env: Env,
-    net: Net,
+    (net, tls): (Net, Option<Tls>),
     log: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     replica: Replica,
@@ -162,6 +176,7 @@ fn start_services(
             options,
             env: env.clone(),
             net,
+            tls,
             log,
             replica,
             proposal_queue,

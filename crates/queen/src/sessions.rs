@@ -4,6 +4,7 @@
 //! session. Only lease renewals bypass it.
 
 mod cluster_headers;
+mod permitted_name;
 mod presence;
 mod renewal;
 mod socket;
@@ -17,6 +18,7 @@ use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
+pub(crate) use permitted_name::PermittedName;
 use presence::Presence;
 pub(crate) use renewal::Permit;
 use renewal::Renewals;

@@ -8,6 +8,7 @@ use antfarm_replication::Replica;
 use antfarm_scheduler::Command;
 use antfarm_scheduler::{Liveness, Now};
 use antfarm_storage::LogEngine;
+use antfarm_tls::Tls;
 
 use crate::alarms::Alarms;
 use crate::capacity::Capacity;
@@ -29,7 +30,9 @@ pub(crate) struct Parts {
     /// Takes precedence over `config` for the values that are replicated.
     pub(crate) settings: ClusterSettings,
     pub(crate) env: Env,
+    /// Uses `tls`, if that is set.
     pub(crate) net: Net,
+    pub(crate) tls: Option<Tls>,
     /// Only looked at here; it is written to by the replica.
     pub(crate) log: Arc<dyn LogEngine>,
     pub(crate) replica: Replica,

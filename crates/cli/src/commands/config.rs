@@ -6,7 +6,6 @@ use antfarm_queen::QueenConfig;
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
-use super::forager::parse_config;
 use crate::console::Console;
 use crate::daemon::{ConfigText, key_and_value};
 use crate::exit::Exit;
@@ -85,6 +84,14 @@ prefetch = 0
 kill_grace = "2s"
 # Enable the built-in tools: noop, echo, sleep, fail, spin, append. (default true)
 builtin_tools = true
+# Directories below which the built-in `append` may write. Unset means none with [tls], and all without.
+# append_dirs = ["/var/lib/antfarm/ledgers"]
+
+# Mutual TLS: the trusted CAs, and this forager's certificate and key. With it, `queens` starts with https://.
+# [tls]
+# ca = "forager/ca.pem"
+# cert = "forager/cert.pem"
+# key = "forager/key.pem"
 
 # Maximum number of concurrent attempts per cost class: cpu, io, model. (default: all slots)
 [class_slots]
@@ -127,12 +134,14 @@ impl Role {
         match (self, text) {
             (Self::Queen, None) => Ok(QueenConfig::example().print()),
             (Self::Queen, Some(text)) => {
-                let (config, options) =
-                    QueenConfig::parse_with_options(&text.text, &text.overrides).map_err(|why| text.faulty(&why))?;
+                let (config, options) = text.queen()?;
                 Ok(config.print_with_options(&options))
             }
             (Self::Forager, None) => Ok(FORAGER.to_owned()),
-            (Self::Forager, Some(text)) => Ok(toml::to_string(&parse_config(&text)?)?),
+            (Self::Forager, Some(text)) => {
+                let (config, options) = text.forager()?;
+                Ok(config.print_with_options(&options)?)
+            }
         }
     }
 }

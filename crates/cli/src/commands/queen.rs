@@ -48,7 +48,7 @@ enum Command {
 struct Run {
     #[command(flatten)]
     daemon: DaemonArgs,
-    /// Allow non-loopback addresses without TLS; anyone who can reach them controls the cluster
+    /// Allow non-loopback addresses without TLS and tokens; anyone who can reach them controls the cluster
     #[arg(long)]
     insecure: bool,
 }
@@ -71,7 +71,7 @@ impl Run {
         if self.insecure {
             text.overrides.push(("insecure".to_owned(), "true".to_owned()));
         }
-        QueenConfig::parse_with_options(&text.text, &text.overrides).map_err(|why| text.faulty(&why))
+        text.queen()
     }
 }
 

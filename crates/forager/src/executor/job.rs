@@ -1,5 +1,6 @@
 //! What a run is given.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -29,6 +30,8 @@ pub(crate) struct Surroundings {
     pub(crate) disk: Arc<dyn Disk>,
     /// The forager's name.
     pub(crate) forager: Name,
+    /// The directories that `append` is confined to, if it is.
+    pub(crate) append_dirs: Option<Vec<PathBuf>>,
     /// Under whom programs run.
     pub(crate) keeper: Keeper,
     /// The largest result, in bytes.

@@ -82,8 +82,14 @@ impl Trial {
             happenings: happenings.clone(),
         };
         let keeper = Keeper::open(line, None);
-        let around =
-            Surroundings { env, disk, forager: name("f"), keeper, result_bytes: super::ResultLimit::new(1_000) };
+        let around = Surroundings {
+            env,
+            disk,
+            forager: name("f"),
+            append_dirs: None,
+            keeper,
+            result_bytes: super::ResultLimit::new(1_000),
+        };
         Self { around: Arc::new(around), data, happenings, happened: Mutex::new(happened) }
     }
 

@@ -41,6 +41,8 @@ pub(crate) struct Surroundings {
     pub(crate) env: Env,
     /// The network.
     pub(crate) net: Net,
+    /// Sent instead of a certificate by the canary of a drill.
+    pub(crate) canary_token: Option<String>,
     /// Where the foreman listens.
     pub(crate) events: mpsc::Sender<Event>,
     /// The largest frame, in bytes.

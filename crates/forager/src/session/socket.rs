@@ -2,9 +2,10 @@
 
 use std::io;
 
-use antfarm_env::Stream;
-use antfarm_model::FeatureLevel;
+use antfarm_env::{Env, Identity, Net, Stream};
+use antfarm_model::{FeatureLevel, Name};
 use antfarm_protocol::{Codec, headers, negotiate_level};
+use antfarm_tls::{LoadError, Tls, Trust};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
@@ -12,7 +13,7 @@ use tokio_tungstenite::tungstenite::{self};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use crate::cluster_identity::ClusterIdentity;
-use crate::config::QueenAddress;
+use crate::config::{ForagerConfig, ForagerOptions, QueenAddress};
 use crate::session::Surroundings;
 use crate::session::watchdog::Watchdog;
 
@@ -37,6 +38,9 @@ pub(super) enum ConnectError {
     /// Somebody is there, who does not talk to foragers.
     #[error(transparent)]
     WebSocket(Box<tungstenite::Error>),
+    /// The queen refused the upgrade for this reason.
+    #[error("the queen refused the connection: {0}")]
+    Refused(String),
 }
 
 /// A WebSocket, and what its handshake established.
@@ -47,16 +51,32 @@ pub(super) struct Connection {
     pub(super) watchdog: Watchdog,
 }
 
+/// Adds TLS to the network, if it is configured.
+pub(crate) fn secure(env: &Env, net: Net, config: &ForagerConfig, options: &ForagerOptions) -> Result<Net, LoadError> {
+    let Some(tls) = &options.tls else { return Ok(net) };
+    let Some(files) = options.tls_files() else { return Ok(Trust::load(tls.ca.as_deref())?.network(net)) };
+    let (cluster, identity) =
+        (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));
+    Ok(Tls::start(env, files, cluster, &identity)?.network(net, false))
+}
+
 /// Connects with the binary subprotocol.
 pub(super) async fn connect(address: &QueenAddress, around: &Surroundings) -> Result<Connection, ConnectError> {
     let (frame_bytes, watchdog) = (around.frame_bytes, Watchdog::default());
-    let websocket = |error| ConnectError::WebSocket(Box::new(error));
+    let websocket = |error| match detail(&error) {
+        Some(detail) => ConnectError::Refused(detail),
+        None => ConnectError::WebSocket(Box::new(error)),
+    };
     let stream = watchdog.watch(around.net.connect(address.as_str()).await?);
     let mut request = format!("ws://{address}{PATH}").into_client_request().map_err(websocket)?;
     let subprotocol = HeaderValue::from_static(Codec::Binary.subprotocol());
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
     request.headers_mut().insert(headers::LEVEL, around.level.0.into());
+    if let Some(Ok(bearer)) = around.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {token}")))
+    {
+        request.headers_mut().insert("Authorization", bearer);
+    }
     let config = WebSocketConfig::default()
         .max_message_size(Some(frame_bytes))
         .max_frame_size(Some(frame_bytes))
@@ -67,4 +87,14 @@ pub(super) async fn connect(address: &QueenAddress, around: &Surroundings) -> Re
     let level =
         negotiate_level(around.level, response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
     Ok(Connection { socket, cluster: ClusterIdentity::from_headers(response.headers()), level, watchdog })
+}
+
+/// The `detail` of the problem document with which a queen refused an upgrade.
+fn detail(error: &tungstenite::Error) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Problem {
+        detail: String,
+    }
+    let tungstenite::Error::Http(response) = error else { return None };
+    serde_json::from_slice::<Problem>(response.body().as_ref()?).ok().map(|problem| problem.detail)
 }

@@ -121,10 +121,17 @@ async fn openapi() -> impl IntoResponse {
 /// The forager protocol.
 async fn forager(
     State(api): State<Api>,
+    peer: Option<axum::Extension<antfarm_env::Peer>>,
     headers: axum::http::HeaderMap,
     upgrade: axum::extract::WebSocketUpgrade,
 ) -> Response {
-    crate::sessions::upgrade(api.shared, &headers, upgrade)
+    match crate::sessions::PermittedName::of(peer.as_deref(), !api.shared.options.auth_enabled) {
+        Ok(name) => crate::sessions::upgrade(api.shared, &headers, name, upgrade),
+        Err(cause) => {
+            tracing::warn!(from = peer.as_ref().map(|peer| &peer.address), cause, "refused a forager");
+            Problem::new(Kind::Forbidden, cause).into_response()
+        }
+    }
 }
 
 /// Makes every error a problem document, and adds the index header.

@@ -45,10 +45,12 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
             _ = stop.wait_for(|stop| *stop) => break,
         };
         match accepted {
-            Ok((stream, peer)) => {
+            Ok(handshake) => {
                 let (router, stop) = (router.clone(), stop.clone());
                 env.spawn(async move {
-                    converse(stream, peer, router, stop).await;
+                    if let Ok((stream, peer)) = handshake.await {
+                        converse(stream, peer, router, stop).await;
+                    }
                     drop(permit);
                 });
             }

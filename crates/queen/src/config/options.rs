@@ -1,12 +1,14 @@
 //! Keys of the configuration file that [`QueenConfig`](super::QueenConfig) cannot hold.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use antfarm_env::{Env, Identity};
+use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::Size;
 use super::settings::SETTINGS;
+use super::{QueenConfig, Size};
 
 /// Sections that hold only options. Version 0.1.0 rejects them, even if they are empty.
 pub(super) const SECTIONS: [&str; 3] = ["tls", "auth", "drills"];
@@ -52,6 +54,26 @@ pub struct QueenOptions {
 }
 
 impl QueenOptions {
+    /// Resolves relative paths of TLS files against `directory`, which is that of the configuration file.
+    #[must_use]
+    pub fn resolved_in(mut self, directory: &Path) -> Self {
+        for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().flatten() {
+            *path = directory.join(&path);
+        }
+        self
+    }
+
+    /// The TLS files, if TLS is on.
+    pub fn tls_files(&self) -> Option<Files> {
+        Some(Files { ca: self.tls_ca.clone()?, cert: self.tls_cert.clone()?, key: self.tls_key.clone()? })
+    }
+
+    /// Loads the queen's credentials, if TLS is on. [`Tls::network`] then reaches the other queens.
+    pub fn start_tls(&self, env: &Env, config: &QueenConfig) -> Result<Option<Tls>, LoadError> {
+        let (cluster, identity) = (Some(config.cluster_id.as_str()), Identity::Queen(config.id.0));
+        self.tls_files().map(|files| Tls::start(env, files, cluster, &identity)).transpose()
+    }
+
     /// Removes the options from a parsed configuration file.
     pub(super) fn take(file: &mut Table) -> Result<Self, toml::de::Error> {
         let mut remove = |key: &str| match key.split_once('.') {

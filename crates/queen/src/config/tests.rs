@@ -128,7 +128,7 @@ fn unknown_keys_are_refused() {
 
 #[test]
 fn what_is_planned_is_refused_by_name() {
-    for (key, value) in [("tls", "{}"), ("auth", "{}"), ("scheduler.placement", "spread")] {
+    for (key, value) in ["spread", "least_loaded"].map(|policy| ("scheduler.placement", policy)) {
         let told = faults(&[(key, value)]);
         assert!(told.len() == 1 && told[0].contains("not supported yet by this version"), "{key}: {told:?}");
     }

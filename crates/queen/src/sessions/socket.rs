@@ -14,7 +14,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::sync::mpsc;
 
 use super::cluster_headers::cluster_headers;
-use super::{Batch, SessionEvent, SessionId};
+use super::{Batch, PermittedName, SessionEvent, SessionId};
 use crate::shared::Shared;
 
 /// Bounds a write to a peer that does not read. The transfer time of the frame is added.
@@ -33,7 +33,7 @@ const FORAGER_FRAME_BYTES: usize = 4 << 20;
 const MAX_BATCHES: usize = 64;
 
 /// Turns an HTTP connection into a session.
-pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, upgrade: WebSocketUpgrade) -> Response {
+pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, upgrade: WebSocketUpgrade) -> Response {
     let (identity, outdated) = cluster_headers(&shared, request);
     let bytes = FORAGER_FRAME_BYTES.max(shared.settings.current().limits.frame_bytes as usize);
     let upgrade = upgrade.read_buffer_size(READ_BUFFER_BYTES).max_message_size(bytes).max_frame_size(bytes);
@@ -47,7 +47,7 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, upgrade: WebSocketUpg
     let format = Format { codec, bytes, level: negotiate_level(shared.replica.max_level(), offer) };
     // The session is a task of this queen's, whoever brings the socket.
     let mut response =
-        upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, format, outdated)));
+        upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, name, format, outdated)));
     response.headers_mut().extend(identity);
     response.headers_mut().insert(headers::LEVEL, format.level.0.into());
     response
@@ -63,7 +63,13 @@ struct Format {
 }
 
 /// Carries messages both ways until either side ends.
-async fn carry(shared: Shared, socket: WebSocket, format: Format, outdated: impl Future<Output = ()>) {
+async fn carry(
+    shared: Shared,
+    socket: WebSocket,
+    name: PermittedName,
+    format: Format,
+    outdated: impl Future<Output = ()>,
+) {
     let (id, sender, unsent) = shared.sessions.open();
     // Weak, because the leader task closes a session by dropping its sender.
     let replies = sender.0.downgrade();
@@ -73,7 +79,7 @@ async fn carry(shared: Shared, socket: WebSocket, format: Format, outdated: impl
     let (sink, stream) = socket.split();
     tokio::select! {
         () = outdated => {}
-        () = receive(&shared, id, stream, &replies, format) => {}
+        () = receive(&shared, id, &name, stream, &replies, format) => {}
         () = send(&shared, sink, unsent, format) => {}
     }
     shared.sessions.presence.remove(id);
@@ -83,6 +89,7 @@ async fn carry(shared: Shared, socket: WebSocket, format: Format, outdated: impl
 async fn receive(
     shared: &Shared,
     id: SessionId,
+    name: &PermittedName,
     mut stream: SplitStream<WebSocket>,
     replies: &mpsc::WeakSender<Batch>,
     Format { codec, bytes, level }: Format,
@@ -97,6 +104,11 @@ async fn receive(
         };
         match codec.decode::<ForagerMessage>(frame, bytes) {
             Ok(mut messages) => {
+                let is_forged =
+                    |message: &_| matches!(message, ForagerMessage::Hello(hello) if !name.allows(&hello.name, shared));
+                if messages.iter().any(is_forged) {
+                    return;
+                }
                 let acks = renew_leases(shared, id, &mut messages);
                 let reply = |messages| replies.upgrade()?.try_send(Batch { messages, ..Batch::default() }).ok();
                 if !acks.is_empty() && reply(acks).is_none() {
@@ -108,6 +120,9 @@ async fn receive(
             }
             Err(error) => {
                 if let Some(Extension::Goodbye(goodbye)) = Extension::decode(frame, level) {
+                    if !name.allows(&goodbye.name, shared) {
+                        return;
+                    }
                     let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await; // the leader task may have ended
                 } else {
                     tracing::warn!(%error, "cannot decode a frame from a forager; closing the session");

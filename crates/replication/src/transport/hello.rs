@@ -12,7 +12,7 @@
 use std::io;
 use std::time::Duration;
 
-use antfarm_env::Stream;
+use antfarm_env::{Identity, Peer, Stream};
 use antfarm_model::{MemberId, Name};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -205,12 +205,20 @@ impl Dial<'_> {
 /// Performs the handshake on an accepted stream. The caller sets the timeout.
 pub(super) async fn receive(
     stream: Stream,
+    peer: &Peer,
     context: &Context,
 ) -> Result<(MemberId, Purpose, Connection), HandshakeError> {
     let Context { identity, disks, lineage, .. } = context;
     let (member, disk) = (identity.member, identity.disk);
+    let certified = certified_member(peer)?;
     let mut connection = Connection::new(stream);
     let hello: HelloV1 = connection.receive(Kind::Hello).await?;
+    if let Some(certified) = certified.filter(|certified| *certified != hello.from) {
+        return Err(denied(format!(
+            "it claims to be queen {}, but has the certificate of queen {certified}",
+            hello.from
+        )));
+    }
     if hello.magic != MAGIC {
         return Err(io::Error::from(io::ErrorKind::InvalidData).into());
     }
@@ -246,6 +254,22 @@ pub(super) async fn receive(
     }
     connection.reader.allow(context.frame_bytes);
     Ok((hello.from, hello.purpose, connection))
+}
+
+/// The member id in a TLS peer's certificate. The listener decides whether plaintext peers get this far.
+fn certified_member(peer: &Peer) -> Result<Option<MemberId>, HandshakeError> {
+    match &peer.identity {
+        Some(Identity::Queen(id)) => Ok(Some(MemberId(*id))),
+        Some(forager @ Identity::Forager(_)) => {
+            Err(denied(format!("its certificate belongs to {forager}, not to a queen")))
+        }
+        None if peer.encrypted => Err(denied("it presented no certificate".to_owned())),
+        None => Ok(None),
+    }
+}
+
+fn denied(cause: String) -> HandshakeError {
+    io::Error::new(io::ErrorKind::PermissionDenied, cause).into()
 }
 
 /// The checks that do not depend on the dialer's lineage.

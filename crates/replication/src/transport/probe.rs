@@ -33,7 +33,8 @@ pub(crate) enum Finding {
 
 /// Connects to a member that led in `term`. The timeout grows with `attempt`, which counts from 1.
 pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64, attempt: u32) -> Finding {
-    let within = WITHIN * attempt + 3 * context.timing.round_trip(member);
+    // One round trip each for TCP, TLS, the hello and the request.
+    let within = WITHIN * attempt + 4 * context.timing.round_trip(member);
     match timeout(within, ask(context, member, address)).await {
         Ok(Ok(began_after)) if began_after >= term => Finding::NewLife,
         Ok(Ok(_)) => Finding::Alive,

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use antfarm_env::{Listener, Stream};
+use antfarm_env::{Handshake, Listener, Stream};
 use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_storage::{LogEngine, SnapshotFiles};
 use bytes::Bytes;
@@ -85,15 +85,15 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
     let unknown = Arc::new(Semaphore::new(UNKNOWN_CONNECTIONS));
     loop {
         let Ok(permit) = unknown.clone().acquire_owned().await else { return };
-        match listener.accept().await {
+        match listener.accept_peer().await {
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection from a peer");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
-            Ok((stream, from)) => {
+            Ok(handshake) => {
                 let handler = handler.clone();
                 handler.context.tasks.clone().spawn(async move {
-                    let greeted = handler.clone().greeted(stream, &from).await;
+                    let greeted = handler.clone().greeted(handshake).await;
                     drop(permit);
                     if let Some((member, purpose, connection)) = greeted {
                         handler.attend(member, purpose, connection).await;
@@ -105,13 +105,17 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
 }
 
 impl Handler {
-    async fn greeted(self: Arc<Self>, stream: Stream, from: &str) -> Option<(MemberId, Purpose, Connection)> {
-        match timeout(hello::TIMEOUT + self.context.timing.latency().commit(), hello::receive(stream, &self.context))
-            .await
+    async fn greeted(self: Arc<Self>, handshake: Handshake) -> Option<(MemberId, Purpose, Connection)> {
+        let (stream, peer) = handshake.await.ok()?;
+        match timeout(
+            hello::TIMEOUT + self.context.timing.latency().commit(),
+            hello::receive(stream, &peer, &self.context),
+        )
+        .await
         {
             Ok(Ok(greeted)) => Some(greeted),
             Ok(Err(error)) => {
-                tracing::warn!(from, %error, "a connection to the peer port was refused");
+                tracing::warn!(from = peer.address, %error, "a connection to the peer port was refused");
                 None
             }
             Err(_) => None,

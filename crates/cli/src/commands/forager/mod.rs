@@ -13,7 +13,6 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 pub(crate) use list::all;
-pub(crate) use run::parse as parse_config;
 
 /// Run, inspect and drain foragers
 #[derive(Debug, Args)]
@@ -37,7 +36,7 @@ enum Command {
 impl Forager {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         match &self.command {
-            Command::Run(run) => run.run(),
+            Command::Run(run) => run.run(global),
             Command::List(list) => connection::with(global, async |client| list.run(&client, console).await),
             Command::Show(show) => connection::with(global, async |client| show.run(&client, console).await),
             Command::Drain(drain) => connection::with(global, async |client| drain.run(&client, console).await),

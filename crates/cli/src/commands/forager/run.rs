@@ -1,18 +1,18 @@
 //! `antfarm forager run`: the daemon that runs attempts.
 
-use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
-use antfarm_forager::{ForagerConfig, Host, KeeperCommand, Status};
+use antfarm_forager::{ForagerConfig, ForagerOptions, Host, KeeperCommand, Status};
 use antfarm_storage::{Disk, SystemDisk};
 use anyhow::Context;
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-use crate::daemon::{self, ConfigText, DaemonArgs, Orphaned};
+use crate::cli::Global;
+use crate::daemon::{self, DaemonArgs, Orphaned};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
 
@@ -30,23 +30,19 @@ pub(super) struct Run {
 }
 
 impl Run {
-    pub(super) fn run(&self) -> anyhow::Result<Exit> {
-        let config = parse(&self.daemon.read_config()?)?;
+    pub(super) fn run(&self, global: &Global) -> anyhow::Result<Exit> {
+        let (config, mut options) = self.daemon.read_config()?.forager()?;
+        options.canary_token.clone_from(&global.token);
         daemon::start_log();
+        if config.builtin_tools && options.tls.is_none() && options.append_dirs.is_none() {
+            tracing::warn!(
+                "the built-in tool `append` can write to any file of this user; set `append_dirs`, or `builtin_tools = false`"
+            );
+        }
         let keeper = KeeperCommand { exit_with: self.daemon.parent()?, ..KeeperCommand::this_program() };
         let orphaned = self.daemon.orphaned();
-        daemon::block_on(serve(config, keeper, orphaned))
+        daemon::block_on(serve((config, options), keeper, orphaned))
     }
-}
-
-/// Reads a configuration; its relative paths are relative to the file.
-pub(crate) fn parse(text: &ConfigText) -> anyhow::Result<ForagerConfig> {
-    let config = ForagerConfig::parse(&text.overridden()?).map_err(|why| text.faulty(&why))?;
-    let folder = Path::new(&text.name).parent().unwrap_or(Path::new(""));
-    let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned()); // fails only without a current folder
-    let config = config.resolved_in(&folder);
-    config.check().map_err(|why| text.faulty(&why))?;
-    Ok(config)
 }
 
 /// How a forager is to end.
@@ -57,14 +53,19 @@ enum Ending {
     Orphaned,
 }
 
-async fn serve(config: ForagerConfig, keeper: KeeperCommand, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
+async fn serve(
+    config: (ForagerConfig, ForagerOptions),
+    keeper: KeeperCommand,
+    mut orphaned: Orphaned,
+) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot handle SIGHUP")?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let host = Host::this(keeper).context("cannot read this machine's boot id")?;
-    let forager =
-        antfarm_forager::Forager::start(env, disk, net, host, config).await.context("cannot start the forager")?;
+    let forager = antfarm_forager::Forager::start_with_options(env, disk, net, host, config)
+        .await
+        .context("cannot start the forager")?;
     tracing::info!("forager started");
     let status = forager.watch();
     let mut ended = pin!(ended(status.clone()));

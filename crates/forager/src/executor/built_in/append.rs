@@ -59,6 +59,10 @@ pub(super) async fn append(job: &Job, around: &Surroundings) -> Outcome {
         let message = format!("`path` must be absolute, and {} is not", args.path.display());
         return failed(FailureKind::NotStarted, message);
     }
+    if around.append_dirs.as_ref().is_some_and(|allowed| !is_below(&args.path, allowed)) {
+        let message = format!("{} is not in a directory that this forager lists in `append_dirs`", args.path.display());
+        return failed(FailureKind::NotStarted, message);
+    }
     if let Err(error) = write(job, around, &args.path, "start") {
         return failed(FailureKind::NotStarted, error.to_string());
     }
@@ -73,6 +77,17 @@ pub(super) async fn append(job: &Job, around: &Surroundings) -> Outcome {
         Ok(Some(refused)) => refused,
         Err(error) => failed(FailureKind::Exit, error.to_string()),
     }
+}
+
+/// Whether the file is below one of the directories, once `..` and symbolic links are resolved.
+fn is_below(path: &Path, directories: &[PathBuf]) -> bool {
+    let resolved = if path.is_symlink() || path.exists() {
+        path.canonicalize().ok()
+    } else {
+        path.parent().zip(path.file_name()).and_then(|(parent, name)| Some(parent.canonicalize().ok()?.join(name)))
+    };
+    let mut directories = directories.iter().filter_map(|directory| directory.canonicalize().ok());
+    resolved.is_some_and(|path| directories.any(|directory| path.starts_with(directory)))
 }
 
 async fn end_guarded(job: &Job, around: &Surroundings, path: &Path) -> Result<Option<Outcome>, StorageError> {
@@ -134,4 +149,28 @@ fn write(job: &Job, around: &Surroundings, path: &Path, event: &'static str) -> 
     let mut bytes = serde_json::to_vec(&line).expect("a line is plain JSON");
     bytes.push(b'\n');
     around.disk.append(path)?.write(&bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn dots_and_links_do_not_lead_out_of_an_allowed_directory() {
+        let root = tempfile::tempdir().expect("a directory");
+        let at = |path: &str| root.path().join(path);
+        for directory in ["in/deep", "inside"] {
+            std::fs::create_dir_all(at(directory)).expect("it is writable");
+        }
+        symlink(at("inside"), at("in/link")).expect("it is writable");
+        symlink(at("inside/missing"), at("in/dangling")).expect("it is writable");
+        let allowed = |path| is_below(&at(path), &[at("in")]);
+        assert!(allowed("in/new") && allowed("in/deep/new") && allowed("inside/../in/new"));
+        for path in ["new", "inside/new", "in/../new", "in/link/new", "in/dangling", "in/missing/../../new"] {
+            assert!(!allowed(path), "{path}");
+        }
+        assert!(!is_below(&at("in/new"), &[]));
+    }
 }

@@ -1,0 +1,47 @@
+//! Decides under which name a connection may act as a forager.
+
+use antfarm_env::{Identity, Peer};
+use antfarm_model::Name;
+use antfarm_scheduler::State;
+
+use crate::shared::Shared;
+
+/// The forager names that a session may use.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum PermittedName {
+    /// The connection has no TLS.
+    Any,
+    /// The name in its certificate.
+    Certified(String),
+    /// Those of the latest drill's canaries, which have the operator's token instead of a certificate.
+    Canary,
+}
+
+impl PermittedName {
+    /// `may_operate` is whether the request may use the routes of an operator. The error is the cause of a refusal.
+    pub(crate) fn of(peer: Option<&Peer>, may_operate: bool) -> Result<Self, String> {
+        match peer.filter(|peer| peer.encrypted).map(|peer| &peer.identity) {
+            None => Ok(Self::Any),
+            Some(Some(Identity::Forager(name))) => Ok(Self::Certified(name.clone())),
+            Some(Some(queen @ Identity::Queen(_))) => {
+                Err(format!("the certificate belongs to {queen}, not to a forager"))
+            }
+            Some(None) if may_operate => Ok(Self::Canary),
+            Some(None) => Err("a forager needs a certificate; `antfarm pki issue` creates one".to_owned()),
+        }
+    }
+
+    /// Checks the name in a hello or goodbye. All other messages count for the name of the session's hello.
+    pub(super) fn allows(&self, name: &Name, shared: &Shared) -> bool {
+        let is_canary = |state: &State| state.drill().is_some_and(|drill| drill.id.owns(name.as_str()));
+        let cause = match self {
+            Self::Certified(own) if own != name.as_str() => format!("its certificate belongs to forager {own}"),
+            Self::Canary if !shared.replica.read(is_canary) => {
+                "it has no certificate, and is not a canary of the current drill".to_owned()
+            }
+            Self::Any | Self::Certified(_) | Self::Canary => return true,
+        };
+        tracing::warn!(forager = %name, cause, "refused a forager");
+        false
+    }
+}

@@ -1,0 +1,155 @@
+//! A certificate authority that issues the certificates of queens and foragers.
+
+use std::time::Duration;
+
+use antfarm_env::Identity;
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, SanType,
+};
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::pki_types::pem::PemObject;
+use x509_parser::time::ASN1Time;
+
+use crate::certificate::parse_all;
+use crate::{Certificate, Subject, Validity};
+
+/// Certificates are valid from this long before their issue, in case a host's clock is behind.
+const BACKDATE_SECONDS: i64 = 3_600;
+
+const CA_LIFETIME: Duration = Duration::from_hours(24 * 3_650);
+
+const PEM_END: &str = "-----END CERTIFICATE-----";
+
+/// A CA certificate with its key.
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    certificate: Certificate,
+    /// The PEM blocks from the signing certificate up to the root.
+    chain: Vec<String>,
+}
+
+/// A certificate and its new key, both as PEM. Not `Debug`, because of the key.
+pub struct Issued {
+    /// The certificate, followed by any intermediate ones.
+    pub cert: String,
+    /// The private key.
+    pub key: String,
+    /// When the certificate is valid.
+    pub validity: Validity,
+}
+
+/// Why a CA cannot issue a certificate.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum AuthorityError {
+    /// The certificate file is malformed.
+    #[error("the CA certificate is not a PEM file of X.509 certificates")]
+    NoCertificate,
+    /// The certificate may not sign others.
+    #[error("the first certificate is not a CA certificate; put the signing CA first and the root last")]
+    NotACa,
+    /// The key file is malformed.
+    #[error("the CA key is not an unencrypted PKCS #8 key; convert it with `openssl pkcs8 -topk8 -nocrypt`")]
+    NoKey,
+    /// The key is another certificate's.
+    #[error("the CA key does not belong to the first CA certificate")]
+    KeyMismatch,
+    /// The CA has expired.
+    #[error("the CA certificate has expired; replace it with `antfarm pki rotate-ca`")]
+    Expired,
+    /// A name or time does not fit into a certificate.
+    #[error("cannot create the certificate: {0}")]
+    Encode(#[from] rcgen::Error),
+}
+
+impl Authority {
+    /// Creates a self-signed CA that is valid for ten years. `now` is in Unix seconds.
+    pub fn generate(cluster: &str, now: i64) -> Result<Issued, AuthorityError> {
+        let key = KeyPair::generate()?;
+        // Two CAs of one cluster are trusted together during a rotation, so they need different names.
+        let tag = key.public_key_raw().iter().rev().take(4).fold(0_u32, |tag, byte| tag << 8 | u32::from(*byte));
+        let validity = validity(now, CA_LIFETIME);
+        let mut params = params(&[], &format!("Antfarm CA {tag:08x}"), cluster, validity)?;
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), validity })
+    }
+
+    /// Reads a CA. `chain` starts with the signing certificate and ends with the root; they may be the same.
+    pub fn load(chain: &str, key: &str) -> Result<Self, AuthorityError> {
+        let (encoded, mut parsed) = parse_all(chain.as_bytes()).ok_or(AuthorityError::NoCertificate)?;
+        let certificate = parsed.swap_remove(0);
+        let key = PrivatePkcs8KeyDer::from_pem_slice(key.as_bytes()).ok();
+        let key = key.and_then(|key| KeyPair::try_from(&key).ok()).ok_or(AuthorityError::NoKey)?;
+        if !certificate.is_ca {
+            return Err(AuthorityError::NotACa);
+        }
+        if certificate.public_key != key.public_key_raw() {
+            return Err(AuthorityError::KeyMismatch);
+        }
+        // Only the certificates are kept, in case the file also holds the key.
+        let block = |text: &str| Some(format!("{}\n", &text[text.rfind("-----BEGIN CERTIFICATE-----")?..]));
+        let chain = chain.split_inclusive(PEM_END).filter(|text| text.ends_with(PEM_END)).filter_map(block).collect();
+        Ok(Self { issuer: Issuer::from_ca_cert_der(&encoded[0], key)?, certificate, chain })
+    }
+
+    /// The signing certificate.
+    pub fn certificate(&self) -> &Certificate {
+        &self.certificate
+    }
+
+    /// All its certificates as PEM, in the form that [`Authority::load`] reads.
+    pub fn chain(&self) -> String {
+        self.chain.concat()
+    }
+
+    /// The certificate that peers must trust, as PEM.
+    pub fn root(&self) -> &str {
+        self.chain.last().map_or("", String::as_str)
+    }
+
+    /// Issues a certificate for a new key. It expires after `lifetime`, or with the CA if that is earlier.
+    ///
+    /// A queen's certificate is also valid for serving `hosts`, which are DNS names or IP addresses.
+    pub fn issue(
+        &self,
+        subject: &Subject,
+        hosts: &[String],
+        now: i64,
+        lifetime: Duration,
+    ) -> Result<Issued, AuthorityError> {
+        let mut validity = validity(now, lifetime);
+        validity.not_after = validity.not_after.min(self.certificate.validity.not_after);
+        if validity.not_after < now {
+            return Err(AuthorityError::Expired);
+        }
+        let mut params = params(hosts, &subject.identity.to_string(), &subject.cluster, validity)?;
+        params.subject_alt_names.push(SanType::URI(subject.uri().try_into()?));
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        if let Identity::Queen(_) = subject.identity {
+            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+        }
+        params.use_authority_key_identifier_extension = true;
+        let key = KeyPair::generate()?;
+        let intermediates = self.chain.split_last().map(|(_, rest)| rest.concat()).unwrap_or_default();
+        let cert = params.signed_by(&key, &self.issuer)?.pem() + &intermediates;
+        Ok(Issued { cert, key: key.serialize_pem(), validity })
+    }
+}
+
+fn validity(now: i64, lifetime: Duration) -> Validity {
+    Validity { not_before: now - BACKDATE_SECONDS, not_after: now.saturating_add_unsigned(lifetime.as_secs()) }
+}
+
+fn params(hosts: &[String], name: &str, cluster: &str, validity: Validity) -> Result<CertificateParams, rcgen::Error> {
+    let time =
+        |seconds| ASN1Time::from_timestamp(seconds).map(|time| time.to_datetime()).map_err(|_| rcgen::Error::Time);
+    let mut params = CertificateParams::new(hosts)?;
+    (params.not_before, params.not_after) = (time(validity.not_before)?, time(validity.not_after)?);
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::OrganizationName, cluster);
+    params.distinguished_name.push(DnType::CommonName, name);
+    Ok(params)
+}

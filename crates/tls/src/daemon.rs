@@ -1,0 +1,129 @@
+//! The credentials of a running queen or forager, which follow its files.
+
+use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::time::Duration;
+
+use antfarm_env::{Env, Identity, Net};
+use rustls::pki_types::{CertificateDer, UnixTime};
+
+use crate::credentials::{Contents, Credentials};
+use crate::error::Refusal;
+use crate::network::TlsNetwork;
+use crate::{Certificate, Files, LoadError, Validity};
+
+/// The interval between two reads of the files.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The TLS state of a queen or forager. Clones share it.
+///
+/// Changed files take effect within a second. Open connections stay, unless the peer's certificate has expired or its
+/// CA is no longer trusted.
+#[derive(Clone)]
+pub struct Tls(Arc<Inner>);
+
+struct Inner {
+    credentials: RwLock<Arc<Credentials>>,
+    /// Counts reloads, so that connections can check cheaply whether to verify their peer again.
+    revision: AtomicU64,
+    /// The Unix time of the latest read of the files, in seconds.
+    checked_at: AtomicU64,
+}
+
+/// When a daemon's certificates expire.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Expiry {
+    /// Its own certificate.
+    pub own: Validity,
+    /// The CA certificate of its chain that expires first.
+    pub ca: Validity,
+}
+
+impl Tls {
+    /// Loads the files as [`Files::check`] does, and reloads them until the last clone is dropped.
+    pub fn start(env: &Env, files: Files, cluster: Option<&str>, identity: &Identity) -> Result<Self, LoadError> {
+        let contents = files.read()?;
+        let credentials = RwLock::new(Arc::new(Credentials::new(&files, &contents, cluster, identity)?));
+        let inner = Arc::new(Inner { credentials, revision: AtomicU64::new(0), checked_at: AtomicU64::new(0) });
+        env.spawn(follow(env.clone(), Arc::downgrade(&inner), files, contents));
+        Ok(Self(inner))
+    }
+
+    /// Wraps a network. It connects only to queens of this cluster, and reports the identity of peers that it accepts.
+    ///
+    /// With `allow_plaintext`, it also accepts plaintext connections, and opens one if the other end has no TLS.
+    pub fn network(&self, inner: Net, allow_plaintext: bool) -> Net {
+        Net::new(TlsNetwork { tls: self.clone(), inner, allow_plaintext })
+    }
+
+    /// The validity of the certificates in use.
+    pub fn expiry(&self) -> Expiry {
+        self.credentials().expiry
+    }
+
+    pub(crate) fn credentials(&self) -> Arc<Credentials> {
+        self.0.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn revision(&self) -> u64 {
+        self.0.revision.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn checked_at(&self) -> i64 {
+        self.0.checked_at.load(Ordering::Relaxed).cast_signed()
+    }
+
+    /// The identity in a verified chain, which must belong to this cluster.
+    pub(crate) fn identify(&self, chain: &[CertificateDer]) -> Result<Identity, Refusal> {
+        let subject = chain.first().and_then(|der| Certificate::from_der(der)?.subject).ok_or(Refusal::NoSubject)?;
+        if subject.cluster == self.credentials().subject.cluster {
+            Ok(subject.identity)
+        } else {
+            Err(Refusal::OtherCluster(subject))
+        }
+    }
+}
+
+async fn follow(env: Env, inner: Weak<Inner>, files: Files, mut loaded: Contents) {
+    // Files are replaced one at a time, so an error is logged only when it is seen twice.
+    let (mut last_error, mut repeats) = (String::new(), 0_u64);
+    loop {
+        tokio::time::sleep(RELOAD_INTERVAL).await;
+        let Some(tls) = inner.upgrade().map(Tls) else { return };
+        let (files, current, subject) = (files.clone(), loaded.clone(), tls.credentials().subject.clone());
+        let reload = move || {
+            let contents = files.read()?;
+            if contents == current {
+                return Ok(None);
+            }
+            let credentials = Credentials::new(&files, &contents, Some(&subject.cluster), &subject.identity)?;
+            Ok::<_, LoadError>(Some((credentials, contents)))
+        };
+        match env.blocking(reload).await {
+            Ok(None) => last_error.clear(),
+            Ok(Some((credentials, contents))) => {
+                tracing::info!(not_after = credentials.expiry.own.not_after, "reloaded the TLS certificates");
+                *tls.0.credentials.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
+                tls.0.revision.fetch_add(1, Ordering::Release);
+                loaded = contents;
+                last_error.clear();
+            }
+            Err(error) => {
+                let error = error.to_string();
+                repeats = if error == last_error { repeats + 1 } else { 0 };
+                if repeats == 1 {
+                    tracing::warn!(error, "cannot reload the TLS certificates; keeping the previous ones");
+                }
+                last_error = error;
+            }
+        }
+        tls.0.checked_at.store(UnixTime::now().as_secs(), Ordering::Relaxed);
+    }
+}
+
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Tls").field(&self.credentials().subject).finish()
+    }
+}

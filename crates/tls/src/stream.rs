@@ -1,0 +1,96 @@
+//! An established TLS connection, which ends when its peer's certificate stops being valid.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use antfarm_env::Stream;
+use rustls::pki_types::{CertificateDer, ServerName};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::error::{Refusal, translate};
+use crate::{Certificate, Tls};
+
+pub(crate) struct VerifiedStream {
+    pub(crate) stream: tokio_rustls::TlsStream<Stream>,
+    /// `None` if the peer has no certificate, or this end is a client.
+    pub(crate) check: Option<PeerCheck>,
+}
+
+/// Verifies a peer's chain again after a reload, and when it expires.
+pub(crate) struct PeerCheck {
+    tls: Tls,
+    chain: Vec<CertificateDer<'static>>,
+    /// The name under which this end dialed the peer.
+    server: Option<ServerName<'static>>,
+    revision: u64,
+    not_after: i64,
+}
+
+impl PeerCheck {
+    /// `revision` is that of `tls` from before the handshake.
+    pub(crate) fn new(
+        tls: Tls,
+        revision: u64,
+        chain: &[CertificateDer<'static>],
+        server: Option<ServerName<'static>>,
+    ) -> Self {
+        let not_after = chain.iter().filter_map(|der| Some(Certificate::from_der(der)?.validity.not_after)).min();
+        Self { tls, chain: chain.to_vec(), server, revision, not_after: not_after.unwrap_or(i64::MAX) }
+    }
+
+    fn run(&mut self) -> io::Result<()> {
+        let revision = self.tls.revision();
+        if revision == self.revision && self.tls.checked_at() <= self.not_after {
+            return Ok(());
+        }
+        if let Err(error) = self.tls.credentials().verify(&self.chain, self.server.as_ref()) {
+            let refusal = Refusal::Protocol(error);
+            let peer = self.tls.identify(&self.chain).ok().map(tracing::field::display);
+            tracing::warn!(peer, error = %refusal, "closing a connection; the peer must reconnect with a valid certificate");
+            return Err(refusal.into());
+        }
+        // The chain may hold an expired certificate that its verification does not need.
+        (self.revision, self.not_after) = (revision, self.not_after.max(self.tls.checked_at()));
+        Ok(())
+    }
+}
+
+impl AsyncRead for VerifiedStream {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if let Some(check) = &mut self.check {
+            check.run()?;
+        }
+        match Pin::new(&mut self.stream).poll_read(cx, buf) {
+            // A killed peer sends no close_notify. All our protocols frame their messages, so they detect truncation.
+            Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
+            read => read.map_err(translate),
+        }
+    }
+}
+
+impl AsyncWrite for VerifiedStream {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, buf)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,60 @@
+//! TLS for clients, which verify a queen's certificate and have none of their own.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use antfarm_env::{Listener, Net, Network, Stream};
+use rustls::{ClientConfig, RootCertStore};
+
+use crate::LoadError;
+use crate::credentials::{client_builder, read, roots};
+use crate::network::{Pending, handshake, server_name};
+use crate::stream::VerifiedStream;
+
+/// The CAs that a client trusts.
+#[derive(Debug, Clone)]
+pub struct Trust(Arc<ClientConfig>);
+
+impl Trust {
+    /// Trusts the certificates in a PEM file, or else the system's.
+    pub fn load(ca: Option<&Path>) -> Result<Self, LoadError> {
+        let roots = match ca {
+            Some(path) => roots(path, &read(path)?)?.0,
+            None => system_roots()?,
+        };
+        Ok(Self(Arc::new(client_builder().with_root_certificates(roots).with_no_client_auth())))
+    }
+
+    /// Wraps a network. It connects to any server with a trusted certificate for its host name, such as a proxy.
+    pub fn network(&self, inner: Net) -> Net {
+        Net::new(ClientNetwork { trust: self.clone(), inner })
+    }
+}
+
+fn system_roots() -> Result<Arc<RootCertStore>, LoadError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    if roots.is_empty() { Err(LoadError::NoSystemRoots) } else { Ok(Arc::new(roots)) }
+}
+
+struct ClientNetwork {
+    trust: Trust,
+    inner: Net,
+}
+
+impl Network for ClientNetwork {
+    fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
+        Box::pin(async move {
+            let (config, name) = (self.trust.0.clone(), server_name(address)?);
+            let stream = handshake(config, name, self.inner.connect(address).await?).await?;
+            Ok(Box::new(VerifiedStream { stream: stream.into(), check: None }) as Stream)
+        })
+    }
+
+    fn listen<'a>(&'a self, _: &'a str) -> Pending<'a, Box<dyn Listener>> {
+        Box::pin(async {
+            Err(io::Error::new(io::ErrorKind::Unsupported, "a client has no certificate to listen with"))
+        })
+    }
+}

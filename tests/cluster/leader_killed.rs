@@ -5,7 +5,7 @@ use anyhow::ensure;
 
 use crate::given::{GRAPH_WITHIN, MONTAGE, append, now_ms, ran_as_recorded, reaches, single, submit_workflow};
 
-/// How often the leader is killed while one graph runs.
+/// How often the leader is killed while a graph runs.
 const KILLS: usize = 10;
 
 /// Long enough that each kill finds work in every state.
@@ -14,18 +14,35 @@ const NODE_MS: u64 = 100;
 #[test]
 fn each_node_is_started_once_however_often_the_leader_is_killed() {
     let mut dice = Dice::named("leader_killed");
+    // On a busy machine the graph can end before the last kill. Another run then supplies the missing ones.
+    let mut missing = KILLS;
+    for _ in 0..KILLS {
+        missing -= kills_during_one_graph(&mut dice, missing);
+        if missing == 0 {
+            return;
+        }
+    }
+    panic!("the graph kept ending before the leader was killed");
+}
+
+/// Runs a graph on a new cluster while up to `wanted` leaders are killed, and returns how many were.
+fn kills_during_one_graph(dice: &mut Dice, wanted: usize) -> usize {
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, NODE_MS);
     let last_line = 2 * workflow.tasks.len();
     let mut kills = Vec::new();
-    for moment in dice.several_in_range(KILLS, 1..last_line * 3 / 4) {
+    for moment in dice.several_in_range(wanted, 1..last_line * 3 / 4) {
         reaches(&ledger, moment);
         let leader = cluster.leader();
-        kills.push((leader.epoch(), now_ms()));
+        let kill = (leader.epoch(), now_ms());
         leader.kill();
-        assert!(ledger.len() < last_line, "the graph ended before the leader was killed for the last time");
+        if ledger.len() == last_line {
+            leader.start();
+            break;
+        }
+        kills.push(kill);
         // A queen that comes back at once must not think that it still leads; one that comes back later must catch up.
         if dice.in_range(0..2) == 0 {
             cluster.leader();
@@ -36,6 +53,7 @@ fn each_node_is_started_once_however_often_the_leader_is_killed() {
     ran_as_recorded(&workflow, &ledger);
     cluster.agrees();
     print_failovers(&ledger, &kills);
+    kills.len()
 }
 
 /// From each kill to the first start of work that the next leader gave out.

@@ -8,7 +8,7 @@ use antfarm_testkit::{
 };
 use anyhow::ensure;
 
-use crate::given::SOON;
+use crate::given::{GRAPH_WITHIN, SOON};
 
 /// Whatever a test does with it is done within this time.
 const WITHIN: Duration = Duration::from_mins(4);
@@ -60,7 +60,33 @@ impl Dev {
 
     /// A call of `antfarm` that finds it.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        Command::antfarm(arguments).env("ANTFARM_SERVER", &servers(&self.ports))
+        let command = Command::antfarm(arguments).env("ANTFARM_SERVER", &servers(&self.ports));
+        let exports = std::fs::read_to_string(self.scratch.path("client.env")).unwrap_or_default();
+        let variables = exports.lines().filter_map(|line| line.strip_prefix("export ")?.split_once('='));
+        variables.fold(command, |command, (name, value)| command.env(name, value))
+    }
+
+    /// Starts `dev --secure`, and waits until its three foragers are ready. [`Dev::command`] then uses its client.env.
+    pub(crate) fn start_secure() -> Self {
+        let dev = Self::start(&["--secure"]);
+        wait_until("three ready foragers", GRAPH_WITHIN, || {
+            let listed = dev.command(&["forager", "list", "--json"]).run();
+            ensure!(listed.code == Some(0), "{}", listed.stderr);
+            let listed = listed.json();
+            let foragers = listed["foragers"].as_array().into_iter().flatten();
+            ensure!(foragers.filter(|forager| forager["state"] == "ready").count() == 3, "{listed}");
+            Ok(())
+        });
+        dev
+    }
+
+    /// Waits until a daemon has logged a text at least this often.
+    pub(crate) fn logs(&self, daemon: &str, text: &str, times: usize) {
+        wait_until(&format!("{daemon} to log {text:?}"), GRAPH_WITHIN, || {
+            let log = std::fs::read_to_string(self.scratch.path(daemon).join("log"))?;
+            ensure!(log.matches(text).count() >= times, "it has not logged that {times} times");
+            Ok(())
+        });
     }
 
     /// Waits until all six children run and a queen is ready; returns their pids.

@@ -203,6 +203,7 @@ string_enum! {
         LogRegressed = "log_regressed",
         WorkUnassigned = "work_unassigned",
         DecisionNeeded = "decision_needed",
+        CertificateExpiring = "certificate_expiring",
     }
 }
 

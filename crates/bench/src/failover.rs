@@ -68,6 +68,9 @@ pub(super) struct Failover {
     /// Number of nodes kept waiting throughout, in graphs of 10,000
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=2_000_000))]
     open: u32,
+    /// Use TLS and tokens
+    #[arg(long)]
+    secure: bool,
 }
 
 /// What is told at the end.
@@ -110,6 +113,7 @@ impl Failover {
             prefetch: DEFAULT_PREFETCH,
             log: None,
             relayed,
+            secure: self.secure,
         };
         let mut farm = Farm::start(shape, &[], global).await?;
         let first = farm.whole().await?;

@@ -36,6 +36,7 @@ pub(super) struct Farm {
     queens: Vec<(Spec, Option<Running>)>,
     foragers: Vec<(Spec, Running)>,
     relays: Option<Relays>,
+    ledgers: PathBuf,
     // Dropped last: the processes have their files in it.
     folder: TempDir,
 }
@@ -52,6 +53,8 @@ pub(super) struct Shape {
     pub(super) log: Option<&'static str>,
     /// Queens reach each other through relays, so that one can be cut off.
     pub(super) relayed: bool,
+    /// Whether it uses TLS and tokens.
+    pub(super) secure: bool,
 }
 
 /// The cluster at a moment when nothing is wrong with it.
@@ -65,12 +68,12 @@ pub(super) struct Whole {
 impl Farm {
     /// Starts a cluster, whose foragers have the commands of some tools beside the built-in ones.
     pub(super) async fn start(shape: Shape, tools: &[Tool], global: &Global) -> anyhow::Result<Self> {
-        let Shape { queens, foragers, slots, prefetch, log, relayed } = shape;
+        let Shape { queens, foragers, slots, prefetch, log, relayed, secure } = shape;
         let env = Env::new(SystemEnvironment::current());
         let folder = tempfile::Builder::new().prefix("antfarm-bench-").tempdir();
         let folder = folder.context("a temporary folder cannot be made")?;
         let dir = folder.path().canonicalize().context("the temporary folder has no path")?;
-        let layout = Layout { dir, queens, foragers, slots, prefetch, base_port: 0, relayed, engine: None };
+        let layout = Layout { dir, queens, foragers, slots, prefetch, base_port: 0, relayed, engine: None, secure };
         let layout = layout.on_free_ports(&env)?;
         let relays = if relayed {
             let ports = (1..=queens).map(|queen| (layout.raft(queen), layout.raft_listen(queen)));
@@ -78,20 +81,24 @@ impl Farm {
         } else {
             None
         };
+        let specs = layout.write_queens(&env)?;
+        let global = &layout.credentials(global);
         let each = (1..=queens).map(|queen| connection::client(global, &[layout.url(queen)]));
         let each = each.collect::<anyhow::Result<_>>()?;
-        let queens = layout.write_queens(&env)?.into_iter().map(|spec| {
+        let queens = specs.into_iter().map(|spec| {
             let running = log.map_or_else(|| spec.start(), |log| spec.start_logging(log))?;
             Ok((spec, Some(running)))
         });
         let queens = queens.collect::<anyhow::Result<_>>()?;
+        let ledgers = layout.ledgers();
+        std::fs::create_dir_all(&ledgers).context("cannot create a directory for ledgers")?;
         let sightings = Sightings::default();
         let foragers = layout.write_foragers(tools)?.into_iter().map(|spec| {
             let running = if let Some(log) = log { spec.start_logging(log)? } else { sightings.start(&spec, LOG)? };
             Ok((spec, running))
         });
         let foragers = foragers.collect::<anyhow::Result<_>>()?;
-        Ok(Self { client: layout.client(global)?, env, sightings, each, queens, foragers, relays, folder })
+        Ok(Self { client: layout.client(global)?, env, sightings, each, queens, foragers, relays, ledgers, folder })
     }
 
     /// A client of each queen alone, by member id from 1.
@@ -117,7 +124,7 @@ impl Farm {
 
     /// A file that the processes share.
     pub(super) fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.ledgers.join(name)
     }
 
     /// Waits until one leads, all others follow it and have what was committed, and all foragers are ready.

@@ -67,6 +67,7 @@ impl Idle {
             prefetch: antfarm_forager::DEFAULT_PREFETCH,
             log: Some(logging::LOG),
             relayed: false,
+            secure: false,
         };
         let farm = Farm::start(shape, &[], global).await?;
         let leader = farm.whole().await?.leader;

@@ -70,7 +70,15 @@ impl Scale {
 
     async fn measure(&self, global: &Global, console: &Console) -> anyhow::Result<Report> {
         let prefetch = antfarm_forager::DEFAULT_PREFETCH;
-        let shape = Shape { queens: 3, foragers: 3, slots: 32, prefetch, log: Some(logging::LOG), relayed: false };
+        let shape = Shape {
+            queens: 3,
+            foragers: 3,
+            slots: 32,
+            prefetch,
+            log: Some(logging::LOG),
+            relayed: false,
+            secure: false,
+        };
         let mut farm = Farm::start(shape, &[], global).await?;
         let first = farm.whole().await?;
         backlog::submit(&farm.client, self.open, console).await?;

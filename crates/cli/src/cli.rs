@@ -14,6 +14,7 @@ use crate::console::Console;
 use crate::dev::Dev;
 use crate::exit::Exit;
 use crate::help;
+use crate::pki::Pki;
 
 /// A replicated, highly available scheduler for task graphs
 ///
@@ -45,6 +46,7 @@ enum Command {
     Forager(Forager),
     Cluster(Cluster),
     Token(Token),
+    Pki(Pki),
     Drill(Drill),
     Bench(Bench),
     Config(Config),
@@ -82,6 +84,7 @@ impl Cli {
             Command::Tool(tool) => tool.run(global, console),
             Command::Cluster(cluster) => cluster.run(global, console),
             Command::Token(token) => token.run(global, console),
+            Command::Pki(pki) => pki.run(console),
             Command::Fence(fence) => fence.run(console),
             Command::Events(events) => events.run(global, console),
             Command::Drill(drill) => drill.run(global, console),

@@ -16,6 +16,7 @@ mod help;
 mod hints;
 mod huge_pages;
 mod log_fields;
+mod pki;
 mod process_fault;
 mod programs;
 mod source;

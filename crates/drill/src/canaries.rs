@@ -11,13 +11,14 @@ use antfarm_cli_support::local_cluster::child::{Running, Spec};
 use antfarm_client::Client;
 use antfarm_client::api::ForagerState;
 use antfarm_client::views::ToolDefinition;
-use antfarm_forager::{ForagerConfig, ToolProgram};
+use antfarm_forager::{ForagerConfig, ForagerOptions, ForagerTls, ToolProgram};
 use antfarm_model::{CostClass, DrillId, EffectClass, Manifest, Name, Span};
 use anyhow::{Context, ensure};
 use futures_util::future::join_all;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
+use crate::queens::Queens;
 use crate::sightings::{Sightings, WITH_ASSIGNMENTS};
 
 pub(crate) const FORAGERS: usize = 2;
@@ -37,22 +38,33 @@ pub(crate) struct Canaries {
 
 impl Canaries {
     /// Writes the configurations, and starts nothing.
-    pub(crate) fn prepare(id: DrillId, queens: &[String]) -> anyhow::Result<Self> {
+    pub(crate) fn prepare(id: DrillId, queens: &Queens) -> anyhow::Result<Self> {
         let directory = tempfile::Builder::new().prefix("antfarm-drill-").tempdir();
         let directory = directory.context("cannot create a temporary directory for the canary foragers")?;
         let (path, tool) = (std::path::absolute(directory.path())?, Name::new(&format!("{id}.canary"))?);
+        // Canaries have no certificate. A queen admits them by the operator's token, under the drill's names only.
+        let (mut options, mut tls) = (ForagerOptions::default(), ForagerTls::default());
+        tls.ca = queens.global.ca.as_ref().map(std::path::absolute).transpose()?;
+        options.tls = (queens.client.scheme() == "https://").then_some(tls);
+        let token = options.tls.as_ref().and(queens.global.token.clone());
         let spec = |number: usize| {
             let name = format!("{id}.forager-{number}");
-            let queens = queens.iter().map(|queen| queen.parse()).collect::<Result<_, _>>()?;
+            let queens = queens.client.servers().iter().map(|queen| queen.parse()).collect::<Result<_, _>>()?;
             let mut config = ForagerConfig::new(Name::new(&name)?, queens, path.join(number.to_string()));
             let path_text = path.to_str().context("the temporary directory's path is not UTF-8")?;
             let command = ["/bin/sh", "-c", include_str!("canary.sh"), "canary", path_text, &name];
             config.tools.insert(tool.clone(), ToolProgram { command: command.map(str::to_owned).into() });
             (config.builtin_tools, config.slots) = (false, SLOTS);
             let file = path.join(format!("{number}.toml"));
-            std::fs::write(&file, toml::to_string(&config)?)
+            std::fs::write(&file, config.print_with_options(&options)?)
                 .with_context(|| format!("cannot write {}", file.display()))?;
-            Ok(Spec { name, role: "forager", config: file, log: path.join(format!("{number}.log")) })
+            Ok(Spec {
+                name,
+                role: "forager",
+                config: file,
+                log: path.join(format!("{number}.log")),
+                token: token.clone(),
+            })
         };
         let specs = (1..=FORAGERS).map(spec).collect::<anyhow::Result<_>>()?;
         Ok(Self { tool, sightings: Sightings::default(), specs, running: RefCell::default(), directory })

@@ -38,8 +38,17 @@ impl Local {
         let directory = tempfile::Builder::new().prefix("antfarm-drill-").tempdir();
         let directory = directory.context("cannot create a temporary directory for the cluster")?;
         let dir = directory.path().canonicalize()?;
-        let layout =
-            Layout { dir, queens: QUEENS, foragers: 0, slots: 0, prefetch: 0, base_port: 0, relayed: false, engine };
+        let layout = Layout {
+            dir,
+            queens: QUEENS,
+            foragers: 0,
+            slots: 0,
+            prefetch: 0,
+            base_port: 0,
+            relayed: false,
+            engine,
+            secure: false,
+        };
         let layout = layout.on_free_ports(env)?;
         let (specs, pids) = (layout.write_queens(env)?, Pids::default());
         let around =

@@ -21,6 +21,8 @@ pub(crate) struct Queens {
     pub(crate) client: Client,
     /// The cluster's status before the drill.
     pub(crate) cluster: ClusterStatus,
+    /// The CA and token with which they are reached.
+    pub(crate) global: Global,
     /// Indexed like `cluster.members`. The drill calls a queen's index its seat; a replacement takes the same one.
     each: Vec<Client>,
 }
@@ -35,10 +37,10 @@ impl Queens {
             ));
         }
         let urls: Vec<String> =
-            cluster.cluster.members.iter().map(|member| format!("http://{}", member.http)).collect();
+            cluster.cluster.members.iter().map(|member| format!("{}{}", client.scheme(), member.http)).collect();
         let impatient = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
         let each = urls.chunks(1).map(|url| connection::client(&impatient, url)).collect::<anyhow::Result<_>>()?;
-        Ok(Self { client: connection::client(global, &urls)?, cluster, each })
+        Ok(Self { client: connection::client(global, &urls)?, cluster, global: global.clone(), each })
     }
 
     pub(crate) fn at(&self, seat: usize) -> &Client {

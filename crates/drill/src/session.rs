@@ -57,7 +57,7 @@ impl<'a> Session<'a> {
     ) -> anyhow::Result<Report> {
         let env = Env::new(SystemEnvironment::current());
         let (id, started_at) = (DrillId(env.random()), WallTime(env.wall_ms()));
-        let canaries = Canaries::prepare(id, queens.client.servers())?;
+        let canaries = Canaries::prepare(id, queens)?;
         queens.client.start_drill(id, &plan.summary()).await?;
         let (monitor, stop) = (Monitor::new(healthy), watch::Sender::default());
         let session = Self { id, env, plan, queens, local, canaries, monitor, console, stop };

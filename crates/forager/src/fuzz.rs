@@ -112,5 +112,5 @@ fn configurations_of_foragers() {
         .takes(TOML_FACTOR)
         .dense(|elements| format!("a = [{}]", "1,".repeat(elements)).into())
         .dense(|elements| "[".repeat(elements).into())
-        .run(|bytes| ForagerConfig::parse(std::str::from_utf8(bytes).ok()?).ok(), |_, config| drop(config));
+        .run(|bytes| ForagerConfig::parse_with_options(std::str::from_utf8(bytes).ok()?).ok(), |_, config| drop(config));
 }

@@ -58,7 +58,12 @@ impl Command {
     /// Another build of `antfarm` with these arguments.
     pub fn with_binary<A: AsRef<OsStr>>(binary: &Path, arguments: impl IntoIterator<Item = A>) -> Self {
         let mut command = std::process::Command::new(binary);
-        command.args(arguments).stdin(Stdio::null()).env_remove("ANTFARM_SERVER").env_remove("ANTFARM_TOKEN");
+        command
+            .args(arguments)
+            .stdin(Stdio::null())
+            .env_remove("ANTFARM_SERVER")
+            .env_remove("ANTFARM_TOKEN")
+            .env_remove("ANTFARM_CA");
         command.env("TMPDIR", temp_root());
         Self { command, within: WITHIN }
     }

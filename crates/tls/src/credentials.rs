@@ -43,6 +43,7 @@ pub(crate) struct Contents {
 
 pub(crate) struct Credentials {
     pub(crate) subject: Subject,
+    pub(crate) certificate: CertificateDer<'static>,
     pub(crate) expiry: Expiry,
     pub(crate) server: Arc<ServerConfig>,
     pub(crate) client: Arc<ClientConfig>,
@@ -97,7 +98,8 @@ impl Credentials {
         (server.send_tls13_tickets, client.resumption) = (0, Resumption::disabled());
 
         let (server, client, expiry) = (Arc::new(server), Arc::new(client), expiry(&parsed, &authorities));
-        let credentials = Self { subject, expiry, server, client, client_verifier, server_verifier };
+        let credentials =
+            Self { subject, certificate: chain[0].clone(), expiry, server, client, client_verifier, server_verifier };
         credentials.verify(&chain, None).map_err(|error| LoadError::Invalid { cert: files.cert.clone(), error })?;
         Ok(credentials)
     }
@@ -119,7 +121,7 @@ fn expiry(chain: &[Certificate], trusted: &[Certificate]) -> Expiry {
     let issuers = trusted.iter().filter(|ca| chain.iter().any(|certificate| certificate.names_issuer(ca)));
     let root = issuers.map(|ca| ca.validity).max_by_key(|validity| validity.not_after);
     let ca = chain[1..].iter().map(|ca| ca.validity).chain(root).min_by_key(|validity| validity.not_after);
-    Expiry { own: chain[0].validity, ca: ca.unwrap_or(chain[0].validity) }
+    Expiry { own: chain[0].validity, ca: ca.unwrap_or(chain[0].validity), forager: None }
 }
 
 pub(crate) fn roots(path: &Path, pem: &[u8]) -> Result<(Arc<RootCertStore>, Vec<Certificate>), LoadError> {
@@ -147,6 +149,10 @@ pub(crate) fn client_builder() -> ConfigBuilder<ClientConfig, rustls::WantsVerif
         .expect("ring supports TLS 1.3")
 }
 
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but aws-lc would add minutes to every clean build"
+)]
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 use std::time::Duration;
 
 use antfarm_env::{Env, Identity, Net};
@@ -19,7 +19,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// The TLS state of a queen or forager. Clones share it.
 ///
 /// Changed files take effect within a second. Open connections stay, unless the peer's certificate has expired or its
-/// CA is no longer trusted.
+/// CA is no longer trusted. A forager reconnects after a renewal, so that the queens see its new certificate.
 #[derive(Clone)]
 pub struct Tls(Arc<Inner>);
 
@@ -29,15 +29,19 @@ struct Inner {
     revision: AtomicU64,
     /// The Unix time of the latest read of the files, in seconds.
     checked_at: AtomicU64,
+    /// The certificates of foragers. Each is owned by its connection.
+    foragers: Mutex<Vec<Weak<(String, Validity)>>>,
 }
 
 /// When a daemon's certificates expire.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expiry {
     /// Its own certificate.
     pub own: Validity,
     /// The CA certificate of its chain that expires first.
     pub ca: Validity,
+    /// Of the foragers connected to it, the one whose certificate expires first.
+    pub forager: Option<(String, Validity)>,
 }
 
 impl Tls {
@@ -45,7 +49,8 @@ impl Tls {
     pub fn start(env: &Env, files: Files, cluster: Option<&str>, identity: &Identity) -> Result<Self, LoadError> {
         let contents = files.read()?;
         let credentials = RwLock::new(Arc::new(Credentials::new(&files, &contents, cluster, identity)?));
-        let inner = Arc::new(Inner { credentials, revision: AtomicU64::new(0), checked_at: AtomicU64::new(0) });
+        let (revision, checked_at, foragers) = Default::default();
+        let inner = Arc::new(Inner { credentials, revision, checked_at, foragers });
         env.spawn(follow(env.clone(), Arc::downgrade(&inner), files, contents));
         Ok(Self(inner))
     }
@@ -59,11 +64,29 @@ impl Tls {
 
     /// The validity of the certificates in use.
     pub fn expiry(&self) -> Expiry {
-        self.credentials().expiry
+        let first = self.foragers().iter().filter_map(Weak::upgrade).min_by_key(|forager| forager.1.not_after);
+        Expiry { forager: first.as_deref().cloned(), ..self.credentials().expiry.clone() }
+    }
+
+    /// Includes a forager's certificate in [`Tls::expiry`] until the result is dropped.
+    pub(crate) fn track(&self, name: String, validity: Validity) -> Arc<(String, Validity)> {
+        let (tracked, mut foragers) = (Arc::new((name, validity)), self.foragers());
+        foragers.retain(|forager| forager.strong_count() > 0);
+        foragers.push(Arc::downgrade(&tracked));
+        tracked
+    }
+
+    fn foragers(&self) -> MutexGuard<'_, Vec<Weak<(String, Validity)>>> {
+        self.0.foragers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn credentials(&self) -> Arc<Credentials> {
         self.0.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The credentials, and a revision that is no newer than they are.
+    pub(crate) fn revised_credentials(&self) -> (u64, Arc<Credentials>) {
+        (self.revision(), self.credentials())
     }
 
     pub(crate) fn revision(&self) -> u64 {

@@ -88,14 +88,14 @@ impl Acceptor {
         if !is_tls {
             return Ok((stream, Peer::plaintext(address)));
         }
-        let revision = self.tls.revision();
-        let acceptor = TlsAcceptor::from(self.tls.credentials().server.clone());
+        let used = self.tls.revised_credentials();
+        let acceptor = TlsAcceptor::from(used.1.server.clone());
         let stream = match acceptor.accept(stream).into_fallible().await {
             Ok(stream) => stream,
             Err((error, stream)) => return Err(self.refuse(stream, &address, translate(error)).await),
         };
         let chain = stream.get_ref().1.peer_certificates();
-        let check = chain.map(|chain| PeerCheck::new(self.tls.clone(), revision, chain, None));
+        let check = chain.map(|chain| PeerCheck::new(self.tls.clone(), used, chain, None));
         let identity = match chain.map(|chain| self.tls.identify(chain)).transpose() {
             Ok(identity) => identity,
             Err(refusal) => return Err(self.refuse(Box::new(stream), &address, refusal.into()).await),

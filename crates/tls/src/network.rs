@@ -26,9 +26,9 @@ pub(crate) struct TlsNetwork {
 impl Network for TlsNetwork {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
-            let (revision, name) = (self.tls.revision(), server_name(address)?);
+            let (used, name) = (self.tls.revised_credentials(), server_name(address)?);
             let stream = self.inner.connect(address).await?;
-            let stream = match handshake(self.tls.credentials().client.clone(), name.clone(), stream).await {
+            let stream = match handshake(used.1.client.clone(), name.clone(), stream).await {
                 Err(error) if self.allow_plaintext && lacks_tls(&error) => return self.inner.connect(address).await,
                 stream => stream?,
             };
@@ -36,7 +36,7 @@ impl Network for TlsNetwork {
             if let forager @ Identity::Forager(_) = self.tls.identify(chain)? {
                 return Err(Refusal::NotAQueen(forager).into());
             }
-            let check = Some(PeerCheck::new(self.tls.clone(), revision, chain, Some(name)));
+            let check = Some(PeerCheck::new(self.tls.clone(), used, chain, Some(name)));
             Ok(Box::new(VerifiedStream { stream: stream.into(), check }) as Stream)
         })
     }

@@ -2,14 +2,16 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use antfarm_env::Stream;
+use antfarm_env::{Identity, Stream};
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use crate::credentials::Credentials;
 use crate::error::{Refusal, translate};
-use crate::{Certificate, Tls};
+use crate::{Certificate, Tls, Validity};
 
 pub(crate) struct VerifiedStream {
     pub(crate) stream: tokio_rustls::TlsStream<Stream>,
@@ -25,18 +27,26 @@ pub(crate) struct PeerCheck {
     server: Option<ServerName<'static>>,
     revision: u64,
     not_after: i64,
+    /// The credentials of the handshake.
+    used: Arc<Credentials>,
+    _forager: Option<Arc<(String, Validity)>>,
 }
 
 impl PeerCheck {
-    /// `revision` is that of `tls` from before the handshake.
+    /// `used` is the result of [`Tls::revised_credentials`] from before the handshake.
     pub(crate) fn new(
         tls: Tls,
-        revision: u64,
+        (revision, used): (u64, Arc<Credentials>),
         chain: &[CertificateDer<'static>],
         server: Option<ServerName<'static>>,
     ) -> Self {
-        let not_after = chain.iter().filter_map(|der| Some(Certificate::from_der(der)?.validity.not_after)).min();
-        Self { tls, chain: chain.to_vec(), server, revision, not_after: not_after.unwrap_or(i64::MAX) }
+        let parsed: Vec<_> = chain.iter().filter_map(|der| Certificate::from_der(der)).collect();
+        let not_after = parsed.iter().map(|certificate| certificate.validity.not_after).min().unwrap_or(i64::MAX);
+        let forager = parsed.into_iter().next().and_then(|own| match own.subject?.identity {
+            Identity::Forager(name) => Some(tls.track(name, own.validity)),
+            Identity::Queen(_) => None,
+        });
+        Self { tls, chain: chain.to_vec(), server, revision, not_after, used, _forager: forager }
     }
 
     fn run(&mut self) -> io::Result<()> {
@@ -44,7 +54,11 @@ impl PeerCheck {
         if revision == self.revision && self.tls.checked_at() <= self.not_after {
             return Ok(());
         }
-        if let Err(error) = self.tls.credentials().verify(&self.chain, self.server.as_ref()) {
+        let current = self.tls.credentials();
+        if matches!(current.subject.identity, Identity::Forager(_)) && current.certificate != self.used.certificate {
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "reconnecting with the renewed certificate"));
+        }
+        if let Err(error) = current.verify(&self.chain, self.server.as_ref()) {
             let refusal = Refusal::Protocol(error);
             let peer = self.tls.identify(&self.chain).ok().map(tracing::field::display);
             tracing::warn!(peer, error = %refusal, "closing a connection; the peer must reconnect with a valid certificate");
@@ -64,7 +78,7 @@ impl AsyncRead for VerifiedStream {
         match Pin::new(&mut self.stream).poll_read(cx, buf) {
             // A killed peer sends no close_notify. All our protocols frame their messages, so they detect truncation.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
-            read => read.map_err(translate),
+            read @ (Poll::Ready(_) | Poll::Pending) => read.map_err(translate),
         }
     }
 }

@@ -161,6 +161,7 @@ async fn a_rotation_keeps_connections_until_their_ca_is_removed() {
     let (dialed, accepted) = connect(&worker_net, &tls.network(tcp(), false)).await;
     let (mut near, mut far) = (dialed.expect("connected"), accepted.expect("accepted").0);
 
+    assert_eq!(tls.expiry().forager.map(|(name, _)| name).as_deref(), Some("f"));
     queen.trust(&[&old, &new]);
     queen.renew(&new, now(), 2 * DAY);
     until("the new certificate", || tls.expiry().own.not_after > now() + 100_000).await;
@@ -171,6 +172,8 @@ async fn a_rotation_keeps_connections_until_their_ca_is_removed() {
     queen.trust(&[&new]);
     until("the new CA file", || tls.revision() > revision).await;
     assert!(cause(far.read_u8().await).contains("not signed by a trusted CA"));
+    drop(far);
+    assert_eq!(tls.expiry().forager, None);
 }
 
 #[tokio::test]
@@ -202,7 +205,7 @@ fn unusable_files_are_named_with_the_cause() {
         damage(&host);
         host.files.check(Some("c"), &QUEEN).expect_err("it is refused").to_string()
     };
-    let copy = |from: &std::path::Path, to: &std::path::Path| drop(fs::copy(from, to).expect("it is copied"));
+    let copy = |from: &std::path::Path, to: &std::path::Path| fs::copy(from, to).map(drop).expect("it is copied");
     let (second, worker) = (Host::new(&ca, "c", QUEEN), Host::new(&ca, "c", forager()));
     let cases: [(&dyn Fn(&Host), &str); 8] = [
         (&|host| fs::remove_file(&host.files.key).expect("it exists"), "cannot read"),

@@ -65,6 +65,7 @@ impl Trial {
             prefetch: antfarm_forager::DEFAULT_PREFETCH,
             log: Some(timeline::LOG),
             relayed: false,
+            secure: false,
         };
         let farm = Farm::start(shape, &[], global).await?;
         let before = farm.whole().await?;

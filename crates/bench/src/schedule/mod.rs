@@ -45,6 +45,9 @@ pub(crate) struct Schedule {
     /// Attempts that each forager queues beyond its slots, at most twice the slots
     #[arg(long, value_name = "P", default_value_t = DEFAULT_PREFETCH)]
     prefetch: u32,
+    /// Use TLS and tokens
+    #[arg(long)]
+    secure: bool,
     /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
@@ -65,6 +68,7 @@ impl Schedule {
             foragers: self.foragers,
             slots: self.slots,
             prefetch: self.prefetch,
+            secure: self.secure,
         };
         let mut runs = Vec::new();
         for number in 1..=self.runs {

@@ -48,6 +48,7 @@ pub(super) struct Trial {
     pub(super) foragers: u16,
     pub(super) slots: u32,
     pub(super) prefetch: u32,
+    pub(super) secure: bool,
 }
 
 /// What came of one run. All figures but the rate and the counts are per node.
@@ -86,6 +87,7 @@ impl Trial {
             prefetch: self.prefetch,
             log: Some(logging::LOG),
             relayed: false,
+            secure: self.secure,
         };
         let farm = Farm::start(shape, &tools, global).await?;
         let before = farm.whole().await?;

@@ -24,7 +24,7 @@ const LAST_LINES: usize = 8;
 const LAST_BYTES: u64 = 4 << 10;
 
 /// How a child is started.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Spec {
     /// `queen-1`, `forager-2`.
     pub name: String,
@@ -34,6 +34,8 @@ pub struct Spec {
     pub config: PathBuf,
     /// Where its standard error goes.
     pub log: PathBuf,
+    /// Its `ANTFARM_TOKEN`. Only the canary foragers of a drill have one.
+    pub token: Option<String>,
 }
 
 /// A child that runs. Dropping it kills it.
@@ -75,6 +77,7 @@ impl Spec {
         if let Some(filter) = filter {
             command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1");
         }
+        command.envs(self.token.iter().map(|token| ("ANTFARM_TOKEN", token)));
         let mut child = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).context("a new child has a pid")?;
         let stdin = child.stdin.take();
@@ -165,7 +168,8 @@ mod tests {
     fn only_the_last_lines_of_a_log_are_shown() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let log = folder.path().join("log");
-        let spec = Spec { name: "queen-1".to_owned(), role: "queen", config: PathBuf::new(), log: log.clone() };
+        let spec =
+            Spec { name: "queen-1".to_owned(), role: "queen", config: PathBuf::new(), log: log.clone(), token: None };
         assert_eq!(spec.last_lines(), "");
         let lines = crate::table::lines((0..10_000).map(|number| format!("line {number}")));
         std::fs::write(&log, lines).expect("a file");

@@ -5,18 +5,21 @@ use std::io;
 use std::net::TcpListener;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use antfarm_client::Client;
-use antfarm_env::Env;
-use antfarm_forager::{ForagerConfig, ToolProgram};
+use antfarm_env::{Env, Identity};
+use antfarm_forager::{ForagerConfig, ForagerOptions, ToolProgram};
 use antfarm_model::{MemberId, Name};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
+use antfarm_tls::Subject;
 use anyhow::Context;
 use clap::ValueEnum;
 
 use super::child::Spec;
 use crate::Global;
 use crate::Tool;
+use crate::cluster_dir::{ClusterDir, secure_forager, secure_queen};
 use crate::connection;
 use crate::exit::Stop;
 
@@ -38,6 +41,8 @@ pub struct Layout {
     pub relayed: bool,
     /// The log engine. `None` keeps the one that the directory has, or else takes the default.
     pub engine: Option<Engine>,
+    /// Whether it uses TLS and tokens.
+    pub secure: bool,
 }
 
 /// The storage engine of the queens' logs.
@@ -70,6 +75,8 @@ const RAFT_OFFSET: u16 = 100;
 /// … and this much more where they listen, if something stands before them.
 const RELAYED_OFFSET: u16 = 100;
 
+const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(24 * 365);
+
 impl Layout {
     /// Moves the cluster to random ports that are free.
     pub fn on_free_ports(mut self, env: &Env) -> anyhow::Result<Self> {
@@ -90,13 +97,60 @@ impl Layout {
 
     /// As [`Layout::http`], as an address for clients.
     pub fn url(&self, queen: u16) -> String {
-        format!("http://{}", self.http(queen))
+        format!("{}://{}", if self.secure { "https" } else { "http" }, self.http(queen))
     }
 
-    /// A client of all queens.
+    /// The addresses of all queens, for clients.
+    pub fn urls(&self) -> Vec<String> {
+        (1..=self.queens).map(|queen| self.url(queen)).collect()
+    }
+
+    /// A client of all queens. Call [`Layout::write_queens`] first.
     pub fn client(&self, global: &Global) -> anyhow::Result<Client> {
-        let servers: Vec<String> = (1..=self.queens).map(|queen| self.url(queen)).collect();
-        connection::client(global, &servers)
+        connection::client(&self.credentials(global), &self.urls())
+    }
+
+    /// `global` with this cluster's CA and token instead of the user's.
+    pub fn credentials(&self, global: &Global) -> Global {
+        let files = self.files();
+        let (ca, token) = if self.secure { (Some(files.ca()), files.token()) } else { (None, None) };
+        Global { ca, token, ..global.clone() }
+    }
+
+    /// The CA, the token and the certificates of a secure cluster.
+    pub fn files(&self) -> ClusterDir {
+        ClusterDir(self.dir.clone())
+    }
+
+    /// The directory in which the foragers of a secure cluster allow `append`.
+    pub fn ledgers(&self) -> PathBuf {
+        self.folder("ledgers")
+    }
+
+    /// Issues new certificates to all daemons, and returns the operator's token. The CA and the token are reused.
+    fn write_credentials(&self, cluster: &Name) -> anyhow::Result<String> {
+        let files = self.files();
+        let issuer = if files.issuer_chain().exists() {
+            files.issuer(None)?
+        } else {
+            files.set_issuer(cluster.as_str(), None)?
+        };
+        let local = ["127.0.0.1".to_owned(), "localhost".to_owned()];
+        let queens =
+            (1..=self.queens).map(|queen| (format!("queen-{queen}"), Identity::Queen(queen.into()), &local[..]));
+        let foragers = (1..=self.foragers).map(|forager| format!("forager-{forager}"));
+        for (host, identity, names) in
+            queens.chain(foragers.map(|name| (name.clone(), Identity::Forager(name), &[][..])))
+        {
+            files.issue(
+                &issuer,
+                &host,
+                (&Subject { cluster: cluster.to_string(), identity }, names),
+                CERTIFICATE_LIFETIME,
+            )?;
+        }
+        fs::create_dir_all(self.ledgers()).with_context(|| format!("cannot create {}", self.ledgers().display()))?;
+        files.write_client_env(&self.urls())
     }
 
     /// Where a queen's peers reach it.
@@ -165,6 +219,9 @@ impl Layout {
         let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
         options.drills_enabled = true;
+        if self.secure {
+            secure_queen(&mut options, &self.write_credentials(&cluster_id)?);
+        }
         let engine = self.engine.map(EngineKind::from).or_else(|| Some(self.former_config()?.storage.engine));
         let queens = (1..=self.queens).map(|queen| {
             let name = format!("queen-{queen}");
@@ -207,7 +264,9 @@ impl Layout {
         let commands = tools.iter().filter_map(|tool| Some((tool.manifest.name.clone(), tool.command.clone()?)));
         config.tools = commands.map(|(name, command)| (name, ToolProgram { command })).collect();
         config.check().map_err(|why| Stop::usage(why.to_string()))?;
-        Ok(toml::to_string(&config)?)
+        let mut options = if self.secure { secure_forager() } else { ForagerOptions::default() };
+        options.append_dirs = self.secure.then(|| vec![self.ledgers()]);
+        Ok(config.print_with_options(&options)?)
     }
 
     fn write(&self, role: &'static str, name: String, config: &str) -> anyhow::Result<Spec> {
@@ -215,7 +274,7 @@ impl Layout {
         let path = folder.join(format!("{role}.toml"));
         let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, config));
         written.with_context(|| format!("cannot write {}", path.display()))?;
-        Ok(Spec { log: folder.join("log"), name, role, config: path })
+        Ok(Spec { log: folder.join("log"), name, role, config: path, token: None })
     }
 
     fn in_use(&self, address: &str, error: &io::Error) -> anyhow::Error {

@@ -21,7 +21,7 @@ const LOOKS: usize = 10;
 /// … and what it waits between two looks.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Show, add, remove and upgrade queens, and transfer leadership
+/// Create a cluster, manage its queens, and transfer leadership
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster.txt"))]
 pub(crate) struct Cluster {
@@ -31,6 +31,7 @@ pub(crate) struct Cluster {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    Init(crate::pki::Init),
     Status(Status),
     Add(members::Add),
     Promote(members::Promote),
@@ -68,7 +69,11 @@ struct Transfer {
 
 impl Cluster {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+        if let Command::Init(init) = &self.command {
+            return init.run(console);
+        }
         connection::with(global, async |client| match &self.command {
+            Command::Init(_) => unreachable!("it needs no connection"),
             Command::Status(status) => status.run(&client, console).await,
             Command::Add(add) => add.run(&client, global.timeout.to_std(), console).await,
             Command::Promote(promote) => promote.run(&client, console).await,

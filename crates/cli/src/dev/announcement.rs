@@ -1,5 +1,6 @@
 //! Tells where everything of a development cluster is.
 
+use antfarm_cli_support::cluster_dir::quoted;
 use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_cli_support::local_cluster::layout::Layout;
 use serde_json::{Value, json};
@@ -42,11 +43,14 @@ impl Cluster<'_> {
 
     /// What other commands must be told to find this cluster, if it is not where they look.
     fn hint(&self) -> String {
-        let urls: Vec<String> = (1..=self.layout.queens).map(|queen| self.layout.url(queen)).collect();
+        if self.layout.secure {
+            let file = quoted(&self.layout.files().client_env().to_string_lossy());
+            return format!("other commands find it after: . {file}\n");
+        }
         if self.layout.base_port == 7100 && self.layout.queens <= 3 {
             return String::new();
         }
-        format!("other commands find it with: export ANTFARM_SERVER={}\n", urls.join(","))
+        format!("other commands find it with: export ANTFARM_SERVER={}\n", self.layout.urls().join(","))
     }
 
     fn document(&self) -> Value {
@@ -60,6 +64,10 @@ impl Cluster<'_> {
         });
         let queens: Vec<Value> = queens.collect();
         let foragers: Vec<Value> = self.foragers.iter().map(child).collect();
-        json!({"dir": self.layout.dir, "queens": queens, "foragers": foragers})
+        let mut document = json!({"dir": self.layout.dir, "queens": queens, "foragers": foragers});
+        if self.layout.secure {
+            document["client_env"] = json!(self.layout.files().client_env());
+        }
+        document
     }
 }

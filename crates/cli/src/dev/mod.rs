@@ -11,6 +11,7 @@ mod leader;
 
 use std::path::{Path, PathBuf};
 
+use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
 use antfarm_env::{Env, SystemEnvironment};
@@ -62,6 +63,9 @@ pub(crate) struct Dev {
     /// Storage engine of the queens [default: the one that --dir has, else segments]
     #[arg(long, value_enum)]
     engine: Option<Engine>,
+    /// Use TLS and tokens, and write client.env into --dir. A --dir that has this file stays secure
+    #[arg(long)]
+    secure: bool,
     /// Tools file (TOML); manifests are applied to the cluster, and commands to all foragers
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
@@ -95,6 +99,7 @@ impl Dev {
             base_port: self.base_port,
             relayed: false,
             engine: self.engine,
+            secure: self.secure || ClusterDir(folder.path().to_owned()).client_env().exists(),
         };
         layout.check()?;
         daemon::block_on(self.run_cluster(&layout, &tools, submissions, global, console))

@@ -6,6 +6,7 @@ use std::time::Duration;
 use antfarm_model::LogIndex;
 use antfarm_replication::ReplicaStatus;
 use antfarm_storage::SyncTimes;
+use antfarm_tls::Tls;
 
 use super::rules::{self, Observations};
 use crate::api::Api;
@@ -33,6 +34,7 @@ pub(super) async fn run(shared: &Shared, api: &Api) {
         monitor.observe_members(shared, &status);
         monitor.observe_progress(shared, api, &status);
         monitor.observe_resources(shared);
+        monitor.observe_certificates(shared);
         monitor.observe_settings(shared, &status);
         shared.alarms.publish(rules::evaluate(&monitor.seen));
         tokio::time::sleep(TICK).await;
@@ -86,6 +88,18 @@ impl Monitor {
         seen.disk_stalled_for = shared.replica.disk_stalled_for().min(seen.disk_stalled_for + TICK);
         seen.resources = shared.capacity.resources(shared.config.id);
         seen.state_bytes = shared.capacity.state_bytes();
+    }
+
+    fn observe_certificates(&mut self, shared: &Shared) {
+        let Some(expiry) = shared.tls.as_ref().map(Tls::expiry) else { return };
+        let (seen, id) = (&mut self.seen, shared.config.id);
+        seen.now = (shared.env.wall_ms() / 1_000).cast_signed();
+        seen.certificates = vec![
+            (format!("the CA certificate of queen {id}"), expiry.ca),
+            (format!("the certificate of queen {id}"), expiry.own),
+        ];
+        seen.certificates
+            .extend(expiry.forager.map(|(name, validity)| (format!("the certificate of forager {name}"), validity)));
     }
 
     fn observe_settings(&mut self, shared: &Shared, status: &ReplicaStatus) {

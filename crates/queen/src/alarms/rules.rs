@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use antfarm_api::AlarmName;
 use antfarm_api::views::{Alarm, Resources};
-use antfarm_model::MemberId;
+use antfarm_model::{MemberId, WallTime};
+use antfarm_tls::Validity;
 
 use super::peers::Peer;
 use super::work::Work;
@@ -18,6 +19,7 @@ const DISK_STALLED_AFTER: Duration = Duration::from_secs(3);
 const UNASSIGNED_AFTER: Duration = Duration::from_secs(10);
 const SLOW_SYNC: Duration = Duration::from_millis(200);
 const MAX_SKEW_MS: u64 = 1_000;
+const EXPIRY_NOTICE_SECONDS: i64 = 30 * 86_400;
 
 /// Fewer syncs than this give no useful average.
 const MIN_SYNCS: u32 = 3;
@@ -47,11 +49,15 @@ pub(super) struct Observations {
     pub(super) state_bytes: u64,
     pub(super) setting_differences: Vec<String>,
     pub(super) work: Work,
+    /// The certificates of this queen, its CA and its foragers, each with a description.
+    pub(super) certificates: Vec<(String, Validity)>,
+    /// In Unix seconds.
+    pub(super) now: i64,
 }
 
 pub(super) fn evaluate(seen: &Observations) -> Vec<Alarm> {
     let single = [commit_stalled, slow_disk, low_disk, quota, settings_differ, work_unassigned, decision_needed];
-    let per_member = [peer_unreachable, clock_skew, digests_differ, log_regressed];
+    let per_member = [peer_unreachable, clock_skew, digests_differ, log_regressed, certificate_expiring];
     single.iter().filter_map(|rule| rule(seen)).chain(per_member.iter().flat_map(|rule| rule(seen))).collect()
 }
 
@@ -192,6 +198,21 @@ fn log_regressed(seen: &Observations) -> Vec<Alarm> {
         Alarm { critical: !repaired, ..warning(AlarmName::LogRegressed, Some(member.0), message) }
     };
     seen.regressed.iter().map(alarm).collect()
+}
+
+/// Warns 30 days ahead, or a third of a shorter lifetime, and is critical in the last tenth of that time.
+fn certificate_expiring(seen: &Observations) -> Vec<Alarm> {
+    let alarm = |(what, validity): &(String, Validity)| {
+        let notice = EXPIRY_NOTICE_SECONDS.min((validity.not_after - validity.not_before) / 3);
+        let left = validity.not_after - seen.now;
+        let at = WallTime(u64::try_from(validity.not_after).unwrap_or(0).saturating_mul(1_000));
+        let verb = if left < 0 { "expired" } else { "expires" };
+        let message = format!("{what} {verb} at {at}; renew it with `antfarm pki`, and copy the files to the host");
+        let alarm = warning(AlarmName::CertificateExpiring, Some(seen.member), message);
+        (left < notice).then_some((validity.not_after, Alarm { critical: left < notice / 10, ..alarm }))
+    };
+    let first = seen.certificates.iter().filter_map(alarm).min_by_key(|(not_after, _)| *not_after);
+    first.map(|(_, alarm)| alarm).into_iter().collect()
 }
 
 fn work_unassigned(seen: &Observations) -> Option<Alarm> {

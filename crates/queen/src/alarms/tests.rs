@@ -81,3 +81,19 @@ fn different_settings_do_not_stop_a_rolling_restart_but_a_regressed_log_does() {
     check(|seen| seen.regressed = regressed(false), &["log_regressed 2!"]);
     check(|seen| seen.regressed = regressed(true), &["log_regressed 2"]);
 }
+
+#[test]
+fn a_certificate_warns_a_month_ahead_or_after_two_thirds_of_a_short_life() {
+    let on_day = |day: i64, lifetimes: &'static [i64]| {
+        move |seen: &mut Observations| {
+            let validity = |days: &i64| antfarm_tls::Validity { not_before: 0, not_after: days * 86_400 };
+            seen.certificates = lifetimes.iter().map(|days| (String::new(), validity(days))).collect();
+            seen.now = day * 86_400;
+        }
+    };
+    check(on_day(335, &[3_650, 365]), &[]);
+    check(on_day(336, &[3_650, 365]), &["certificate_expiring 1"]);
+    check(on_day(363, &[370, 365]), &["certificate_expiring 1!"]);
+    check(on_day(20, &[30]), &[]);
+    check(on_day(21, &[30]), &["certificate_expiring 1"]);
+}

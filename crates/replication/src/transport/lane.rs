@@ -344,7 +344,9 @@ mod tests {
         let end = Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 0, crc: 0 });
         let mut serve = async |installing: u32| {
             let stream = accepted.recv().await.expect("it connects");
-            let (_, _, mut connection) = hello::receive(stream, &peer).await.expect("they know each other");
+            let (_, _, mut connection) = hello::receive(stream, &antfarm_env::Peer::plaintext(String::new()), &peer)
+                .await
+                .expect("they know each other");
             connection.reader.next().await.expect("it asks");
             for _ in 0..installing {
                 tokio::time::sleep(STALLED_AFTER / 2).await;

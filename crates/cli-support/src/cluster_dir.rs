@@ -1,0 +1,203 @@
+//! The directory that `cluster init` and `dev --secure` write: a CA, the operator's token, and each host's certificates.
+//!
+//! ```text
+//! ca.pem                    the trusted roots: one, or two during a rotation
+//! issuer.pem                the signing certificate and its chain
+//! issuer-key.pem            its key, unless the CA is an organisation's
+//! client.env
+//! HOST/ROLE.toml
+//! HOST/ROLE/{ca,cert,key}.pem
+//! ```
+
+use std::fs::{self, Permissions};
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use antfarm_env::Identity;
+use antfarm_forager::{ForagerOptions, ForagerTls};
+use antfarm_queen::QueenOptions;
+use antfarm_tls::{Authority, Subject, Validity};
+use anyhow::Context;
+use sha2::{Digest, Sha256};
+
+use crate::exit::Stop;
+
+/// The permissions of keys and tokens.
+const SECRET: u32 = 0o600;
+
+/// The permissions of all other files.
+pub const PUBLIC: u32 = 0o644;
+
+const TOKEN_PREFIX: &str = "export ANTFARM_TOKEN=";
+
+/// A cluster directory, by its absolute path.
+#[derive(Debug, Clone)]
+pub struct ClusterDir(pub PathBuf);
+
+impl ClusterDir {
+    /// The file of trusted roots.
+    pub fn ca(&self) -> PathBuf {
+        self.0.join("ca.pem")
+    }
+
+    /// The file that configures the operator's shell.
+    pub fn client_env(&self) -> PathBuf {
+        self.0.join("client.env")
+    }
+
+    /// Makes an organisation's CA the issuer, or else a new one. Roots that were trusted stay so.
+    pub fn set_issuer(&self, cluster: &str, external: Option<Authority>) -> anyhow::Result<Authority> {
+        let (authority, key) = if let Some(external) = external {
+            (external, None)
+        } else {
+            let ca = Authority::generate(cluster, now())?;
+            (Authority::load(&ca.cert, &ca.key)?, Some(ca.key))
+        };
+        let mut roots = if self.ca().exists() { read(&self.ca())? } else { String::new() };
+        if !roots.contains(authority.root()) {
+            roots.push_str(authority.root());
+        }
+        write(&self.ca(), &roots, PUBLIC)?;
+        let key_file = self.0.join("issuer-key.pem");
+        match key {
+            Some(key) => write(&key_file, &key, SECRET)?,
+            None if key_file.exists() => {
+                fs::remove_file(&key_file).with_context(|| format!("cannot remove {}", key_file.display()))?;
+            }
+            None => {}
+        }
+        write(&self.issuer_chain(), &authority.chain(), PUBLIC)?;
+        Ok(authority)
+    }
+
+    /// The file with the signing certificate first and its root last.
+    pub fn issuer_chain(&self) -> PathBuf {
+        self.0.join("issuer.pem")
+    }
+
+    /// Loads the issuer, with the key in `key` or else the stored one.
+    pub fn issuer(&self, key: Option<&Path>) -> anyhow::Result<Authority> {
+        let stored = self.0.join("issuer-key.pem");
+        if key.is_none() && !stored.exists() {
+            return Err(Stop::usage(format!("{} holds no CA key; pass it with --ca-key", self.0.display())));
+        }
+        load_authority(&self.issuer_chain(), key.unwrap_or(&stored))
+    }
+
+    /// Writes a new key and certificate, and the trusted roots, into the directory of a host.
+    pub fn issue(
+        &self,
+        authority: &Authority,
+        host: &str,
+        (subject, names): (&Subject, &[String]),
+        lifetime: Duration,
+    ) -> anyhow::Result<Validity> {
+        let issued = authority.issue(subject, names, now(), lifetime).map_err(|why| Stop::usage(why.to_string()))?;
+        let directory = self.credentials(host, &subject.identity);
+        fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        self.copy_roots(host, &subject.identity)?;
+        write(&directory.join("key.pem"), &issued.key, SECRET)?;
+        write(&directory.join("cert.pem"), &issued.cert, PUBLIC)?;
+        Ok(issued.validity)
+    }
+
+    /// Updates a host's copy of the trusted roots.
+    pub fn copy_roots(&self, host: &str, identity: &Identity) -> anyhow::Result<()> {
+        write(&self.credentials(host, identity).join("ca.pem"), &read(&self.ca())?, PUBLIC)
+    }
+
+    /// The directory of a daemon's TLS files.
+    pub fn credentials(&self, host: &str, identity: &Identity) -> PathBuf {
+        self.0.join(host).join(role(identity))
+    }
+
+    /// Writes `client.env`. It keeps its token if it has one, and otherwise gets a new one.
+    pub fn write_client_env(&self, servers: &[String]) -> anyhow::Result<String> {
+        let token = self.token().unwrap_or_else(|| format!("aft_{}", hex(&rand::random::<[u8; 32]>())));
+        let ca = self.ca();
+        let ca = ca.to_str().with_context(|| format!("the path {} is not UTF-8", ca.display()))?;
+        let text = format!(
+            "export ANTFARM_SERVER={}\nexport ANTFARM_CA={}\n{TOKEN_PREFIX}{token}\n",
+            quoted(&servers.join(",")),
+            quoted(ca)
+        );
+        write(&self.client_env(), &text, SECRET)?;
+        Ok(token)
+    }
+
+    /// The token in `client.env`.
+    pub fn token(&self) -> Option<String> {
+        let text = fs::read_to_string(self.client_env()).ok()?;
+        text.lines().find_map(|line| line.strip_prefix(TOKEN_PREFIX)).map(str::to_owned)
+    }
+}
+
+/// Turns on TLS and tokens in the options of a queen whose configuration lies in a host's directory.
+pub fn secure_queen(options: &mut QueenOptions, token: &str) {
+    [options.tls_ca, options.tls_cert, options.tls_key] = tls_paths("queen");
+    options.auth_enabled = true;
+    options.bootstrap_token_sha256 = Some(hex(&Sha256::digest(token)));
+}
+
+/// The options of a forager whose configuration lies in a host's directory.
+pub fn secure_forager() -> ForagerOptions {
+    let (mut options, mut tls) = (ForagerOptions::default(), ForagerTls::default());
+    [tls.ca, tls.cert, tls.key] = tls_paths("forager");
+    options.tls = Some(tls);
+    options
+}
+
+fn tls_paths(role: &str) -> [Option<PathBuf>; 3] {
+    ["ca.pem", "cert.pem", "key.pem"].map(|file| Some(Path::new(role).join(file)))
+}
+
+/// `queen` or `forager`.
+pub fn role(identity: &Identity) -> &'static str {
+    match identity {
+        Identity::Queen(_) => "queen",
+        Identity::Forager(_) => "forager",
+    }
+}
+
+/// Loads a CA from its two files.
+pub fn load_authority(chain: &Path, key: &Path) -> anyhow::Result<Authority> {
+    let invalid = |why| Stop::usage(format!("{} and {}: {why}", chain.display(), key.display()));
+    Authority::load(&read(chain)?, &read(key)?).map_err(invalid)
+}
+
+/// Reads a text file.
+pub fn read(path: &Path) -> anyhow::Result<String> {
+    fs::read_to_string(path).map_err(|why| Stop::usage(format!("cannot read {}: {why}", path.display())))
+}
+
+/// Replaces a file atomically and durably.
+pub fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
+    let write = || {
+        let directory = path.parent().unwrap_or(Path::new("."));
+        let mut file = tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(directory)?;
+        file.write_all(text.as_bytes())?;
+        file.as_file().sync_all()?;
+        file.persist(path)?;
+        fs::File::open(directory)?.sync_all()
+    };
+    write().with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Quotes text for a POSIX shell, unless that is unnecessary.
+pub fn quoted(text: &str) -> String {
+    if text.chars().all(|c| c.is_ascii_alphanumeric() || "/:,._-".contains(c)) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+}
+
+fn now() -> i64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed()
+}

@@ -1,0 +1,245 @@
+//! The hosts of a cluster directory, and their configuration files.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use antfarm_cli_support::cluster_dir::{self, ClusterDir, PUBLIC, role, secure_forager};
+use antfarm_env::Identity;
+use antfarm_forager::ForagerConfig;
+use antfarm_model::{Name, WallTime};
+use antfarm_queen::{InitialMember, QueenConfig, QueenOptions};
+use antfarm_tls::{Authority, Certificate, Subject};
+use anyhow::Context;
+use serde::Serialize;
+
+use super::CertificateArgs;
+use crate::exit::Stop;
+use crate::table::Table;
+
+/// A queen or forager in a cluster directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Daemon {
+    /// The name of its host's directory.
+    pub(super) host: String,
+    pub(super) identity: Identity,
+}
+
+/// What a cluster directory holds, as its configuration files describe it.
+pub(super) struct Inventory {
+    pub(super) dir: ClusterDir,
+    pub(super) cluster: Name,
+    /// In the order of their ids; never empty.
+    pub(super) queens: Vec<(QueenConfig, QueenOptions)>,
+    pub(super) daemons: Vec<Daemon>,
+}
+
+/// A certificate that was written.
+#[derive(Debug, Serialize)]
+pub(super) struct Written {
+    directory: PathBuf,
+    role: &'static str,
+    name: String,
+    expires_at: String,
+}
+
+impl Inventory {
+    pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
+        let unusable = |why: &dyn std::fmt::Display| {
+            Stop::usage(format!("{} is not a directory from `antfarm cluster init`: {why}", path.display()))
+        };
+        let dir = ClusterDir(path.canonicalize().map_err(|why| unusable(&why))?);
+        let entries = fs::read_dir(&dir.0).map_err(|why| unusable(&why))?;
+        let mut hosts: Vec<String> = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
+        hosts.sort();
+        let (mut queens, mut daemons) = (Vec::new(), Vec::new());
+        for host in hosts {
+            let [queen, forager] = ["queen.toml", "forager.toml"].map(|file| dir.0.join(&host).join(file));
+            let invalid = |file: &Path, why: &dyn std::fmt::Display| Stop::usage(format!("{}: {why}", file.display()));
+            if queen.exists() {
+                let parsed = QueenConfig::parse_with_options(&cluster_dir::read(&queen)?, &[]);
+                let (config, options) = parsed.map_err(|why| invalid(&queen, &why))?;
+                daemons.push(Daemon { host: host.clone(), identity: Identity::Queen(config.id.0) });
+                queens.push((config, options));
+            }
+            if forager.exists() {
+                let parsed = ForagerConfig::parse_with_options(&cluster_dir::read(&forager)?);
+                let (config, _) = parsed.map_err(|why| invalid(&forager, &why))?;
+                daemons.push(Daemon { host, identity: Identity::Forager(config.name.to_string()) });
+            }
+        }
+        queens.sort_by_key(|(config, _)| config.id);
+        let cluster = queens.first().ok_or_else(|| unusable(&"it holds no HOST/queen.toml"))?.0.cluster_id.clone();
+        Ok(Self { dir, cluster, queens, daemons })
+    }
+
+    /// The addresses of the queens.
+    pub(super) fn members(&self) -> Vec<InitialMember> {
+        let member = |(config, _): &(QueenConfig, _)| {
+            let listed = config.initial_members.iter().find(|member| member.id == config.id).cloned();
+            listed.unwrap_or_else(|| InitialMember {
+                id: config.id,
+                http: config.advertise_http.clone().unwrap_or_else(|| config.http.clone()),
+                raft: config.advertise_raft.clone().unwrap_or_else(|| config.raft.address.clone()),
+            })
+        };
+        self.queens.iter().map(member).collect()
+    }
+}
+
+impl Daemon {
+    /// Its current certificate.
+    pub(super) fn certificate(&self, dir: &ClusterDir) -> Option<Certificate> {
+        Certificate::from_pem(&fs::read(dir.credentials(&self.host, &self.identity).join("cert.pem")).ok()?)
+    }
+
+    /// Writes a new key and certificate. A queen keeps the names of its previous certificate.
+    pub(super) fn issue(
+        &self,
+        dir: &ClusterDir,
+        (authority, cluster): (&Authority, &Name),
+        args: &CertificateArgs,
+    ) -> anyhow::Result<Written> {
+        let (mut names, name) = match &self.identity {
+            Identity::Queen(id) => {
+                let first = || vec![self.host.clone(), "localhost".to_owned(), "127.0.0.1".to_owned()];
+                let names = self.certificate(dir).map_or_else(first, |previous| previous.hosts);
+                ([names, args.san.clone()].concat(), id.to_string())
+            }
+            Identity::Forager(name) => (Vec::new(), name.clone()),
+        };
+        names.sort();
+        names.dedup();
+        let subject = Subject { cluster: cluster.to_string(), identity: self.identity.clone() };
+        let validity = dir.issue(authority, &self.host, (&subject, &names), args.valid_for)?;
+        let expires_at = WallTime(validity.not_after.cast_unsigned() * 1_000).to_string();
+        Ok(Written { directory: dir.0.join(&self.host), role: role(&self.identity), name, expires_at })
+    }
+
+    pub(super) fn write_config(&self, dir: &ClusterDir, text: &str) -> anyhow::Result<()> {
+        cluster_dir::write(&dir.0.join(&self.host).join(format!("{}.toml", role(&self.identity))), text, PUBLIC)
+    }
+}
+
+/// The configuration of the queen `own`. It bootstraps the cluster if it is one of `members`, and otherwise joins them.
+pub(super) fn queen_config(
+    own: &InitialMember,
+    cluster: &Name,
+    members: &[InitialMember],
+    options: &QueenOptions,
+) -> String {
+    let mut text = format!(
+        "# `antfarm config print queen` describes all keys.\nid = {}\ncluster_id = \"{cluster}\"\n\
+         data_dir = \"/var/lib/antfarm/queen\"\nhttp = {:?}\nraft.address = {:?}\n",
+        own.id,
+        listen_address(&own.http),
+        listen_address(&own.raft)
+    );
+    // Writing to a String cannot fail.
+    if members.contains(own) {
+        text.push_str("initial_members = [\n");
+        for InitialMember { id, http, raft } in members {
+            let _ = writeln!(text, "  {{ id = {id}, http = {http:?}, raft = {raft:?} }},");
+        }
+        text.push_str("]\n");
+    } else {
+        let join: Vec<&str> = members.iter().map(|member| member.raft.as_str()).collect();
+        let _ = writeln!(text, "advertise_http = {:?}\nadvertise_raft = {:?}\njoin = {join:?}", own.http, own.raft);
+    }
+    let _ = write!(
+        text,
+        "\n[tls]\nca = \"queen/ca.pem\"\ncert = \"queen/cert.pem\"\nkey = \"queen/key.pem\"\n\n[auth]\nenabled = true\n"
+    );
+    if let Some(hash) = &options.bootstrap_token_sha256 {
+        let _ = writeln!(text, "bootstrap_token_sha256 = \"{hash}\"");
+    }
+    let _ = writeln!(text, "\n[drills]\nenabled = {}", options.drills_enabled);
+    text
+}
+
+/// The configuration of a forager that is named after its host.
+pub(super) fn forager_config(host: &str, cluster: &Name, members: &[InitialMember]) -> anyhow::Result<String> {
+    let queens = members.iter().map(|member| member.http.parse()).collect::<Result<_, _>>()?;
+    let mut config = ForagerConfig::new(Name::new(host)?, queens, "/var/lib/antfarm/forager");
+    config.cluster_id = Some(cluster.clone());
+    let text = config.print_with_options(&secure_forager()).context("cannot print the configuration")?;
+    Ok(format!("# `antfarm config print forager` describes all keys.\n{text}"))
+}
+
+/// All interfaces, because a host's name may resolve to loopback on the host itself, and its address may be translated.
+fn listen_address(address: &str) -> String {
+    let (host, port) = address.rsplit_once(':').unwrap_or_default();
+    match host.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(ip) if ip.is_loopback() => address.to_owned(),
+        Ok(IpAddr::V6(_)) => format!("[::]:{port}"),
+        Err(_) if host == "localhost" => format!("127.0.0.1:{port}"),
+        Ok(IpAddr::V4(_)) | Err(_) => format!("0.0.0.0:{port}"),
+    }
+}
+
+/// `host:port`.
+pub(super) fn address(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// Parses a DNS name or IP address.
+pub(super) fn host(text: &str) -> Result<String, String> {
+    if let Ok(ip) = text.parse::<IpAddr>() {
+        return Ok(ip.to_string());
+    }
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+            && !label.starts_with('-')
+            && !label.ends_with('-')
+    };
+    let is_numeric = text.rsplit('.').next().is_some_and(|last| last.bytes().all(|byte| byte.is_ascii_digit()));
+    if text.len() > 253 || is_numeric || !text.split('.').all(is_label) {
+        return Err("expected a DNS name or IP address, without a scheme or port".to_owned());
+    }
+    not_reserved(text)
+}
+
+/// Parses the host of a forager, which is also its name.
+pub(super) fn forager_host(text: &str) -> Result<String, String> {
+    Name::new(text).map_err(|why| format!("a forager is named after its host, and {why}"))?;
+    not_reserved(text)
+}
+
+fn not_reserved(host: &str) -> Result<String, String> {
+    if ["ca.pem", "issuer.pem", "issuer-key.pem", "client.env"].contains(&host) {
+        return Err("that is the name of a file in the cluster's directory".to_owned());
+    }
+    Ok(host.to_owned())
+}
+
+pub(super) fn table(written: &[Written]) -> String {
+    let mut table = Table::new(&["directory", "role", "name", "certificate expires"]);
+    for one in written {
+        table.row([one.directory.display().to_string(), one.role.to_owned(), one.name.clone(), one.expires_at.clone()]);
+    }
+    table.render()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_cannot_leave_its_directory_or_its_string() {
+        for valid in ["q1", "queen-1.example.com", "10.0.0.1", "fd00::1"] {
+            assert_eq!(host(valid).as_deref(), Ok(valid));
+        }
+        for invalid in ["", "..", "a/b", "q:7101", "https://q", "a\"b", "-a", "10.0.0", "a..b", "é", "ca.pem"] {
+            assert!(host(invalid).is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn a_queen_listens_on_all_interfaces_unless_it_is_on_loopback() {
+        let listen = |host| listen_address(&address(host, 1));
+        assert_eq!(["q", "10.0.0.1", "fd00::1"].map(listen), ["0.0.0.0:1", "0.0.0.0:1", "[::]:1"]);
+        assert_eq!(["127.0.0.2", "::1", "localhost"].map(listen), ["127.0.0.2:1", "[::1]:1", "127.0.0.1:1"]);
+    }
+}

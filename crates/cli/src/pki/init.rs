@@ -1,0 +1,129 @@
+//! `antfarm cluster init`: writes everything that the hosts of a new cluster need.
+
+use std::collections::BTreeSet;
+use std::fs::{self, DirBuilder, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use antfarm_cli_support::cluster_dir::{ClusterDir, quoted, secure_queen};
+use antfarm_env::Identity;
+use antfarm_model::{MemberId, Name};
+use antfarm_queen::{InitialMember, QueenOptions};
+use clap::{Args, value_parser};
+use serde_json::json;
+
+use super::hosts::{self, Daemon, address};
+use super::{CertificateArgs, ExternalCa};
+use crate::console::Console;
+use crate::exit::{Exit, Stop};
+
+const MAX_QUEENS: usize = 9;
+
+/// Write the configurations and certificates of a new cluster
+///
+/// Creates one directory per host, whose content goes into /etc/antfarm on that host, and a client.env with the
+/// operator's token. The cluster uses TLS and requires tokens. No host is contacted. Keep the output private: it holds
+/// the CA's key, which `antfarm pki` needs to add and renew hosts.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../help/cluster-init.txt"))]
+pub(crate) struct Init {
+    /// DNS names or IP addresses of the queens; three tolerate one failure
+    #[arg(long, value_name = "HOST", required = true, num_args = 1.., value_delimiter = ',', value_parser = hosts::host)]
+    queen: Vec<String>,
+    /// Hosts of the foragers, which are named after them. A host may also run a queen
+    #[arg(long, value_name = "HOST", num_args = 1.., value_delimiter = ',', value_parser = hosts::forager_host)]
+    forager: Vec<String>,
+    /// Directory to create; it must be empty if it exists
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    /// Name of the cluster
+    #[arg(long, default_value = "antfarm", value_parser = Name::new)]
+    name: Name,
+    /// Port of the queens for clients and foragers
+    #[arg(long, value_name = "PORT", default_value_t = 7101, value_parser = value_parser!(u16).range(1..))]
+    http_port: u16,
+    /// Port of the queens for each other
+    #[arg(long, value_name = "PORT", default_value_t = 7201, value_parser = value_parser!(u16).range(1..))]
+    raft_port: u16,
+    /// Let `antfarm drill` kill, pause and isolate the queens
+    #[arg(long)]
+    allow_drills: bool,
+    #[command(flatten)]
+    certificates: CertificateArgs,
+    #[command(flatten)]
+    external: ExternalCa,
+}
+
+impl Init {
+    pub(crate) fn run(&self, console: &Console) -> anyhow::Result<Exit> {
+        self.check()?;
+        let external = self.external.load()?;
+        let dir = self.create_directory()?;
+        let authority = dir.set_issuer(self.name.as_str(), external)?;
+        let member = |(host, id): (&String, u64)| InitialMember {
+            id: MemberId(id),
+            http: address(host, self.http_port),
+            raft: address(host, self.raft_port),
+        };
+        let members: Vec<_> = self.queen.iter().zip(1..).map(member).collect();
+        let servers: Vec<_> = members.iter().map(|member| format!("https://{}", member.http)).collect();
+        let mut options = QueenOptions::default();
+        options.drills_enabled = self.allow_drills;
+        secure_queen(&mut options, &dir.write_client_env(&servers)?);
+
+        let mut written = Vec::new();
+        let mut write = |host: &String, identity, config: String| {
+            let daemon = Daemon { host: host.clone(), identity };
+            written.push(daemon.issue(&dir, (&authority, &self.name), &self.certificates)?);
+            daemon.write_config(&dir, &config)
+        };
+        for (host, own) in self.queen.iter().zip(&members) {
+            write(host, Identity::Queen(own.id.0), hosts::queen_config(own, &self.name, &members, &options))?;
+        }
+        for host in &self.forager {
+            write(host, Identity::Forager(host.clone()), hosts::forager_config(host, &self.name, &members)?)?;
+        }
+        console.result(&json!({"hosts": written, "client_env": dir.client_env()}), || hosts::table(&written))?;
+        if members.len() < 3 {
+            console.say("warning: a cluster of fewer than three queens stops when one fails");
+        }
+        console.hint(&format!(
+            "on each host, copy the content of its directory to /etc/antfarm and start antfarm-queen or antfarm-forager\n\
+             then: . {} && antfarm cluster status",
+            quoted(&dir.client_env().to_string_lossy())
+        ));
+        Ok(Exit::Done)
+    }
+
+    fn check(&self) -> anyhow::Result<()> {
+        for (flag, hosts) in [("--queen", &self.queen), ("--forager", &self.forager)] {
+            let mut seen = BTreeSet::new();
+            if let Some(twice) = hosts.iter().find(|host| !seen.insert(host.to_ascii_lowercase())) {
+                return Err(Stop::usage(format!("{flag} lists {twice} twice; a host runs at most one of each role")));
+            }
+        }
+        if self.queen.len() > MAX_QUEENS {
+            return Err(Stop::usage(format!("--queen lists {} hosts; the limit is {MAX_QUEENS}", self.queen.len())));
+        }
+        if self.http_port == self.raft_port {
+            return Err(Stop::usage("--http-port and --raft-port must differ"));
+        }
+        Ok(())
+    }
+
+    fn create_directory(&self) -> anyhow::Result<ClusterDir> {
+        let out = &self.out;
+        if fs::read_dir(out).is_ok_and(|mut entries| entries.next().is_some()) {
+            return Err(Stop::usage(format!(
+                "{} is not empty; choose another --out, or add hosts to it with `antfarm pki issue`",
+                out.display()
+            )));
+        }
+        let create = || {
+            DirBuilder::new().recursive(true).create(out)?;
+            fs::set_permissions(out, Permissions::from_mode(0o700))?;
+            out.canonicalize()
+        };
+        create().map(ClusterDir).map_err(|why| Stop::usage(format!("--out: cannot create {}: {why}", out.display())))
+    }
+}

@@ -69,6 +69,10 @@ async fn certificates_grant_only_their_own_role(dev: &Dev) {
         dev.logs("queen-1", "forager=forager-1 cause=\"its certificate belongs to forager extra", times);
     }
     assert!(session(dev, &forager, &hello("extra")).await.expect("the session opens").is_some());
+
+    let _ = dev.command(&["forager", "revoke", "forager-3"]).run().exits(0);
+    dev.logs("forager-3", "revoked", 1);
+    dev.logs("queen-1", "revoked", 1);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 
-use antfarm_env::{Identity, Listener, Net, Network, Peer, Stream};
+use antfarm_env::{Handshake, Identity, Listener, Net, Network, Peer, Stream};
 use tokio::sync::mpsc;
 
 use super::field::HTTP_PORT;
@@ -85,13 +85,14 @@ impl Listener for Accepting {
     }
 
     /// Queens count as presenting their certificates at the HTTP port. Their hosts have the numbers of their ids.
-    fn accept_peer(&mut self) -> Pending<'_, (Stream, Peer)> {
+    fn accept_peer(&mut self) -> Pending<'_, Handshake> {
         Box::pin(async move {
             let (stream, address) = self.accept().await?;
             let is_http = self.address.ends_with(&format!(":{HTTP_PORT}"));
             let queen = Host::of(&address).filter(|host| is_http && host.0 < FORAGER_HOSTS);
             let identity = queen.map(|host| Identity::Queen(host.0.into()));
-            Ok((stream, Peer { address, encrypted: identity.is_some(), identity }))
+            let peer = Peer { address, encrypted: identity.is_some(), identity };
+            Ok(Box::pin(std::future::ready(Ok((stream, peer)))) as Handshake)
         })
     }
 

@@ -17,10 +17,10 @@ use std::time::Duration;
 
 use antfarm_env::Identity;
 use antfarm_forager::{ForagerOptions, ForagerTls};
+use antfarm_model::{TokenHash, TokenSecret};
 use antfarm_queen::QueenOptions;
 use antfarm_tls::{Authority, Subject, Validity};
 use anyhow::Context;
-use sha2::{Digest, Sha256};
 
 use crate::exit::Stop;
 
@@ -115,7 +115,7 @@ impl ClusterDir {
 
     /// Writes `client.env`. It keeps its token if it has one, and otherwise gets a new one.
     pub fn write_client_env(&self, servers: &[String]) -> anyhow::Result<String> {
-        let token = self.token().unwrap_or_else(|| format!("aft_{}", hex(&rand::random::<[u8; 32]>())));
+        let token = self.token().unwrap_or_else(|| new_secret().expose().to_owned());
         let ca = self.ca();
         let ca = ca.to_str().with_context(|| format!("the path {} is not UTF-8", ca.display()))?;
         let text = format!(
@@ -134,11 +134,16 @@ impl ClusterDir {
     }
 }
 
+/// A new secret from the thread's cryptographically secure generator, which the operating system seeds.
+pub fn new_secret() -> TokenSecret {
+    TokenSecret::from_random(rand::random())
+}
+
 /// Turns on TLS and tokens in the options of a queen whose configuration lies in a host's directory.
 pub fn secure_queen(options: &mut QueenOptions, token: &str) {
     [options.tls_ca, options.tls_cert, options.tls_key] = tls_paths("queen");
     options.auth_enabled = true;
-    options.bootstrap_token_sha256 = Some(hex(&Sha256::digest(token)));
+    options.bootstrap_token_sha256 = Some(TokenHash::of(token.as_bytes()).to_string());
 }
 
 /// The options of a forager whose configuration lies in a host's directory.
@@ -192,10 +197,6 @@ pub fn quoted(text: &str) -> String {
     } else {
         format!("'{}'", text.replace('\'', r"'\''"))
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
 }
 
 fn now() -> i64 {

@@ -17,6 +17,7 @@ mod drills;
 mod events;
 mod explain;
 mod faults;
+mod forager_session;
 mod foragers;
 mod forward;
 #[cfg(test)]

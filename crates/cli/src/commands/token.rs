@@ -1,5 +1,6 @@
 //! `antfarm token create|list|revoke|show|generate`.
 
+use antfarm_cli_support::cluster_dir::new_secret;
 use antfarm_client::api::{self, TokenState};
 use antfarm_client::views::TokenView;
 use antfarm_client::{Client, ClientError};
@@ -84,11 +85,6 @@ impl Token {
             Command::Generate => generate(console),
         }
     }
-}
-
-/// A new secret from the thread's cryptographically secure generator, which the operating system seeds.
-pub(crate) fn new_secret() -> TokenSecret {
-    TokenSecret::from_random(rand::random())
 }
 
 impl Create {

@@ -56,7 +56,7 @@ impl Issue {
             match daemon.identity {
                 _ if inventory.daemons.contains(&daemon) => {}
                 Identity::Forager(_) => {
-                    daemon.write_config(dir, &hosts::forager_config(&daemon.host, cluster, &members)?)?
+                    daemon.write_config(dir, &hosts::forager_config(&daemon.host, cluster, &members)?)?;
                 }
                 Identity::Queen(id) => {
                     let beside = |other: &str| {

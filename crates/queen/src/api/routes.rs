@@ -15,8 +15,8 @@ use super::origin::refuse_foreign;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
-    Api, attempts, cluster, decide, drills, events, explain, faults, foragers, graphs, health, members, nodes, results,
-    submit, tokens, tools, upgrade,
+    Api, attempts, cluster, decide, drills, events, explain, faults, forager_session, foragers, graphs, health,
+    members, nodes, results, submit, tokens, tools, upgrade,
 };
 
 /// The longest body of a request that submits no graph.
@@ -66,7 +66,7 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::Readiness => (on(method, health::ready), None),
         Operation::Metrics => (on(method, health::metrics), None),
         Operation::Events => (on(method, events::stream), None),
-        Operation::ForagerSession => (on(method, forager), None),
+        Operation::ForagerSession => (on(method, forager_session::open), None),
         Operation::ShowCluster => (on(method, cluster::show), None),
         Operation::PutMember => (on(method, members::put), proposed),
         Operation::RemoveMember => (on(method, members::delete), proposed),
@@ -116,22 +116,6 @@ async fn front_page() -> Html<&'static str> {
 
 async fn openapi() -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/json")], OPENAPI)
-}
-
-/// The forager protocol.
-async fn forager(
-    State(api): State<Api>,
-    peer: Option<axum::Extension<antfarm_env::Peer>>,
-    headers: axum::http::HeaderMap,
-    upgrade: axum::extract::WebSocketUpgrade,
-) -> Response {
-    match crate::sessions::PermittedName::of(peer.as_deref(), !api.shared.options.auth_enabled) {
-        Ok(name) => crate::sessions::upgrade(api.shared, &headers, name, upgrade),
-        Err(cause) => {
-            tracing::warn!(from = peer.as_ref().map(|peer| &peer.address), cause, "refused a forager");
-            Problem::new(Kind::Forbidden, cause).into_response()
-        }
-    }
 }
 
 /// Makes every error a problem document, and adds the index header.

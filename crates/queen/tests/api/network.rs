@@ -6,7 +6,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use antfarm_env::{Identity, Listener, Network, Peer, Stream};
+use antfarm_env::{Handshake, Identity, Listener, Network, Peer, Stream};
 use tokio::sync::mpsc;
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
@@ -79,13 +79,14 @@ struct MemoryListener {
 
 impl Listener for MemoryListener {
     fn accept(&mut self) -> Pending<'_, (Stream, String)> {
-        Box::pin(async move { self.accept_peer().await.map(|(stream, peer)| (stream, peer.address)) })
+        Box::pin(async move { self.accept_peer().await?.await.map(|(stream, peer)| (stream, peer.address)) })
     }
 
-    fn accept_peer(&mut self) -> Pending<'_, (Stream, Peer)> {
+    fn accept_peer(&mut self) -> Pending<'_, Handshake> {
         Box::pin(async move {
             let (stream, identity) = self.incoming.recv().await.ok_or(io::ErrorKind::BrokenPipe)?;
-            Ok((stream, Peer { address: "memory".to_owned(), encrypted: identity.is_some(), identity }))
+            let peer = Peer { address: "memory".to_owned(), encrypted: identity.is_some(), identity };
+            Ok(Box::pin(std::future::ready(Ok((stream, peer)))) as Handshake)
         })
     }
 

@@ -13,10 +13,11 @@ mod work;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use antfarm_api::AlarmName;
 use antfarm_api::views::Alarm;
-use antfarm_model::MemberId;
+use antfarm_model::{CostClass, MemberId};
 
 use self::peers::Peer;
 use self::work::Work;
@@ -33,6 +34,7 @@ struct Board {
     all: Vec<Alarm>,
     peers: BTreeMap<MemberId, Peer>,
     work: Work,
+    ready_since: [Option<Duration>; CostClass::ALL.len()],
 }
 
 /// Keeps the alarms up to date. Never returns.
@@ -55,6 +57,11 @@ impl Alarms {
     /// This queen's own `commit_stalled` alarm, if it is raised.
     pub(crate) fn stall(&self) -> Option<Alarm> {
         self.board().own.iter().find(|alarm| alarm.name() == AlarmName::CommitStalled).cloned()
+    }
+
+    /// For each cost class, the monotonic time since which its oldest ready instance has waited.
+    pub(crate) fn ready_since(&self) -> [Option<Duration>; CostClass::ALL.len()] {
+        self.board().ready_since
     }
 
     /// Replaces this queen's alarms, merges in those of its peers, and logs the changes.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use antfarm_model::{CostClass, GraphNo, LogIndex};
 use antfarm_scheduler::{Explanation, ForagerState, InstanceId, InstanceState, Obstacle, Reason, State, explain};
 
+use crate::metrics::ready_age::ReadyAge;
 use crate::shared::Shared;
 
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -25,6 +26,7 @@ pub(super) struct Work {
 
 pub(super) async fn run(shared: &Shared) {
     let (mut applied, mut assignments) = (LogIndex(0), 0);
+    let mut ready_age = ReadyAge::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let before = (applied, assignments);
@@ -35,10 +37,13 @@ pub(super) async fn run(shared: &Shared) {
             if applied == before.0 {
                 own.replica.checkpoints().take_while_idle();
             }
-            examine(&own, assignments != before.1)
+            own.replica.read(|state| ready_age.sample(state, own.env.monotonic()));
+            (examine(&own, assignments != before.1), ready_age)
         });
-        let work = work.await;
-        shared.alarms.board().work = work;
+        let (work, sampled) = work.await;
+        ready_age = sampled;
+        let mut board = shared.alarms.board();
+        (board.work, board.ready_since) = (work, ready_age.since());
     }
 }
 

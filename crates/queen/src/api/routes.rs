@@ -118,13 +118,17 @@ async fn openapi() -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/json")], OPENAPI)
 }
 
-/// Makes every error a problem document, and adds the index header.
+/// Makes every error a problem document, counts it, and adds the index header.
 ///
 /// A read reflects what was applied before it began, and a change what was applied when it was done.
 async fn finish_response(State(api): State<Api>, request: Request, next: Next) -> Response {
     let applied = || api.shared.replica.read(|state| state.applied().index);
     let before = (request.method() == Method::GET).then(applied);
+    let is_probe = request.uri().path() == Operation::Readiness.path();
     let mut response = as_problem(next.run(request).await).await;
+    if !is_probe {
+        api.shared.metrics.responded(response.status());
+    }
     if !response.headers().contains_key(INDEX) {
         response.headers_mut().insert(INDEX, HeaderValue::from(before.unwrap_or_else(applied).0));
     }

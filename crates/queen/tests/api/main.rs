@@ -16,6 +16,7 @@ mod fan_out;
 mod forager;
 mod leases;
 mod members;
+mod metrics;
 mod network;
 mod outages;
 mod power_cut;

@@ -15,6 +15,11 @@ impl State {
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
         self.index.ready.lanes(class).map(|(head, _)| head.instance)
     }
+
+    /// The last ready instance of each tool and pin in a class, in the order of [`State::ready_fronts`].
+    pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
+        self.index.ready.lanes(class).filter_map(move |(_, lane)| self.index.ready.last(class, lane))
+    }
 }
 
 impl View<'_> {

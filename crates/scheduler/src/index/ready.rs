@@ -183,6 +183,13 @@ impl ReadyQueues {
         })
     }
 
+    /// The last instance of a lane.
+    pub(crate) fn last(&self, class: CostClass, lane: &Lane) -> Option<InstanceId> {
+        let ((_, graph), bucket) = self.classes[class.index()].buckets(lane)?.last_key_value()?;
+        let ((node, start), len) = bucket.runs.last_key_value()?;
+        Some(InstanceId { graph: *graph, node: *node, index: start + len - 1 })
+    }
+
     /// How many instances of its class stand before this one, counted up to `bound`.
     pub(crate) fn place(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
         let (class, _, deadline) = key_of(shape, id.node);

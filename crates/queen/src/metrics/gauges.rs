@@ -1,0 +1,119 @@
+//! The metrics that are read from the queen's parts at each scrape.
+
+use antfarm_api::AlarmName;
+use antfarm_model::CostClass;
+use antfarm_replication::ReplicaStatus;
+use antfarm_scheduler::{ForagerState, State};
+use antfarm_storage::LogEngine;
+
+use super::page::Page;
+use crate::capacity::watermarks::{Demand, headroom};
+use crate::shared::Shared;
+
+pub(super) fn add(page: &mut Page, shared: &Shared, status: &ReplicaStatus) {
+    log(page, shared.log.as_ref());
+    replication(page, status);
+    shared.replica.read(|state| work(page, state));
+    let now = shared.env.monotonic();
+    let ages = CostClass::ALL.into_iter().zip(shared.alarms.ready_since());
+    let ages = ages.map(|(class, since)| (class.as_str(), now.saturating_sub(since.unwrap_or(now))));
+    page.gauges(
+        "antfarm_oldest_ready_node_age_seconds",
+        "Time that the oldest ready instance has waited.",
+        "class",
+        ages,
+    );
+    alarms(page, shared);
+    resources(page, shared);
+}
+
+fn log(page: &mut Page, log: &dyn LogEngine) {
+    page.gauge("antfarm_log_bytes", "Size of the entries in the Raft log, in bytes.", log.log_bytes());
+    let syncs = log.sync_times();
+    page.histogram("antfarm_fsync_seconds", "Duration of Raft log fsyncs.", &syncs);
+    page.counter("antfarm_fsync_bytes_total", "Raft log bytes synced to disk.", syncs.bytes);
+}
+
+fn replication(page: &mut Page, status: &ReplicaStatus) {
+    page.gauge("antfarm_commit_index", "Highest log index known to be committed.", status.commit_index.0);
+    page.gauge("antfarm_applied_index", "Highest log index applied to the state.", status.applied_index.0);
+    let entries = status.last_index.0.saturating_sub(status.purged_index.0);
+    page.gauge("antfarm_log_entries", "Number of entries in the Raft log.", entries);
+    page.summary("antfarm_snapshot_seconds", "Time spent writing snapshots.", status.snapshots);
+    let help = "Time spent applying entries or copying the state for a snapshot. Both block further entries.";
+    page.summary("antfarm_apply_seconds", help, status.stalls);
+    let help = "Longest apply or state copy since this queen started.";
+    page.gauge("antfarm_apply_longest_seconds", help, status.stalls.longest);
+    if status.leader == Some(status.member) {
+        let followers = status.members.iter().filter(|(id, _)| **id != status.member);
+        let lags = followers.map(|(id, member)| {
+            (id.0.to_string(), status.last_index.0.saturating_sub(member.matched_index.unwrap_or_default().0))
+        });
+        let help = "Entries of the leader's log that a member has not acknowledged. Only on the leader.";
+        page.gauges("antfarm_replication_lag_entries", help, "member", lags);
+    }
+}
+
+/// O(foragers).
+fn work(page: &mut Page, state: &State) {
+    page.gauge("antfarm_graphs", "Stored graphs, including finished ones.", state.graph_count());
+    let ready = CostClass::ALL.map(|class| (class.as_str(), state.ready_count(class)));
+    page.gauges("antfarm_ready_nodes", "Instances ready to be assigned.", "class", ready);
+    let mut open = CostClass::ALL.map(|class| (class.as_str(), 0));
+    let mut foragers = [
+        ForagerState::Ready,
+        ForagerState::Draining,
+        ForagerState::Suspect,
+        ForagerState::Lost,
+        ForagerState::Quarantined,
+        ForagerState::Stopped,
+    ]
+    .map(|state| (state.as_str(), 0_u64));
+    let (mut slots, mut taken) = (0_u64, 0_u64);
+    for forager in state.foragers() {
+        for ((_, sum), attempts) in open.iter_mut().zip(&forager.open) {
+            *sum += attempts.len();
+        }
+        let shown = state.forager_state(forager).as_str();
+        if let Some((_, count)) = foragers.iter_mut().find(|(listed, _)| *listed == shown) {
+            *count += 1;
+        }
+        if !forager.lost {
+            slots += u64::from(forager.slots);
+            taken += u64::from(forager.open_count());
+        }
+    }
+    page.gauges("antfarm_open_attempts", "Attempts that are assigned or running.", "class", open);
+    page.gauges("antfarm_foragers", "Registered foragers.", "state", foragers);
+    let slots = [("taken", taken), ("free", slots.saturating_sub(taken))];
+    page.gauges("antfarm_slots", "Slots of the foragers that are not lost.", "state", slots);
+}
+
+fn alarms(page: &mut Page, shared: &Shared) {
+    let alarms = shared.alarms.all();
+    let by_name = |only_critical: bool| {
+        let alarms = &alarms;
+        AlarmName::ALL.iter().map(move |name| {
+            let is_raised = alarms.iter().any(|alarm| alarm.name() == *name && (alarm.critical || !only_critical));
+            (name.as_str(), u64::from(is_raised))
+        })
+    };
+    let help = "1 while the alarm is raised for the cluster or any member, otherwise 0.";
+    page.gauges("antfarm_alarm", help, "name", by_name(false));
+    page.gauges("antfarm_alarm_critical", "1 while the alarm is critical, otherwise 0.", "name", by_name(true));
+    let critical = alarms.iter().filter(|alarm| alarm.critical).count();
+    page.gauge("antfarm_critical_alarms", "Number of critical alarms.", critical);
+}
+
+fn resources(page: &mut Page, shared: &Shared) {
+    let resources = shared.capacity.resources(shared.config.id);
+    if let Some(bytes) = resources.state_limit_bytes {
+        page.gauge("antfarm_state_limit_bytes", "State size above which submissions are refused.", bytes);
+    }
+    if let Some(bytes) = resources.disk_free_bytes {
+        page.gauge("antfarm_disk_free_bytes", "Free space on the data directory's file system.", bytes);
+    }
+    if let Some(bytes) = headroom(&resources, Demand { state_bytes: shared.capacity.state_bytes(), log_bytes: 0 }) {
+        page.gauge("antfarm_disk_headroom_bytes", "Free disk space that is not needed for snapshots.", bytes);
+    }
+}

@@ -1,0 +1,62 @@
+//! Finds how long the oldest ready instance has waited, by sampling the ends of the queues.
+//!
+//! A queue is served in order, so its last instance is assigned after all that were ready when it was sampled. The
+//! oldest sample that is still ready therefore dates the oldest ready instance. The result is a lower bound.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_model::CostClass;
+use antfarm_scheduler::{InstanceId, InstanceState, State};
+
+/// Queues sampled in each cost class.
+const MAX_QUEUES: usize = 32;
+
+/// Samples kept for each cost class.
+const MAX_SAMPLES: usize = 512;
+
+/// The sampled instances of each cost class.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ReadyAge([BTreeMap<InstanceId, Sample>; CostClass::ALL.len()]);
+
+#[derive(Debug, Clone, Copy)]
+struct Sample {
+    /// Monotonic.
+    seen_at: Duration,
+    /// An instance with more attempts than this has left the queue in between.
+    attempts: u32,
+}
+
+impl ReadyAge {
+    /// Drops the samples that are no longer ready, and takes new ones.
+    pub(crate) fn sample(&mut self, state: &State, now: Duration) {
+        let attempts_if_ready = |id| {
+            let (graph, instance) = state.instance(id)?;
+            (graph.state_of(instance) == InstanceState::Ready).then_some(instance.attempts)
+        };
+        for (class, samples) in CostClass::ALL.into_iter().zip(&mut self.0) {
+            samples.retain(|id, sample| attempts_if_ready(*id) == Some(sample.attempts));
+            if samples.len() > MAX_SAMPLES {
+                thin_out(samples);
+            }
+            // The first instance keeps its age if the last one is paused or cancelled.
+            for id in state.ready_fronts(class).take(MAX_QUEUES).chain(state.ready_backs(class).take(MAX_QUEUES)) {
+                if let Some(attempts) = attempts_if_ready(id) {
+                    samples.entry(id).or_insert(Sample { seen_at: now, attempts });
+                }
+            }
+        }
+    }
+
+    /// For each cost class, the monotonic time since which an instance has been ready.
+    pub(crate) fn since(&self) -> [Option<Duration>; CostClass::ALL.len()] {
+        self.0.each_ref().map(|samples| samples.values().map(|sample| sample.seen_at).min())
+    }
+}
+
+/// Keeps the oldest sample and every second one after it.
+fn thin_out(samples: &mut BTreeMap<InstanceId, Sample>) {
+    let mut by_age: Vec<_> = std::mem::take(samples).into_iter().collect();
+    by_age.sort_by_key(|(_, sample)| sample.seen_at);
+    samples.extend(by_age.into_iter().step_by(2));
+}

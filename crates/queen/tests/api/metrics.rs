@@ -1,0 +1,83 @@
+//! Replication lag, the age of ready work and HTTP errors, as `/metrics` shows them.
+
+use std::time::Duration;
+
+use antfarm_model::Name;
+use antfarm_protocol::{Hello, JsonText, Outcome, TaskResult};
+use tokio::time::sleep;
+
+use crate::alarms::{STEP, is_ready};
+use crate::cluster::{Cluster, read};
+use crate::forager::{Forager, hello};
+use crate::storage_failure::assigned;
+
+async fn metric(cluster: &Cluster, queen: usize, series: &str) -> Option<u64> {
+    let page = read(&cluster.client_of(&[queen]), "/metrics").await.expect("the queen responds");
+    let page = String::from_utf8_lossy(&page.body);
+    let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;
+    value.split('.').next()?.parse().ok()
+}
+
+const AGE: &str = "antfarm_oldest_ready_node_age_seconds{class=\"cpu\"}";
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_shows_how_far_each_follower_is_behind() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let (leader, followers) = (cluster.leader().await, cluster.followers().await);
+    let [behind, current] = [0, 1].map(|n| format!("antfarm_replication_lag_entries{{member=\"{}\"}}", followers[n]));
+    cluster.stop(followers[0]).await;
+    for id in ["a", "b", "c"] {
+        cluster.submit(id).await;
+    }
+    sleep(STEP).await;
+    assert!(metric(&cluster, leader, &behind).await >= Some(3));
+    assert_eq!(metric(&cluster, leader, &current).await, Some(0));
+    assert_eq!(metric(&cluster, followers[1], &behind).await, None);
+    cluster.start(followers[0]).await;
+    sleep(10 * STEP).await;
+    assert_eq!(metric(&cluster, leader, &behind).await, Some(0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_age_of_ready_work_grows_while_its_queue_moves_and_survives_a_failover() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let leader = cluster.leader().await;
+    assert_eq!(metric(&cluster, leader, AGE).await, Some(0));
+    let graph = "{id: g, nodes: {a: {tool: noop, array: {count: 1000}}}}";
+    cluster.client().submit(graph, "application/yaml").await.expect("it is valid");
+    let tools = vec![Name::new("noop").expect("a name")];
+    let (mut forager, _) = Forager::registered(&cluster, Hello { tools, ..hello("f") }).await;
+    for _ in 0..20 {
+        let attempt = forager.until(assigned).await;
+        forager.beat().await;
+        sleep(Duration::from_secs(1)).await;
+        forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result: JsonText::null() } }).await;
+    }
+    let age = metric(&cluster, leader, AGE).await.expect("it is there");
+    assert!((18..=21).contains(&age), "{age}");
+
+    let follower = cluster.followers().await[0];
+    cluster.stop(leader).await;
+    assert!(metric(&cluster, follower, AGE).await >= Some(18));
+    cluster.client().cancel("g").await.expect("it runs");
+    sleep(5 * STEP).await;
+    assert_eq!(metric(&cluster, follower, AGE).await, Some(0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn http_errors_are_counted_by_status_without_readiness_probes() {
+    let mut cluster = Cluster::of(3, &[]).await;
+    let [missing, unavailable] = [404, 503].map(|status| format!("antfarm_http_errors_total{{status=\"{status}\"}}"));
+    assert_eq!(metric(&cluster, 1, &missing).await, Some(0));
+    for path in ["/one", "/two"] {
+        read(&cluster.client_of(&[1]), path).await.expect_err("there is no such path");
+    }
+    assert_eq!(metric(&cluster, 1, &missing).await, Some(2));
+
+    cluster.stop(2).await;
+    cluster.stop(3).await;
+    sleep(20 * STEP).await;
+    let before = metric(&cluster, 1, &unavailable).await;
+    assert!(!is_ready(&cluster, 1).await);
+    assert_eq!(metric(&cluster, 1, &unavailable).await, before);
+}

@@ -7,3 +7,6 @@ pub const LOG: &str = "info,openraft=error";
 /// With this variable in the environment, each line of the log begins with the microseconds of `CLOCK_MONOTONIC`, so that the
 /// logs of several processes of a machine can be held against each other.
 pub const LOG_MONOTONIC: &str = "ANTFARM_LOG_MONOTONIC";
+
+/// The variable that selects the log format, `text` or `json`.
+pub const LOG_FORMAT: &str = "ANTFARM_LOG_FORMAT";

@@ -7,7 +7,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
-    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, node::Node, queen::Queen, submit::Submit,
+    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen, submit::Submit,
     token::Token, tool::Tool, version::Version,
 };
 use crate::console::Console;
@@ -51,6 +51,7 @@ enum Command {
     Bench(Bench),
     Config(Config),
     Completions(Completions),
+    Man(Man),
     Version(Version),
     #[command(hide = true)]
     Keeper(Keeper),
@@ -91,6 +92,7 @@ impl Cli {
             Command::Bench(bench) => bench.run(global, console),
             Command::Config(config) => config.run(console),
             Command::Completions(completions) => completions.run(console),
+            Command::Man(man) => man.run(console),
             Command::Version(version) => version.run(console),
             Command::Keeper(keeper) => keeper.run(),
             Command::Sentry(_) => Ok(Sentry::run()),

@@ -1,12 +1,11 @@
 //! What both daemons have in common: their options, their log, their threads, and the end of their parent.
 
-use std::io::{IsTerminal, Read};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use antfarm_cli_support::logging::{LOG, LOG_MONOTONIC};
 pub(crate) use antfarm_cli_support::runtime::block_on;
-use antfarm_env::{Env, Identity, SystemClocks, SystemEnvironment};
+use antfarm_env::{Env, Identity, SystemEnvironment};
 use antfarm_forager::{ForagerConfig, ForagerOptions, ProcessMark};
 use antfarm_model::Name;
 use antfarm_queen::{QueenConfig, QueenOptions};
@@ -16,12 +15,9 @@ use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use toml::{Table, Value};
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::time::FormatTime;
 
 use crate::exit::{Exit, Stop};
-use crate::log_fields::EscapedFields;
+use crate::log::LogArgs;
 use crate::source::Source;
 
 /// For this long a daemon may tidy up after its parent is gone; then the process ends, whatever it does.
@@ -36,6 +32,8 @@ pub(crate) struct DaemonArgs {
     /// Override a configuration key, such as `slots=4`; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value)]
     set: Vec<(String, String)>,
+    #[command(flatten)]
+    pub(crate) log: LogArgs,
     /// Exit when standard input is closed, for example when the parent exits
     #[arg(long, hide = true)]
     exit_with_parent: bool,
@@ -161,25 +159,6 @@ impl Orphaned {
             }
             None => std::future::pending().await,
         }
-    }
-}
-
-/// Starts the log on standard error.
-pub(crate) fn start_log() {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
-    let is_terminal = std::io::stderr().is_terminal();
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(is_terminal).with_writer(std::io::stderr);
-    // A log that cannot be written, such as on a full disk, is complained of on standard error, which is where the log goes:
-    // that would end the process.
-    let log = log.log_internal_errors(false).fmt_fields(EscapedFields);
-    if std::env::var_os(LOG_MONOTONIC).is_some() { log.with_timer(MonotonicMicros).init() } else { log.init() }
-}
-
-struct MonotonicMicros;
-
-impl FormatTime for MonotonicMicros {
-    fn format_time(&self, writer: &mut Writer<'_>) -> std::fmt::Result {
-        write!(writer, "{}", SystemClocks::monotonic().as_micros())
     }
 }
 

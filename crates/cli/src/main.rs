@@ -15,6 +15,8 @@ mod graph_file;
 mod help;
 mod hints;
 mod huge_pages;
+mod init;
+mod log;
 mod log_fields;
 mod pki;
 mod process_fault;
@@ -40,6 +42,14 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 fn main() -> ExitCode {
     if commands::keeper::is_sentry() {
         return commands::keeper::Sentry::run().into();
+    }
+    match init::run_if_pid_1() {
+        Ok(None) => {}
+        Ok(Some(status)) => return status,
+        Err(error) => {
+            eprintln!("antfarm: {error:#}");
+            return Exit::Failed.into();
+        }
     }
     antfarm_planted::plant_from_environment();
     let cli = Cli::read(); // ends with exit status 2 by itself

@@ -15,7 +15,7 @@ const REPEAT: Duration = Duration::from_millis(100);
 
 /// Dies as a crash would, so that a supervisor restarts the process.
 pub(crate) fn kill() -> ! {
-    let _ = raise(Signal::SIGKILL); // returns only in PID 1, which cannot signal itself
+    let _ = raise(Signal::SIGKILL); // does not return
     std::process::exit(128 + Signal::SIGKILL as i32)
 }
 

@@ -75,7 +75,7 @@ impl Spec {
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).process_group(0).kill_on_drop(true);
         command.env_remove("ANTFARM_TOKEN");
         if let Some(filter) = filter {
-            command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1");
+            command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1").env_remove(logging::LOG_FORMAT);
         }
         command.envs(self.token.iter().map(|token| ("ANTFARM_TOKEN", token)));
         let mut child = command.spawn().with_context(|| format!("cannot start {}", self.name))?;

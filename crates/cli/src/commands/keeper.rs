@@ -8,8 +8,8 @@ use anyhow::Context;
 use clap::Args;
 use tokio::runtime::Builder;
 
-use crate::daemon;
 use crate::exit::Exit;
+use crate::log::LogArgs;
 
 /// Supervise a forager's programs (started by the forager)
 ///
@@ -26,6 +26,8 @@ pub(crate) struct Keeper {
     /// Terminate all programs and exit when this process exits
     #[arg(long, value_name = "PID:TICKS")]
     exit_with: Option<ProcessMark>,
+    #[command(flatten)]
+    log: LogArgs,
 }
 
 /// Supervise one program (started by the keeper)
@@ -49,7 +51,11 @@ pub(crate) fn is_sentry() -> bool {
 
 impl Keeper {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
-        daemon::start_log();
+        self.log.run(|| self.serve())
+    }
+
+    fn serve(&self) -> anyhow::Result<Exit> {
+        tracing::info!(pid = std::process::id(), "keeper starting");
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.context("cannot start the keeper's thread")?;
         let ended = runtime.block_on(async {

@@ -9,6 +9,7 @@ pub(crate) mod fence;
 pub(crate) mod forager;
 pub(crate) mod graph;
 pub(crate) mod keeper;
+pub(crate) mod man;
 pub(crate) mod node;
 pub(crate) mod queen;
 pub(crate) mod submit;

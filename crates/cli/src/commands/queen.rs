@@ -57,11 +57,12 @@ impl Queen {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
         let Command::Run(run) = &self.command;
         huge_pages::use_them();
-        let (mut config, options) = run.config()?;
-        daemon::start_log();
-        config.limits.connections = affordable(config.limits.connections);
-        let orphaned = run.daemon.orphaned();
-        daemon::block_on(serve(run, config, options, orphaned))
+        run.daemon.log.run(|| {
+            let (mut config, options) = run.config()?;
+            config.limits.connections = affordable(config.limits.connections);
+            let orphaned = run.daemon.orphaned();
+            daemon::block_on(serve(run, config, options, orphaned))
+        })
     }
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn pause_leader(trial: &mut Trial<'_>) -> anyhow::Result<String
     let response =
         timeout(frozen.end.saturating_sub(now()), async { while queens.status(before.leader).await.is_err() {} });
     if response.await.is_ok() {
-        return Err(Unconfirmed(format!("queen {member} responded during its pause; PID 1 cannot stop itself")).into());
+        return Err(Unconfirmed(format!("queen {member} responded during its pause")).into());
     }
     trial.failover(before.term(), start, duration + before.expected_failover()).await?;
     let resumed = format!("queen {member} did not resume");

@@ -31,9 +31,13 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn run(&self, global: &Global) -> anyhow::Result<Exit> {
+        self.daemon.log.export()?;
+        self.daemon.log.run(|| self.start(global))
+    }
+
+    fn start(&self, global: &Global) -> anyhow::Result<Exit> {
         let (config, mut options) = self.daemon.read_config()?.forager()?;
         options.canary_token.clone_from(&global.token);
-        daemon::start_log();
         if config.builtin_tools && options.tls.is_none() && options.append_dirs.is_none() {
             tracing::warn!(
                 "the built-in tool `append` can write to any file of this user; set `append_dirs`, or `builtin_tools = false`"

@@ -1,0 +1,86 @@
+//! The duties of PID 1, as in a container: run the command as a child, forward signals to it and reap orphans.
+//!
+//! The kernel discards signals that PID 1 does not handle, even its own SIGSTOP and SIGKILL, and makes it the parent of
+//! every orphan. A daemon cannot reap those itself without taking the exit statuses of the children that it waits for.
+
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitCode};
+
+use anyhow::Context;
+use nix::libc::SI_KERNEL;
+use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signalfd::{SfdFlags, SignalFd};
+use nix::unistd::{Pid, getppid};
+use rustix::process::{WaitOptions, wait};
+
+const HANDLED: [Signal; 7] = [
+    Signal::SIGCHLD,
+    Signal::SIGHUP,
+    Signal::SIGINT,
+    Signal::SIGQUIT,
+    Signal::SIGTERM,
+    Signal::SIGUSR1,
+    Signal::SIGUSR2,
+];
+
+/// In PID 1, supervises the command and returns its exit status. Must be called before any thread starts.
+pub(crate) fn run_if_pid_1() -> anyhow::Result<Option<ExitCode>> {
+    let handled = SigSet::from_iter(HANDLED);
+    if std::process::id() != 1 {
+        if getppid().as_raw() == 1 {
+            handled.thread_unblock().context("cannot unblock signals")?; // the mask below is inherited
+        }
+        return Ok(None);
+    }
+    handled.thread_block().context("cannot block signals")?;
+    let signals = SignalFd::with_flags(&handled, SfdFlags::SFD_CLOEXEC).context("cannot create a signalfd")?;
+    supervise(&signals).map(Some)
+}
+
+fn supervise(signals: &SignalFd) -> anyhow::Result<ExitCode> {
+    let mut child = spawn()?;
+    let (mut is_reloading, mut is_stopping) = (false, false);
+    loop {
+        let Some(received) = signals.read_signal().context("cannot read a signal")? else { continue };
+        let signal = Signal::try_from(received.ssi_signo.cast_signed()).context("cannot identify a signal")?;
+        if signal != Signal::SIGCHLD {
+            is_reloading |= signal == Signal::SIGHUP;
+            is_stopping |= matches!(signal, Signal::SIGINT | Signal::SIGTERM);
+            // A terminal sends Ctrl-C to the child too, and a second signal would make it skip the clean stop.
+            if received.ssi_code != SI_KERNEL || signal == Signal::SIGHUP {
+                let _ = kill(child, signal); // the child has not been reaped, so the pid is still its own
+            }
+        } else if let Some(status) = reap(child) {
+            // A forager exits on SIGHUP and leaves its programs to the next one. They would die with PID 1.
+            if !(status == 0 && is_reloading && !is_stopping && is_forager()) {
+                return Ok(status.into());
+            }
+            (child, is_reloading) = (spawn()?, false);
+        }
+    }
+}
+
+fn is_forager() -> bool {
+    let arguments: Vec<_> = std::env::args_os().collect();
+    arguments.windows(2).any(|words| words == ["forager", "run"])
+}
+
+fn spawn() -> anyhow::Result<Pid> {
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    let program = std::env::current_exe().unwrap_or_else(|_| name.clone().into());
+    let child = Command::new(&program).arg0(name).args(arguments).spawn();
+    let child = child.with_context(|| format!("cannot start {} as a child of PID 1", program.display()))?;
+    Ok(Pid::from_raw(child.id().cast_signed()))
+}
+
+/// Reaps every process that has exited. Returns the status of `child`, as a shell reports it, if it is among them.
+fn reap(child: Pid) -> Option<u8> {
+    let mut status = None;
+    while let Ok(Some((pid, exit))) = wait(WaitOptions::NOHANG) {
+        if pid.as_raw_nonzero().get() == child.as_raw() {
+            status = exit.exit_status().or(exit.terminating_signal().map(|signal| 128 + signal));
+        }
+    }
+    status.map(|status| u8::try_from(status).unwrap_or(u8::MAX))
+}

@@ -108,6 +108,7 @@ impl Site {
         command.args(["--kill-after=5", STEP_SECONDS]);
         if host == CHECKOUT {
             command.current_dir(self.scratch.path("checkout")).env("SITE", self.scratch.folder());
+            command.env("ANTFARM_PACKAGE_FAST", "1");
             command.env("PATH", format!("{}:{}", self.scratch.path("bin").display(), path_variable()));
         } else {
             command.args(["nsenter", "--mount", "--uts", "--net", "--pid", "--target"]);

@@ -8,8 +8,8 @@ use antfarm_testkit::{Hosts, Scratch, binary};
 
 use super::HOSTS;
 
-/// What a host has for itself; the rest of the file system is this machine's.
-pub(super) const OWN_FOLDERS: [&str; 4] = ["etc", "usr/local/bin", "var/lib", "var/log"];
+/// What a host has for itself; the rest of the file system is this machine's, with an overlay on `/usr`.
+pub(super) const OWN_FOLDERS: [&str; 5] = ["etc", "usr/local/bin", "var/lib", "var/log", "var/tmp"];
 
 /// What all hosts share, as they would a network file system: the ledger is there.
 pub(super) const SHARED_FOLDER: &str = "srv";

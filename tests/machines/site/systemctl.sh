@@ -2,12 +2,18 @@
 # systemctl VERB [--now] [UNIT]: stands for systemctl, as far as our units and our guide use it.
 set -eu
 
-value() { sed -n "s/^$1=//p" "$file"; }
+values() { cat "$file" "/etc/systemd/system/$unit.service.d"/*.conf 2>/dev/null | sed -n "s/^$1=//p"; }
+value() { values "$1" | tail -n 1; }
 alive() { [ -s "$pid_file" ] && grep -q '^State:[[:space:]]*[^Z[:space:]]' "/proc/$(cat "$pid_file")/status" 2>/dev/null; }
 
 start() {
   user=$(value User)
-  install -d -o "$user" -g "$user" -m "$(value StateDirectoryMode)" "/var/lib/$(value StateDirectory)"
+  for state in $(values StateDirectory); do
+    mkdir -p "/var/lib/$state"
+    chmod "$(value StateDirectoryMode)" "/var/lib/$state"
+    [ "$(stat -c %U "/var/lib/$state")" = "$user" ] || chown -R "$user:" "/var/lib/$state"
+  done
+  USER=$user sh -ec "$(values ExecStartPre | sed -n 's/^+//p')"
   rm -f "$pid_file"
   (exec </dev/null >>"/var/log/$unit.log" 2>&1; supervise) &
   until [ -s "$pid_file" ]; do sleep 0.01; done
@@ -35,6 +41,7 @@ verb=$1
 shift
 [ "$1" != --now ] || shift
 unit=$1 file=/etc/systemd/system/$1.service pid_file=/var/log/$1.pid
+[ -e "$file" ] || file=/usr/lib/systemd/system/$1.service
 test -r "$file"
 case $verb in
   enable | start) alive || start ;;

@@ -15,6 +15,8 @@ def before_call(context, case, kwargs):
     if path == "/v1/cluster/members":
         case.body = confined(case.body)
     elif path == "/v1/cluster/members/{id}":
+        if case.method.upper() == "PUT":
+            case.body = confined(case.body)
         if re.fullmatch(r"(\+|%2B)?0*[123]", str(parameters.get("id"))):
             parameters["id"] = 4  # keep all three queens
     elif path == "/v1/foragers/{name}/revoke":

@@ -10,6 +10,7 @@ mod hostile;
 #[path = "../machines/mod.rs"]
 mod machines;
 
+mod addresses;
 mod bench;
 mod browsers;
 mod cancel;
@@ -56,6 +57,7 @@ mod pki;
 mod program;
 mod queen_replaced;
 mod queens_killed;
+mod restore;
 mod settings;
 mod status;
 mod submit;

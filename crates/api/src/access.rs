@@ -49,6 +49,8 @@ impl Operation {
             | Self::DecideNode => Access::Token(TokenRole::Submit),
             Self::PutMember
             | Self::RemoveMember
+            | Self::MoveMember
+            | Self::Backup
             | Self::TransferLeadership
             | Self::UpgradeCluster
             | Self::RemoveForager

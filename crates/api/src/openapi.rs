@@ -73,6 +73,8 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
         O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
+        O::MoveMember => op.body::<crate::requests::MoveMemberRequest>().json::<views::ChangedMember>(),
+        O::Backup => op.query::<CommonQuery>().content("application/octet-stream", &json!({})),
         O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
         O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().json::<views::GraphPage>(),

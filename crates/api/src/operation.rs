@@ -55,6 +55,10 @@ operations! {
     PutMember: POST "/v1/cluster/members",
     /// Removes a member permanently.
     RemoveMember: DELETE "/v1/cluster/members/{id}",
+    /// Changes a member's addresses.
+    MoveMember: PUT "/v1/cluster/members/{id}",
+    /// Streams a consistent backup of the replicated state.
+    Backup: GET "/v1/cluster/backup",
     /// Transfers leadership.
     TransferLeadership: POST "/v1/cluster/transfer",
     /// Raises the feature level once every member supports it.

@@ -110,6 +110,17 @@ pub struct FaultRequest {
     pub number: u64,
 }
 
+/// The new addresses of a member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct MoveMemberRequest {
+    /// The address for clients and foragers (`host:port`).
+    pub http: String,
+    /// The address for the other queens (`host:port`).
+    pub raft: String,
+}
+
 /// The parameter that is accepted beside those of every other query.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]

@@ -147,6 +147,7 @@ string_enum! {
         WaitsFor = "waits_for",
         NotBefore = "not_before",
         HeldBack = "held_back",
+        PreviousCluster = "previous_cluster",
         Paused = "paused",
         DeadlinePassed = "deadline_passed",
         NoForagerWithTool = "no_forager_with_tool",

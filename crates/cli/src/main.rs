@@ -5,6 +5,7 @@ mod cli;
 mod commands;
 mod conversion_args;
 mod daemon;
+mod data_dir;
 mod dev;
 mod fate;
 mod faults;

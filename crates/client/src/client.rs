@@ -36,7 +36,7 @@ pub struct Client {
     pub(crate) transport: Transport,
     scheme: &'static str,
     pub(crate) servers: Arc<[String]>,
-    timeout: Duration,
+    pub(crate) timeout: Duration,
     /// The position of the queen that is asked first: the leader, if it is one of them and has been named, else who answered
     /// last.
     preferred: Arc<AtomicUsize>,
@@ -339,6 +339,13 @@ impl Client {
     pub async fn add_member(&self, id: u64, http: &str, raft: &str) -> Result<ChangedMember, ClientError> {
         self.put_member(&MemberRequest { id, http: Some(http.to_owned()), raft: Some(raft.to_owned()), voter: false })
             .await
+    }
+
+    /// Changes the addresses of a member.
+    pub async fn move_member(&self, id: u64, http: &str, raft: &str) -> Result<ChangedMember, ClientError> {
+        let request = antfarm_api::requests::MoveMemberRequest { http: http.to_owned(), raft: raft.to_owned() };
+        let ask = Ask::change(Method::PUT, path(Operation::MoveMember, &[&id.to_string()]));
+        self.ask(&ask.with_body(encode(&request), JSON)).await?.json()
     }
 
     /// Makes a learner a voter, if it has what was committed.

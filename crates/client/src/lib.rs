@@ -5,6 +5,7 @@
 
 mod address;
 mod answer;
+mod backup;
 mod client;
 mod drills;
 mod error;
@@ -23,6 +24,7 @@ pub use answer::Answer;
 pub use antfarm_api::requests::Page;
 pub use antfarm_api::{self as api, Fault, Problem, views};
 pub use antfarm_tls::Trust;
+pub use backup::BackupStream;
 pub use client::{Client, Submitted};
 pub use error::ClientError;
 pub use events::{EventStream, WatchedEvent};

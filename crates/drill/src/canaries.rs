@@ -38,7 +38,7 @@ pub(crate) struct Canaries {
 
 impl Canaries {
     /// Writes the configurations, and starts nothing.
-    pub(crate) fn prepare(id: DrillId, queens: &Queens) -> anyhow::Result<Self> {
+    pub(crate) fn prepare(id: DrillId, queens: &Queens, epoch_base: u64) -> anyhow::Result<Self> {
         let directory = tempfile::Builder::new().prefix("antfarm-drill-").tempdir();
         let directory = directory.context("cannot create a temporary directory for the canary foragers")?;
         let (path, tool) = (std::path::absolute(directory.path())?, Name::new(&format!("{id}.canary"))?);
@@ -67,7 +67,13 @@ impl Canaries {
             })
         };
         let specs = (1..=FORAGERS).map(spec).collect::<anyhow::Result<_>>()?;
-        Ok(Self { tool, sightings: Sightings::default(), specs, running: RefCell::default(), directory })
+        Ok(Self {
+            tool,
+            sightings: Sightings::counting_from(epoch_base),
+            specs,
+            running: RefCell::default(),
+            directory,
+        })
     }
 
     pub(crate) async fn define_tool(&self, client: &Client) -> anyhow::Result<()> {

@@ -57,7 +57,8 @@ impl<'a> Session<'a> {
     ) -> anyhow::Result<Report> {
         let env = Env::new(SystemEnvironment::current());
         let (id, started_at) = (DrillId(env.random()), WallTime(env.wall_ms()));
-        let canaries = Canaries::prepare(id, queens)?;
+        let epoch_base = queens.client.cluster_status().await?.restore_base.unwrap_or(0);
+        let canaries = Canaries::prepare(id, queens, epoch_base)?;
         queens.client.start_drill(id, &plan.summary()).await?;
         let (monitor, stop) = (Monitor::new(healthy), watch::Sender::default());
         let session = Self { id, env, plan, queens, local, canaries, monitor, console, stop };

@@ -13,15 +13,13 @@ use crate::wait::now;
 /// A log filter that also shows every accepted assignment.
 pub(crate) const WITH_ASSIGNMENTS: &str = "info,antfarm_assignments=trace";
 
-/// The lower bits of an epoch are the Raft term.
-const TERM_MASK: u64 = (1 << 48) - 1;
-
 /// A message that arrived at a forager.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sighting {
     /// When, on the monotonic clock.
     pub at: Duration,
     pub(crate) epoch: u64,
+    term: u64,
     pub(crate) kind: Kind,
 }
 
@@ -41,28 +39,39 @@ pub(crate) enum Kind {
 
 impl Sighting {
     pub(crate) fn term(&self) -> u64 {
-        self.epoch & TERM_MASK
+        self.term
     }
 }
 
 /// The sightings of several foragers.
 #[derive(Default)]
-pub struct Sightings(watch::Sender<Vec<Sighting>>);
+pub struct Sightings {
+    all: watch::Sender<Vec<Sighting>>,
+    /// The epoch of term 0.
+    epoch_base: u64,
+}
 
 impl Sightings {
+    /// For a cluster whose epochs count from `epoch_base`, as after a restore.
+    pub(crate) fn counting_from(epoch_base: u64) -> Self {
+        Self { epoch_base, ..Self::default() }
+    }
+
     /// Starts a forager with this log filter, and reads its log on a thread. The log file is still written.
     pub fn start(&self, forager: &Spec, filter: &str) -> anyhow::Result<Running> {
         let file = OpenOptions::new().create(true).append(true).open(&forager.log);
         let mut file = file.with_context(|| format!("cannot write {}", forager.log.display()))?;
         let mut running = forager.start_piped(filter)?;
         let pipe = running.take_log().context("the log is a pipe")?.into_owned_fd()?;
-        let sightings = self.0.clone();
+        let (sightings, epoch_base) = (self.all.clone(), self.epoch_base);
         std::thread::spawn(move || {
             let mut highest = 0;
             for line in BufReader::new(std::fs::File::from(pipe)).lines().map_while(Result::ok) {
                 let at = now();
                 if let Some((epoch, kind)) = parse(&line, &mut highest) {
-                    sightings.send_modify(|all| all.push(Sighting { at, epoch, kind }));
+                    sightings.send_modify(|all| {
+                        all.push(Sighting { at, epoch, term: epoch.saturating_sub(epoch_base), kind });
+                    });
                 }
                 let _ = writeln!(file, "{line}"); // only error messages quote the file
             }
@@ -77,7 +86,7 @@ impl Sightings {
 
     /// Waits for the first sighting that matches.
     pub(crate) async fn first(&self, matches: impl Fn(&Sighting) -> bool) -> Sighting {
-        let mut all = self.0.subscribe();
+        let mut all = self.all.subscribe();
         loop {
             if let Some(found) = all.borrow_and_update().iter().find(|sighting| matches(sighting)) {
                 return found.clone();
@@ -87,7 +96,7 @@ impl Sightings {
     }
 
     pub(crate) fn since(&self, moment: Duration) -> Vec<Sighting> {
-        self.0.borrow().iter().filter(|sighting| sighting.at >= moment).cloned().collect()
+        self.all.borrow().iter().filter(|sighting| sighting.at >= moment).cloned().collect()
     }
 }
 

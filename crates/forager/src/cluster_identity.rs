@@ -7,7 +7,7 @@ use antfarm_protocol::headers;
 use serde::{Deserialize, Serialize};
 use tokio_tungstenite::tungstenite::http::HeaderMap;
 
-/// A cluster, as far as it is known. This is also version 1 of the binding file's payload.
+/// A cluster, as far as it is known. Its stored fields are version 1 of the binding file's payload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterIdentity {
     /// `None` from a 0.1.0 queen.
@@ -16,11 +16,14 @@ pub(crate) struct ClusterIdentity {
     pub(crate) uid: Option<Name>,
     /// False if the cluster has accepted writes without a unique id.
     pub(crate) uid_from_bootstrap: bool,
+    /// The number above which a restored cluster's epochs and fences lie. Each handshake repeats it.
+    #[serde(skip)]
+    pub(crate) restore_base: Option<u64>,
 }
 
 impl ClusterIdentity {
     /// Nothing is known, so it admits every cluster.
-    pub(crate) const ANY: Self = Self { name: None, uid: None, uid_from_bootstrap: true };
+    pub(crate) const ANY: Self = Self { name: None, uid: None, uid_from_bootstrap: true, restore_base: None };
 
     pub(crate) fn from_headers(response: &HeaderMap) -> Self {
         let name = |header| Name::new(response.get(header)?.to_str().ok()?).ok();
@@ -28,6 +31,7 @@ impl ClusterIdentity {
             name: name(headers::CLUSTER_NAME),
             uid: name(headers::CLUSTER_UID),
             uid_from_bootstrap: response.contains_key(headers::UID_FROM_BOOTSTRAP),
+            restore_base: response.get(headers::RESTORE_BASE).and_then(|base| base.to_str().ok()?.parse().ok()),
         }
     }
 
@@ -41,6 +45,20 @@ impl ClusterIdentity {
         other.may_be_named(self.name.as_ref()) && (self.uid_from_bootstrap || !always_had_uid)
     }
 
+    /// Returns the restore base of `other` if it was restored from a backup of this cluster or of a common ancestor.
+    ///
+    /// A restore keeps the first half of the unique id. That half is zero if the backup had no id; the name then decides.
+    pub(crate) fn restored_as(&self, other: &Self) -> Option<u64> {
+        let families = self.family().zip(other.family());
+        let is_related = other.may_be_named(self.name.as_ref()) && families.is_none_or(|(ours, theirs)| ours == theirs);
+        other.restore_base.filter(|_| is_related)
+    }
+
+    fn family(&self) -> Option<&str> {
+        let uid = self.uid.as_ref()?.as_str();
+        uid.get(..uid.len() / 2).filter(|family| family.bytes().any(|digit| digit != b'0'))
+    }
+
     pub(crate) fn may_be_named(&self, name: Option<&Name>) -> bool {
         self.name.as_ref().zip(name).is_none_or(|(own, name)| own == name)
     }
@@ -51,6 +69,7 @@ impl ClusterIdentity {
             name: other.name.clone().or_else(|| self.name.clone()),
             uid: other.uid.clone(),
             uid_from_bootstrap: self.uid_from_bootstrap && other.uid_from_bootstrap,
+            restore_base: None,
         }
     }
 }
@@ -70,7 +89,22 @@ mod tests {
     use super::*;
 
     fn cluster(name: &str, uid: &str, uid_from_bootstrap: bool) -> ClusterIdentity {
-        ClusterIdentity { name: Name::new(name).ok(), uid: Name::new(uid).ok(), uid_from_bootstrap }
+        ClusterIdentity { name: Name::new(name).ok(), uid: Name::new(uid).ok(), uid_from_bootstrap, restore_base: None }
+    }
+
+    #[test]
+    fn a_restored_cluster_is_related_by_name_and_by_the_first_half_of_its_id() {
+        let restored = |name, uid| ClusterIdentity { restore_base: Some(9), ..cluster(name, uid, false) };
+        let others = [
+            restored("a", "12"),
+            restored("a", "02"),
+            restored("a", "22"),
+            restored("b", "12"),
+            cluster("a", "12", true),
+        ];
+        let related = |bound: ClusterIdentity| others.each_ref().map(|other| bound.restored_as(other).is_some());
+        assert_eq!(related(cluster("a", "11", true)), [true, true, false, false, false]);
+        assert_eq!(related(cluster("a", "01", false)), [true, true, true, false, false]);
     }
 
     #[test]

@@ -13,5 +13,8 @@ pub const CLUSTER_UID: &str = "antfarm-cluster-uid";
 /// Response: present unless the cluster has accepted writes without a unique id, as an upgraded cluster has.
 pub const UID_FROM_BOOTSTRAP: &str = "antfarm-uid-from-bootstrap";
 
+/// Response: present if the cluster was restored. All its epochs and fences lie above this decimal number.
+pub const RESTORE_BASE: &str = "antfarm-restore-base";
+
 /// A forager offers its highest protocol level, and the queen returns the level of the session.
 pub const LEVEL: &str = "antfarm-level";

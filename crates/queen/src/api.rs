@@ -7,6 +7,7 @@ mod ask;
 mod attempts;
 mod authenticate;
 mod authorize;
+mod backup;
 mod body;
 mod cluster;
 mod convert;
@@ -73,6 +74,7 @@ const MAX_EVENT_STREAMS: usize = 1_024;
 #[derive(Clone)]
 pub(crate) struct Api {
     shared: Shared,
+    backups: Arc<Semaphore>,
     bodies: Arc<Semaphore>,
     large_graphs: Arc<Semaphore>,
     uploads: Arc<Semaphore>,
@@ -94,6 +96,7 @@ impl Api {
             refusal_log: Arc::default(),
             caller: None,
             shared,
+            backups: Arc::new(Semaphore::new(backup::MAX_BACKUPS)),
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),

@@ -19,6 +19,8 @@ pub(crate) enum Kind {
     PeerDisk = 5,
     /// In the head of a snapshot file.
     SnapshotHead = 6,
+    /// The first frame of a backup file.
+    BackupHeader = 7,
     /// First frame of a connection, from the one who connects.
     Hello = 16,
     /// Its answer.

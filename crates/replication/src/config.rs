@@ -15,7 +15,7 @@ use crate::member::Member;
 pub struct ReplicaConfig {
     /// The cluster. A replica of another one is refused.
     pub cluster: Name,
-    /// How often the cluster was restored from a backup: the upper 16 bits of every epoch.
+    /// The upper 16 bits of every epoch of a new cluster. A restored cluster ignores it.
     pub generation: u16,
     /// This member.
     pub member: MemberId,

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, FeatureLevel, LogIndex, MemberId, Span, WallTime};
+use antfarm_model::{FeatureLevel, LogIndex, MemberId, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Entry, Outcome};
 use antfarm_storage::{LogEngine, QueueLength};
@@ -41,9 +41,6 @@ pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A proposal under way.
 pub(crate) type Proposal = BoxFuture<'static, Result<Arc<Outcome>, ProposeError>>;
-
-/// The bits of an epoch that are the term.
-pub(crate) const TERM_BITS: u32 = 48;
 
 /// A leader that was elected just now refuses for a moment, until a quorum has answered it once.
 const LEASE_RETRIES: u32 = 250;
@@ -237,10 +234,6 @@ impl RaftCore {
         matches!(*self.leadership.borrow(), Leadership::Leading { .. })
     }
 
-    fn epoch(&self, term: u64) -> Epoch {
-        Epoch((u64::from(self.config.generation) << TERM_BITS) | term)
-    }
-
     /// Resolves when no quorum responds, but not before one had the time to.
     async fn quorum_lost(&self) {
         let timing = &self.context.timing;
@@ -263,7 +256,8 @@ impl RaftCore {
         };
         let term = linearizer.read_log_id().committed_leader_id().term;
         let index = linearizer.read_log_id().index();
-        let office = || Office { epoch: self.epoch(term), index: LogIndex(index), cause: self.campaigns.cause(term) };
+        let office =
+            || Office { epoch: self.feed.epoch(term), index: LogIndex(index), cause: self.campaigns.cause(term) };
         if planted(Bug::OfficeBeforeBarrier) {
             return Ok(office());
         }
@@ -281,10 +275,7 @@ impl RaftCore {
 
     async fn queue(&self, entry: &Entry) -> Result<Proposal, ProposeError> {
         let permit = self.in_flight.clone().acquire_owned().await.map_err(|_| ProposeError::Stopped)?;
-        let term = entry.epoch.0 & ((1 << TERM_BITS) - 1);
-        if entry.epoch != self.epoch(term) {
-            return Err(ProposeError::NotLeading { leader: None });
-        }
+        let term = self.feed.term(entry.epoch).ok_or(ProposeError::NotLeading { leader: None })?;
         let bytes = entry.encode();
         let mut limit = self.config.limits.entry_bytes;
         if bytes.len() > limit as usize {

@@ -1,18 +1,24 @@
 //! The replicated state for its readers: a lock for short reads, and the outcomes in order.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use antfarm_model::{LogIndex, MemberId};
+use antfarm_model::{Epoch, LogIndex, MemberId};
 use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, State};
 use tokio::sync::{broadcast, watch};
 
 use crate::state_lock::StateLock;
+
+/// Above every Raft term.
+const TERM_LIMIT: u64 = 1 << 48;
 
 /// The state, and everybody who is told when it changes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Feed {
     state: Arc<StateLock<State>>,
     applied: watch::Sender<LogIndex>,
+    /// The epoch of term 0, so that a proposal does not wait for the state's lock.
+    epoch_base: Arc<AtomicU64>,
     /// Nothing when the replica has stopped.
     outcomes: Arc<Mutex<Option<broadcast::Sender<Item>>>>,
 }
@@ -59,7 +65,13 @@ impl Feed {
     pub(crate) fn new(state: State, outcomes_kept: usize) -> Self {
         let applied = watch::Sender::new(state.applied().index);
         let (outcomes, _) = broadcast::channel(outcomes_kept);
-        Self { state: Arc::new(StateLock::new(state)), applied, outcomes: Arc::new(Mutex::new(Some(outcomes))) }
+        let epoch_base = Arc::new(AtomicU64::new(state.epoch(0).0));
+        Self {
+            state: Arc::new(StateLock::new(state)),
+            applied,
+            epoch_base,
+            outcomes: Arc::new(Mutex::new(Some(outcomes))),
+        }
     }
 
     pub(crate) fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
@@ -98,6 +110,15 @@ impl Feed {
         former
     }
 
+    pub(crate) fn epoch(&self, term: u64) -> Epoch {
+        Epoch(self.epoch_base.load(Ordering::Acquire) + term)
+    }
+
+    /// Returns `None` for an epoch of another generation.
+    pub(crate) fn term(&self, epoch: Epoch) -> Option<u64> {
+        epoch.0.checked_sub(self.epoch_base.load(Ordering::Acquire)).filter(|term| *term < TERM_LIMIT)
+    }
+
     pub(crate) fn applied(&self) -> watch::Receiver<LogIndex> {
         self.applied.subscribe()
     }
@@ -113,7 +134,11 @@ impl Feed {
     }
 
     fn write<T>(&self, f: impl FnOnce(&mut State) -> T) -> T {
-        self.state.write(f)
+        self.state.write(|state| {
+            let result = f(state);
+            self.epoch_base.store(state.epoch(0).0, Ordering::Release);
+            result
+        })
     }
 
     /// Nobody listening is not an error.

@@ -4,6 +4,7 @@
 //! leads. Underneath, openraft decides, a [`LogEngine`](antfarm_storage::LogEngine) keeps log and vote, and peers talk
 //! frames over a [`Net`](antfarm_env::Net). `DESIGN.md` beside this crate tells what is durable when.
 
+pub mod backup;
 mod bootstrap;
 mod checkpoints;
 mod codec;
@@ -25,6 +26,7 @@ mod log_store;
 mod member;
 mod membership;
 mod metrics;
+pub mod offline;
 mod record;
 mod regressions;
 mod replica;

@@ -1,6 +1,7 @@
 //! Decides whether two replicas of the same cluster name hold the same log.
 //!
-//! Unique cluster ids decide when both have one. Otherwise the replicas compare the members that their logs name, and the
+//! Unique cluster ids decide when both have one. A restored replica that has none yet matches only those of the same
+//! restore. Otherwise the replicas compare the members that their logs name, and the
 //! random disk ids that they have seen for those members. Neither needs stored data that 0.1.0 cannot read.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +28,8 @@ pub(crate) struct Lineage {
 struct Known {
     /// The applied id, or else that of the first cluster that began to replicate to this replica.
     uid: Option<[u64; 2]>,
+    /// Identifies the latest restore. It is adopted like `uid`.
+    seed: Option<[u64; 2]>,
     /// Current and former members. Empty if there is no log.
     members: BTreeSet<MemberId>,
     /// The last member that opened a connection to send entries.
@@ -39,6 +42,7 @@ pub(crate) struct LineageV2 {
     uid: Option<[u64; 2]>,
     /// The disk id of each member, if the sender has seen it. Empty if the sender has no log.
     disks: Vec<(MemberId, Option<u64>)>,
+    seed: Option<[u64; 2]>,
 }
 
 impl Lineage {
@@ -48,12 +52,22 @@ impl Lineage {
         }
     }
 
+    pub(crate) fn set_seed(&self, seed: Option<[u64; 2]>) {
+        let mut known = self.known();
+        known.seed = seed.or(known.seed);
+    }
+
+    pub(crate) fn is_restored(&self) -> bool {
+        self.known().seed.is_some()
+    }
+
     pub(crate) fn applied_uid(&self) -> watch::Receiver<Option<ClusterUid>> {
         self.applied_uid.subscribe()
     }
 
     pub(crate) fn has_uid(&self) -> bool {
-        self.known().uid.is_some()
+        let known = self.known();
+        known.uid.or(known.seed).is_some()
     }
 
     pub(crate) fn add_members(&self, members: impl IntoIterator<Item = MemberId>) {
@@ -68,10 +82,12 @@ impl Lineage {
     /// cluster came first.
     pub(crate) fn adopt(&self, sender: &LineageV2) -> bool {
         let mut known = self.known();
-        if known.members.is_empty() {
+        let agree = [known.uid.zip(sender.uid), known.seed.zip(sender.seed)].iter().flatten().all(|(a, b)| a == b);
+        if agree && known.members.is_empty() {
             known.uid = known.uid.or(sender.uid);
+            known.seed = known.seed.or(sender.seed);
         }
-        known.uid.zip(sender.uid).is_none_or(|(ours, theirs)| ours == theirs)
+        agree
     }
 
     /// Describes the lineage. `peer` is listed too, because its membership entry may not be applied yet.
@@ -82,7 +98,11 @@ impl Lineage {
             members.extend([peer, own.member].into_iter().chain(known.source));
         }
         let disk = |member| if member == own.member { Some(own.disk) } else { disks.recorded(member) };
-        LineageV2 { uid: known.uid, disks: members.into_iter().map(|member| (member, disk(member))).collect() }
+        LineageV2 {
+            uid: known.uid,
+            disks: members.into_iter().map(|member| (member, disk(member))).collect(),
+            seed: known.seed,
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -91,10 +111,26 @@ impl Lineage {
 }
 
 impl LineageV2 {
+    /// Whether the replica is empty, or has another unique id than `uid`.
+    pub(crate) fn holds_no_log_of(&self, uid: Option<[u64; 2]>) -> bool {
+        self.disks.is_empty() || self.uid.zip(uid).is_some_and(|(theirs, ours)| theirs != ours)
+    }
+
+    /// Whether the replica has no log and has adopted no cluster.
+    fn is_blank(&self) -> bool {
+        self.disks.is_empty() && self.uid.or(self.seed).is_none()
+    }
+
     /// Whether the two replicas belong to different clusters. Symmetric, so both ends of a handshake agree.
     pub(crate) fn is_foreign_to(&self, other: &Self, ends: [MemberId; 2]) -> bool {
         if let (Some(ours), Some(theirs)) = (self.uid, other.uid) {
             return ours != theirs;
+        }
+        if self.is_blank() || other.is_blank() {
+            return false;
+        }
+        if self.seed.or(other.seed).is_some() {
+            return self.seed != other.seed;
         }
         if self.disks.is_empty() || other.disks.is_empty() {
             return false;
@@ -124,7 +160,7 @@ mod tests {
     /// Zero stands for an unknown id or disk.
     fn lineage(uid: u64, disks: &[(u64, u64)]) -> LineageV2 {
         let disks = disks.iter().map(|(member, disk)| (MemberId(*member), (*disk > 0).then_some(*disk))).collect();
-        LineageV2 { uid: (uid > 0).then_some([uid; 2]), disks }
+        LineageV2 { uid: (uid > 0).then_some([uid; 2]), disks, seed: None }
     }
 
     #[test]
@@ -151,6 +187,15 @@ mod tests {
     }
 
     #[test]
+    fn a_restored_replica_without_an_id_matches_only_its_own_restore() {
+        let restored = |uid, seed| LineageV2 { seed: Some([seed; 2]), ..lineage(uid, &[(1, 11), (2, 0), (3, 0)]) };
+        let others = [restored(0, 5), restored(7, 5), lineage(0, &[]), restored(0, 6), lineage(7, &[(1, 11), (3, 0)])];
+        let ends = [MemberId(1), MemberId(2)];
+        assert_eq!(others.map(|other| restored(0, 5).is_foreign_to(&other, ends)), [false, false, false, true, true]);
+        assert!(restored(7, 5).is_foreign_to(&restored(8, 5), ends), "one backup was restored twice");
+    }
+
+    #[test]
     fn an_empty_replica_stays_with_the_first_cluster() {
         let empty = Lineage::default();
         assert_eq!([7, 8, 7].map(|uid| empty.adopt(&lineage(uid, &[]))), [true, false, true]);
@@ -159,6 +204,6 @@ mod tests {
     #[test]
     fn a_lineage_keeps_its_golden_bytes() {
         let bytes = crate::codec::encode(crate::codec::Kind::Lineage, &lineage(7, &[(1, 11), (2, 0)]));
-        assert_eq!(bytes, [20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0]);
+        assert_eq!(bytes, [20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0, 0]);
     }
 }

@@ -221,6 +221,16 @@ impl Replica {
         self.core.context().lineage.applied_uid()
     }
 
+    /// See [`State::restore_base`]. It appears with [`Replica::cluster_uid`], and never waits for `apply`.
+    pub fn restore_base(&self) -> Option<u64> {
+        self.core
+            .context()
+            .lineage
+            .is_restored()
+            .then(|| self.feed.epoch(0).0)
+            .filter(|_| self.cluster_uid().borrow().is_some())
+    }
+
     /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its repair.
     pub fn log_regressions(&self) -> Vec<LogRegression> {
         let context = self.core.context();

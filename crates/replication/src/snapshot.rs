@@ -195,17 +195,27 @@ fn write_if_room(
             return Ok(None);
         }
     }
+    let written = write(files, meta, state, |bytes| compaction.record(|usage| usage.partial_bytes = bytes))?;
+    if is_scarce {
+        files.remove_older().map_err(io::Error::other)?;
+    }
+    Ok(Some(written))
+}
+
+/// Writes a snapshot and returns its size. `progress` receives the bytes written so far.
+pub(crate) fn write(
+    files: &SnapshotFiles,
+    meta: &SnapshotMeta,
+    state: &Snapshot,
+    progress: impl Fn(u64),
+) -> io::Result<(SnapshotFile, u64)> {
     let (mut writer, mut written) = (begin(files, meta)?, 0);
     for record in state.records() {
         let length = u32::try_from(record.len()).map_err(invalid)?;
         writer.write(&length.to_le_bytes()).map_err(io::Error::other)?;
         writer.write(&record).map_err(io::Error::other)?;
         written += (LENGTH_BYTES + record.len()) as u64;
-        compaction.record(|usage| usage.partial_bytes = written);
+        progress(written);
     }
-    let file = writer.finish().map_err(io::Error::other)?;
-    if is_scarce {
-        files.remove_older().map_err(io::Error::other)?;
-    }
-    Ok(Some((file, written)))
+    Ok((writer.finish().map_err(io::Error::other)?, written))
 }

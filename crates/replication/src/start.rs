@@ -88,7 +88,8 @@ async fn assemble(
         lineage: Lineage::default(),
         regressions: Regressions::default(),
     });
-    let peers = Arc::new(Peers::new(context.clone()));
+    let members = watch::Sender::new(BTreeMap::new());
+    let peers = Arc::new(Peers::new(context.clone(), members.subscribe()));
     let gate = Gate::new(context.clone(), still.subscribe());
     let network = NetworkFactory { context: context.clone(), peers: peers.clone(), files: files.clone(), gate };
     let life = LifeV1 { began_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
@@ -117,7 +118,7 @@ async fn assemble(
         context: context.clone(),
         tasks: tasks.clone(),
         leadership: watch::Sender::new(Leadership::Following { leader: None }),
-        members: watch::Sender::new(BTreeMap::new()),
+        members,
         failure,
         in_flight: Arc::new(Semaphore::new(config.proposals_in_flight)),
         campaigns: Campaigns::default(),

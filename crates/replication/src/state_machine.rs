@@ -175,6 +175,7 @@ impl StateMachine {
             let members = self.membership.nodes().map(|(id, _)| MemberId(*id));
             self.removed.learn(state.removed_members());
             self.lineage.add_members(members.chain(state.removed_members().iter().copied()));
+            self.lineage.set_seed(state.restore_seed());
             self.lineage.set_uid(state.cluster_uid());
         });
     }

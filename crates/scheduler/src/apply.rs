@@ -22,6 +22,7 @@ mod register;
 mod remove_forager;
 mod remove_graph;
 mod resolve;
+mod restore;
 mod rewind_wall;
 mod schedule;
 mod set_cluster_uid;
@@ -150,6 +151,7 @@ impl Step<'_> {
             Command::Configure(settings) => Ok(self.configure(settings)),
             Command::SetWorkBudget { units } => Ok(self.set_work_budget(*units)),
             Command::SetClusterUid(bits) => Ok(self.set_cluster_uid(*bits)),
+            Command::Activate(activation) => Ok(self.activate(activation)),
             Command::RewindWall => Ok(Reply::Done), // `move_wall` has applied it
             Command::RemoveForager { forager } => self.remove_forager(*forager),
         }

@@ -10,6 +10,7 @@ use crate::codec::{self, CodecError};
 use crate::drill::DrillCommand;
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
 use crate::lease::LeaseCommand;
+use crate::restore::Activation;
 use crate::settings::Settings;
 
 /// One change of the state. Names have become numbers before; where a name is not known yet, it stands itself.
@@ -158,6 +159,8 @@ pub enum Command {
     SetClusterUid([u64; 2]),
     /// Makes the whole entry use its own wall time, even if the state's is later. Needs feature level 2.
     RewindWall,
+    /// Gives a restored cluster its unique id and its range of epochs and fences, once. Needs feature level 2.
+    Activate(Activation),
     /// Starts, renews or ends a drill. Needs feature level 2.
     Drill(DrillCommand),
     /// A command about tokens, revoked foragers or authorship. Needs feature level 2.

@@ -16,6 +16,7 @@ impl Command {
             Self::RemoveForager { .. }
             | Self::SetClusterUid(_)
             | Self::RewindWall
+            | Self::Activate(_)
             | Self::Drill(_)
             | Self::Access(_)
             | Self::Lease(_)

@@ -92,6 +92,7 @@ impl InFlight {
                 | Command::RemoveForager { .. }
                 | Command::SetClusterUid(_)
                 | Command::RewindWall
+                | Command::Activate(_)
                 | Command::Drill(_)
                 | Command::Configure(_)
                 | Command::Started { .. }

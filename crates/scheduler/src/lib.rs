@@ -31,6 +31,7 @@ mod memo;
 mod memory;
 mod outcome;
 mod render;
+mod restore;
 mod result_index;
 mod rows;
 mod settings;
@@ -65,6 +66,7 @@ pub use instance::{
 pub use instances::{AttemptId, Attempts, InstanceId, Instances};
 pub use lease::{LeaseCommand, LeaseTerms, stall};
 pub use outcome::{Outcome, Refusal, Reply};
+pub use restore::{Activation, RestorePlan};
 pub use settings::Settings;
 pub use shape::{GraphSpec, NodeSpec, Shape};
 pub use snapshot::{LoadError, Snapshot};

@@ -26,6 +26,7 @@ use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::LeaseRecord;
 use crate::memory;
+use crate::restore::Restore;
 use crate::result_index::ResultIndex;
 use crate::settings::Settings;
 use crate::shape::{Shape, ToolUse};
@@ -104,6 +105,7 @@ pub(crate) enum Record {
     },
     Backlog(BacklogRecord),
     Lease(LeaseRecord),
+    Restore(Restore),
     ClusterUid(ClusterUid),
     Drill(Drill),
     Access(AccessRecord),
@@ -194,6 +196,7 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
     std::iter::once(header)
         .chain(level)
         .chain(settings)
+        .chain(core.restore.map(Record::Restore))
         .chain(core.cluster_uid.map(Record::ClusterUid))
         .chain(core.drill.clone().map(Record::Drill))
         .chain(tools)
@@ -327,6 +330,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         }
         Record::Lease(record) => core.leases.load(record),
         Record::Access(record) => core.access.load(record),
+        Record::Restore(restore) => core.restore = Some(restore),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::Drill(drill) => core.drill = Some(drill),
         Record::RemovedMembers(removed) => core.removed_members = removed,

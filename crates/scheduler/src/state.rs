@@ -17,17 +17,18 @@ use crate::forager::Forager;
 use crate::garbage::Garbage;
 use crate::graph_record::GraphRecord;
 use crate::index::Index;
-use crate::instance::Instance;
+use crate::instance::{Instance, InstanceState};
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::Leases;
+use crate::restore::Restore;
 use crate::settings::Settings;
 use crate::shared_map::SharedMap;
 use crate::snapshot::Snapshot;
 use crate::tombstone::Tombstone;
 use crate::turns::Turns;
 
-/// The generation stands above this bit in epochs and fences.
-const GENERATION_SHIFT: u32 = 48;
+/// The generation stands above this bit in the epochs and fences of a cluster that was never restored.
+pub(crate) const GENERATION_SHIFT: u32 = 48;
 
 /// A tool that somebody has named.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +61,7 @@ pub(crate) struct Core {
     pub(crate) settings: Option<Settings>,
     pub(crate) lease_horizon: Elapsed,
     pub(crate) leases: Leases,
+    pub(crate) restore: Option<Restore>,
     pub(crate) cluster_uid: Option<ClusterUid>,
     pub(crate) drill: Option<Drill>,
     pub(crate) access: Access,
@@ -90,6 +92,7 @@ impl Core {
             settings: None,
             lease_horizon: Elapsed::default(),
             leases: Leases::default(),
+            restore: None,
             cluster_uid: None,
             drill: None,
             access: Access::default(),
@@ -179,12 +182,15 @@ impl State {
 
     /// The epoch of a term.
     pub fn epoch(&self, term: u64) -> Epoch {
-        Epoch(self.stamped(term))
+        Epoch(self.restore_base().map_or_else(|| self.stamped(term), |base| base.saturating_add(term)))
     }
 
     /// The fence of an entry.
     pub fn fence(&self, index: LogIndex) -> Fence {
-        Fence(self.stamped(index.0))
+        Fence(match self.activated() {
+            Some(activated) => activated.base.saturating_add(index.0.saturating_sub(activated.index.0)),
+            None => self.stamped(index.0),
+        })
     }
 
     fn stamped(&self, number: u64) -> u64 {
@@ -264,6 +270,16 @@ impl State {
     pub fn holder(&self, attempt: &AttemptId) -> Option<ForagerNo> {
         let (_, instance) = self.instance(attempt.instance)?;
         instance.open.iter().find(|open| open.fence == attempt.fence).map(|open| open.forager)
+    }
+
+    /// Whether a result of a closed attempt can still count, because its instance waits for a decision about it.
+    pub fn accepts_late_result(&self, attempt: &AttemptId) -> bool {
+        let is_about =
+            |fence| fence == attempt.fence || [fence, attempt.fence].map(|it| self.precedes_restore(it)) == [true; 2];
+        self.instance(attempt.instance).is_some_and(|(_, instance)| {
+            instance.state == InstanceState::NeedsDecision
+                && instance.closed.last().is_some_and(|last| is_about(last.fence))
+        })
     }
 
     /// The manifest of a tool.

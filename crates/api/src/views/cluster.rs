@@ -17,6 +17,9 @@ pub struct ClusterStatus {
     /// The cluster's unique id; null at feature level 1. `cluster_id` is its name.
     #[serde(default)]
     pub cluster_uid: Option<String>,
+    /// All epochs and fences since the latest restore or recovery lie above this number; null if there was none.
+    #[serde(default)]
+    pub restore_base: Option<u64>,
     /// The cluster's feature level.
     #[serde(default = "first_level")]
     pub feature_level: u16,

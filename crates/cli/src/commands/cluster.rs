@@ -1,6 +1,12 @@
 //! `antfarm cluster`: the queens of a cluster, and who of them leads.
 
+mod backup;
+mod inspect;
 mod members;
+mod offline;
+mod readdress;
+mod recover;
+pub(crate) mod restore;
 
 use std::time::Duration;
 
@@ -12,6 +18,7 @@ use serde_json::json;
 use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
+use crate::daemon;
 use crate::exit::Exit;
 use crate::table::{self, Table};
 
@@ -21,7 +28,7 @@ const LOOKS: usize = 10;
 /// … and what it waits between two looks.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Create a cluster, manage its queens, and transfer leadership
+/// Create, manage, back up and restore a cluster
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster.txt"))]
 pub(crate) struct Cluster {
@@ -36,6 +43,7 @@ enum Command {
     Add(members::Add),
     Promote(members::Promote),
     Remove(members::Remove),
+    Move(members::Move),
     Transfer(Transfer),
     /// Raise the feature level after all queens run the new version
     ///
@@ -43,6 +51,18 @@ enum Command {
     /// rules out a rollback. Foragers and clients can be upgraded before or after.
     #[command(after_long_help = include_str!("../help/cluster-upgrade.txt"))]
     Upgrade,
+    Backup(backup::Backup),
+    #[command(flatten)]
+    Offline(Offline),
+}
+
+/// The commands that work on files, without a running cluster.
+#[derive(Debug, Subcommand)]
+enum Offline {
+    Inspect(inspect::Inspect),
+    Restore(restore::Restore),
+    Recover(recover::Recover),
+    Readdress(readdress::Readdress),
 }
 
 /// Show the members, the leader and the alarms
@@ -72,8 +92,18 @@ impl Cluster {
         if let Command::Init(init) = &self.command {
             return init.run(console);
         }
+        if let Command::Offline(command) = &self.command {
+            return match command {
+                Offline::Inspect(inspect) => inspect.run(console),
+                Offline::Restore(restore) => daemon::block_on(restore.run(console)),
+                Offline::Recover(recover) => daemon::block_on(recover.run(console)),
+                Offline::Readdress(readdress) => daemon::block_on(readdress.run(console)),
+            };
+        }
         connection::with(global, async |client| match &self.command {
-            Command::Init(_) => unreachable!("it needs no connection"),
+            Command::Init(_) | Command::Offline(_) => unreachable!("it needs no connection"),
+            Command::Backup(backup) => backup.run(&client, console).await,
+            Command::Move(moved) => moved.run(&client, console).await,
             Command::Status(status) => status.run(&client, console).await,
             Command::Add(add) => add.run(&client, global.timeout.to_std(), console).await,
             Command::Promote(promote) => promote.run(&client, console).await,

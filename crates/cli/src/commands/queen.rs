@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use antfarm_model::FeatureLevel;
-use antfarm_queen::{EngineKind, ProcessFault, QueenConfig, QueenHandle, QueenOptions};
+use antfarm_queen::{ProcessFault, QueenConfig, QueenHandle, QueenOptions};
 
 use antfarm_replication::{Failure, SystemRuntime};
-use antfarm_storage::{DataFolderLock, Disk, LogEngine, SegmentEngine, SledEngine, SystemDisk};
+use antfarm_storage::{DataFolderLock, Disk, SystemDisk};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 
 use crate::daemon::{self, ConsensusThreads, DaemonArgs, Orphaned};
+use crate::data_dir;
 use crate::exit::Exit;
 use crate::huge_pages;
 use crate::interrupts::Interrupts;
@@ -95,13 +96,9 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let _lock =
         DataFolderLock::acquire(disk.as_ref(), &config.data_dir).context("cannot use the queen's data directory")?;
+    data_dir::complete_replacement(&config.data_dir).context("cannot complete an interrupted restore")?;
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
-    let log = config.data_dir.join("log");
-    let engine = match config.storage.engine {
-        EngineKind::Segments => SegmentEngine::open(disk.clone(), &log),
-        EngineKind::Sled => SledEngine::open(&log),
-    };
-    let engine: Arc<dyn LogEngine> = Arc::new(engine.context("cannot open the log")?);
+    let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let consensus = ConsensusThreads::start()?;
     let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(

@@ -21,6 +21,7 @@ use clap::Args;
 use tempfile::TempDir;
 
 use crate::cli::Global;
+use crate::commands::cluster::restore::LoadedBackup;
 use crate::console::Console;
 use crate::conversion_args::ConversionArgs;
 use crate::daemon;
@@ -69,6 +70,9 @@ pub(crate) struct Dev {
     /// Tools file (TOML); manifests are applied to the cluster, and commands to all foragers
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
+    /// Start from this backup; its open graphs are paused
+    #[arg(long, value_name = "FILE")]
+    restore: Option<PathBuf>,
     /// Do not restart a child that dies
     #[arg(long)]
     no_restart: bool,
@@ -89,6 +93,7 @@ impl Dev {
         let conversion = self.conversion.conversion(None)?;
         let read = |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion);
         let submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
+        let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
         let folder = Folder::open(self.dir.as_deref())?;
         let layout = Layout {
             dir: folder.path().canonicalize().context("cannot resolve the path of the cluster's directory")?,
@@ -102,14 +107,14 @@ impl Dev {
             secure: self.secure || ClusterDir(folder.path().to_owned()).client_env().exists(),
         };
         layout.check()?;
-        daemon::block_on(self.run_cluster(&layout, &tools, submissions, global, console))
+        daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))
     }
 
     async fn run_cluster(
         &self,
         layout: &Layout,
         tools: &[Tool],
-        submissions: Vec<Submission>,
+        (submissions, backup): (Vec<Submission>, Option<LoadedBackup>),
         global: &Global,
         console: &Console,
     ) -> anyhow::Result<Exit> {
@@ -122,6 +127,9 @@ impl Dev {
             interrupts: interrupts.clone(),
         };
         let (queen_specs, forager_specs) = (layout.write_queens(&env)?, layout.write_foragers(tools)?);
+        if let Some(backup) = backup {
+            backup.restore_local(&queen_specs[0].config, console).await?;
+        }
         let queens = Group::start(queen_specs.clone(), !self.no_restart, &around)?;
         let foragers = Group::start(forager_specs.clone(), !self.no_restart, &around)?;
         let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &around.pids };

@@ -1,11 +1,13 @@
 //! Binds the forager to the first cluster whose leader it follows, and refuses sessions with any other.
 //!
 //! Epochs, incarnations and attempt ids have meaning in one cluster only. A foreign epoch would fence the real leader.
+//! A restored cluster is the exception: it continues above the epochs of its predecessor, so the forager moves to it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::Name;
+use antfarm_protocol::AttemptRef;
 use antfarm_storage::StorageError;
 
 use crate::binding_file::BindingFile;
@@ -23,11 +25,18 @@ pub(crate) struct Binding {
     sessions: BTreeMap<SessionNo, ClusterIdentity>,
     /// When each refused address was last logged, in monotonic time.
     logged: BTreeMap<QueenAddress, (ClusterIdentity, Duration)>,
+    /// The restore base of the cluster whose leader was followed last.
+    restore_base: u64,
 }
 
 impl Binding {
     pub(crate) fn new(file: BindingFile) -> Self {
-        Self { file, sessions: BTreeMap::new(), logged: BTreeMap::new() }
+        Self { file, sessions: BTreeMap::new(), logged: BTreeMap::new(), restore_base: 0 }
+    }
+
+    /// Whether the bound cluster's predecessor assigned an attempt.
+    pub(super) fn precedes_restore(&self, attempt: &AttemptRef) -> bool {
+        attempt.fence.0 < self.restore_base
     }
 
     pub(super) fn cluster_name(&self) -> Option<Name> {
@@ -40,7 +49,9 @@ impl Foreman {
     pub(super) fn admit(&mut self, session: SessionNo, address: &QueenAddress, cluster: ClusterIdentity) -> bool {
         let (binding, configured) = (&mut self.parts.binding, self.parts.config.cluster_id.as_ref());
         let bound = binding.file.cluster();
-        if cluster.may_be_named(configured) && bound.admits(&cluster) {
+        let (seen, restore_base) = (self.parts.epoch.seen(), bound.restored_as(&cluster));
+        let is_successor = restore_base.is_some_and(|base| base > seen.0);
+        if cluster.may_be_named(configured) && (bound.admits(&cluster) || is_successor) {
             binding.sessions.retain(|session, _| self.parts.sessions.is_open(*session));
             binding.sessions.insert(session, cluster);
             return true;
@@ -52,6 +63,13 @@ impl Foreman {
         }
         if let Some(name) = configured.filter(|_| !cluster.may_be_named(configured)) {
             tracing::error!(queen = %address, "refused a queen of another cluster: it belongs to {cluster}, but `cluster_id` is {name}; check `cluster_id` and the queen addresses");
+        } else if let Some(base) = restore_base {
+            tracing::error!(
+                queen = %address,
+                "refused a queen of {cluster}: its epochs start at {base}, but this forager has seen epoch {seen}; if a \
+                 later restore replaced that cluster, stop its queens; if it is the latest, a clock was wrong: restore \
+                 again with correct clocks or with --fence-above"
+            );
         } else if cluster.uid.is_none() && cluster.uid_from_bootstrap && cluster.name == bound.name {
             tracing::info!(queen = %address, "waiting for a queen that has not loaded its cluster's unique id yet");
         } else {
@@ -68,7 +86,8 @@ impl Foreman {
 
     /// Call before a session's epoch has any effect. Stores its cluster durably, and closes the sessions of other clusters.
     pub(super) fn bind(&mut self, session: SessionNo) -> Result<(), StorageError> {
-        let Binding { file, sessions, .. } = &mut self.parts.binding;
+        let Binding { file, sessions, restore_base, .. } = &mut self.parts.binding;
+        *restore_base = sessions.get(&session).and_then(|cluster| cluster.restore_base).unwrap_or(0).max(*restore_base);
         let merged = sessions.get(&session).map(|cluster| file.cluster().merged(cluster));
         let Some(merged) = merged.filter(|merged| merged != file.cluster()) else { return Ok(()) };
         file.store(merged)?;

@@ -67,6 +67,15 @@ impl Foreman {
         sent_at: Duration,
         lease_ms: u64,
     ) -> Result<(), antfarm_storage::StorageError> {
+        // A restored cluster assumes that its predecessor's guarded attempts end with their old lease.
+        let (binding, holdings) = (&self.parts.binding, &mut self.parts.holdings);
+        if holdings.runs_guarded()
+            && holdings
+                .all_running_mut()
+                .any(|(id, running)| running.effects == EffectClass::Guarded && binding.precedes_restore(id))
+        {
+            return Ok(());
+        }
         self.lease.renew(sent_at, Duration::from_millis(lease_ms), self.parts.config.kill_grace.to_std());
         self.parts.around.keeper.lease_until(self.lease.due());
         self.begin_held()

@@ -41,7 +41,9 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
     let feature_level = api.shared.replica.read(|state| state.feature_level().0);
     let (alarms, settings) = (api.shared.alarms.all(), settings::values(&api.shared.settings.current()));
     let cluster_uid = api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string());
-    Json(ClusterStatus { cluster: view, cluster_uid, feature_level, versions, alarms, settings }).into_response()
+    let restore_base = api.shared.replica.restore_base();
+    Json(ClusterStatus { cluster: view, cluster_uid, restore_base, feature_level, versions, alarms, settings })
+        .into_response()
 }
 
 /// Hands leadership over. Answered by the leader.

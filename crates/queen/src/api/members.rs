@@ -1,6 +1,6 @@
 //! Members that come and go: added as learners, promoted to voters, removed for ever.
 
-use antfarm_api::requests::{MemberRequest, NoQuery, RemoveMemberQuery};
+use antfarm_api::requests::{MemberRequest, MoveMemberRequest, NoQuery, RemoveMemberQuery};
 use antfarm_api::views::ChangedMember;
 use antfarm_model::MemberId;
 use antfarm_replication::{Change, ChangeError, Changed, Member};
@@ -40,14 +40,30 @@ pub(super) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) 
     api.answer(id, changed)
 }
 
+/// Changes the addresses of a member.
+pub(super) async fn relocate(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+    body: Bytes,
+) -> Result<Json<ChangedMember>, Problem> {
+    let (id, MoveMemberRequest { http, raft }) = (id_in_path(&id)?, json(&body)?);
+    let member = Member { http: address("http", http)?, raft: address("raft", raft)? };
+    if member.http == member.raft {
+        return Err(Problem::bad_request("http and raft must be different addresses"));
+    }
+    api.change(Change::Move { id, member: member.clone() }).await?;
+    let voter = api.shared.replica.status().members.get(&id).is_some_and(|status| status.voter);
+    Ok(Json(ChangedMember { id: id.0, voter, http: member.http, raft: member.raft }))
+}
+
 /// Removes a member.
 pub(super) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
     Asked(removal): Asked<RemoveMemberQuery>,
 ) -> Result<StatusCode, Problem> {
-    let id = id.parse().map_err(|_| Problem::not_found(format!("there is no member {id:?}: ids are numbers")))?;
-    api.change(Change::Remove { id: some_id(id)?, forced: removal.force }).await?;
+    api.change(Change::Remove { id: id_in_path(&id)?, forced: removal.force }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -57,6 +73,7 @@ impl Api {
         let (action, id) = match change {
             Change::Add { id, .. } => ("member_added", id),
             Change::Promote { id } => ("member_promoted", id),
+            Change::Move { id, .. } => ("member_moved", id),
             Change::Remove { id, .. } => ("member_removed", id),
         };
         // Also if nothing changed: an earlier attempt may have failed between the two steps.
@@ -87,6 +104,10 @@ impl Api {
         let status = if changed.new { StatusCode::CREATED } else { StatusCode::OK };
         Ok((status, Json(document)).into_response())
     }
+}
+
+fn id_in_path(id: &str) -> Result<MemberId, Problem> {
+    some_id(id.parse().map_err(|_| Problem::not_found(format!("there is no member {id:?}: ids are numbers")))?)
 }
 
 fn some_id(id: u64) -> Result<MemberId, Problem> {

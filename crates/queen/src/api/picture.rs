@@ -117,6 +117,9 @@ impl Picture {
 
     /// The name of a forager, or its number if it was lost so long ago that it is forgotten.
     pub(super) fn forager(&self, number: ForagerNo) -> String {
+        if number == antfarm_scheduler::Activation::UNKNOWN_FORAGER {
+            return "(unknown)".to_owned();
+        }
         self.foragers.get(&number).map_or_else(|| format!("#{} (forgotten)", number.0), ToString::to_string)
     }
 

@@ -70,6 +70,8 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::ShowCluster => (on(method, cluster::show), None),
         Operation::PutMember => (on(method, members::put), proposed),
         Operation::RemoveMember => (on(method, members::delete), proposed),
+        Operation::MoveMember => (on(method, members::relocate), proposed),
+        Operation::Backup => (on(method, super::backup::get), current),
         Operation::UpgradeCluster => (on(method, upgrade::post), current),
         Operation::TransferLeadership => (on(method, cluster::transfer), current),
         Operation::ListGraphs => (on(method, graphs::list), current),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_model::Epoch;
 use antfarm_replication::ProposeError;
-use antfarm_scheduler::{Command, Entry, Settings, State};
+use antfarm_scheduler::{Activation, Command, Entry, Settings, State};
 
 use super::clock::Clock;
 use super::clock_sync::start_clock;
@@ -14,14 +14,12 @@ use crate::shared::Shared;
 /// Timeout for the barrier entry of a second leadership in the same epoch.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The low bits of an epoch hold the Raft term; the rest hold the generation.
-const TERM_BITS: u32 = 48;
-
 /// Every part of a leadership reads this; none changes it.
 #[derive(Clone)]
 pub(super) struct Context {
     pub(super) shared: Shared,
     pub(super) epoch: Epoch,
+    term: u64,
     pub(super) clock: Clock,
     pub(super) settings: Settings,
 }
@@ -35,6 +33,8 @@ pub(super) enum EstablishError {
     NoQuorumTime,
     #[error("the replica has failed")]
     ReplicaFailed,
+    #[error("the restored cluster was activated, which changes the epoch")]
+    Activated,
 }
 
 impl Context {
@@ -47,17 +47,17 @@ impl Context {
         let replica = &shared.replica;
         let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };
         check_replica()?;
+        if replica.read(State::awaits_activation) {
+            activate(shared, epoch).await?;
+            return Err(EstablishError::Activated);
+        }
         let (level, before) = replica.read(|state| (state.feature_level(), shared.settings.refresh(state)));
         let initial_level = replica.pending_initial_level();
         let raise = initial_level.map(|level| shared.commands_to_raise(level));
         let configure = shared.settings.pending(initial_level.unwrap_or(level)).map(Box::new).map(Command::Configure);
         let commands: Vec<Command> = raise.into_iter().flatten().chain(configure).collect();
         if led_before || !commands.is_empty() {
-            let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
-            let entry = Entry { epoch, wall, elapsed, commands };
-            let barrier = async { replica.propose(&entry).await?.await };
-            let within = BARRIER_TIMEOUT + 2 * replica.latency().commit();
-            tokio::time::timeout(within, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown))?;
+            commit_barrier(shared, epoch, commands).await?;
         }
         let clock = start_clock(shared).await.ok_or(EstablishError::NoQuorumTime)?;
         check_replica()?;
@@ -65,15 +65,38 @@ impl Context {
         if settings != before {
             tracing::info!("settings changed: {}", differences(&values(&settings), &values(&before)).join(", "));
         }
-        Ok(Self { shared: shared.clone(), epoch, settings, clock })
+        let term = replica.read(|state| epoch.0.saturating_sub(state.epoch(0).0));
+        Ok(Self { shared: shared.clone(), epoch, term, settings, clock })
     }
 
     pub(super) fn term(&self) -> u64 {
-        self.epoch.0 & ((1 << TERM_BITS) - 1)
+        self.term
     }
 
     /// Reads the applied state. No entry is applied while `f` runs.
     pub(super) fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
         self.shared.replica.read(f)
     }
+}
+
+/// Commits the first entry of a restored cluster. The next quorum read returns the epoch to lead in.
+async fn activate(shared: &Shared, epoch: Epoch) -> Result<(), EstablishError> {
+    let now = start_clock(shared).await.ok_or(EstablishError::NoQuorumTime)?.now().wall;
+    let lease_wait = shared.config.policy().lease().patience();
+    let activation = Activation { now, random: shared.env.random(), lease_wait };
+    commit_barrier(shared, epoch, vec![Command::Activate(activation)]).await?;
+    if let (Some(uid), Some(base)) = shared.replica.read(|state| (state.cluster_uid(), state.restore_base())) {
+        tracing::info!(%uid, "activated the restored cluster; epochs and fences continue above {base}");
+    }
+    Ok(())
+}
+
+/// Commits an entry that moves no clock, and waits until it is applied.
+async fn commit_barrier(shared: &Shared, epoch: Epoch, commands: Vec<Command>) -> Result<(), ProposeError> {
+    let replica = &shared.replica;
+    let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
+    let entry = Entry { epoch, wall, elapsed, commands };
+    let barrier = async { replica.propose(&entry).await?.await };
+    let within = BARRIER_TIMEOUT + 2 * replica.latency().commit();
+    tokio::time::timeout(within, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown)).map(drop)
 }

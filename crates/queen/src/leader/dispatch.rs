@@ -14,7 +14,6 @@ use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::convert;
 use super::proposals::{Item, Origin, Proposals};
-use super::results::accepts_late_result;
 use super::sessions::ActiveSessions;
 
 /// Pause after a dispatch that spent its budget, in which entries are applied and messages are handled.
@@ -213,7 +212,7 @@ impl Pass<'_> {
     /// Cancels held attempts whose results the state would not accept.
     fn cancel_unknown(&self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
         for (id, held) in attempts {
-            if held.is_cancellable() && forager.attempt(id).is_none() && !accepts_late_result(self.state, id) {
+            if held.is_cancellable() && forager.attempt(id).is_none() && !self.state.accepts_late_result(id) {
                 connection.queue(self.cancel(forager, *id, held, CancelReason::Unknown));
             }
         }

@@ -189,6 +189,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::RemoveForager { .. }
         | Command::SetClusterUid(_)
         | Command::RewindWall
+        | Command::Activate(_)
         | Command::Drill(DrillCommand::Renew { .. } | DrillCommand::End { .. })
         | Command::Configure(_)
         | Command::Suspect { .. }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antfarm_model::ForagerNo;
 use antfarm_protocol::AttemptRef;
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, InstanceState, State};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind};
 
 use super::clock::Clock;
 use super::context::Context;
@@ -81,7 +81,7 @@ impl ResultTracker {
     ) -> Confirm {
         let (forager, id) = (session.forager, convert::attempt_id(attempt));
         self.starts.remove(&(forager, id));
-        if !context.read(|state| state.holder(&id) == Some(forager) || accepts_late_result(state, &id)) {
+        if !context.read(|state| state.holder(&id) == Some(forager) || state.accepts_late_result(&id)) {
             return Confirm::Now;
         }
         if self.uncommitted.insert((forager, id), session.id).is_none() {
@@ -105,14 +105,6 @@ impl ResultTracker {
         }
         groups
     }
-}
-
-/// Whether the result of a closed attempt would still be accepted, because its instance waits for a decision.
-pub(super) fn accepts_late_result(state: &State, id: &AttemptId) -> bool {
-    state.instance(id.instance).is_some_and(|(_, instance)| {
-        instance.state == InstanceState::NeedsDecision
-            && instance.closed.last().is_some_and(|last| last.fence == id.fence)
-    })
 }
 
 /// Turns an oversized result into a failure. The leader does not rely on the forager's own limit.

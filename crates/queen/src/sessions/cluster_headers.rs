@@ -12,13 +12,20 @@ pub(super) fn cluster_headers(shared: &Shared, request: &HeaderMap) -> (HeaderMa
     let known = *uids.borrow();
     let (uid, is_unwritten) = match known {
         Some(uid) => (Some(uid), false),
-        None => shared.replica.read(|state| (state.cluster_uid(), state.wall() == WallTime::default())),
+        None => shared
+            .replica
+            .read(|state| (state.cluster_uid(), state.wall() == WallTime::default() || state.awaits_activation())),
     };
     let value = |text: &str| HeaderValue::from_str(text).expect("names and ids are printable ASCII");
     let mut response = HeaderMap::new();
     response.insert(headers::CLUSTER_NAME, value(shared.config.cluster_id.as_str()));
     if let Some(uid) = uid {
         response.insert(headers::CLUSTER_UID, value(&uid.to_string()));
+    }
+    if uid.is_some()
+        && let Some(base) = shared.replica.restore_base()
+    {
+        response.insert(headers::RESTORE_BASE, base.into());
     }
     if uid.map_or(is_unwritten, |uid| uid.from_bootstrap) {
         response.insert(headers::UID_FROM_BOOTSTRAP, value("1"));

@@ -20,18 +20,18 @@ use std::time::Duration;
 use antfarm_model::{LogIndex, MemberId};
 use antfarm_planted::{Bug, planted};
 use futures_util::future::join_all;
-use openraft::EntryPayload;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, PreconditionFailed, RaftError};
 use openraft::raft::Precondition;
 use openraft::vote::leader_id_std::CommittedLeaderId;
+use openraft::{ChangeMembers, EntryPayload};
 use tokio::time::{sleep, timeout};
 
-use crate::core::{Core as _, RaftCore, TERM_BITS};
+use crate::core::{Core as _, RaftCore};
 use crate::error::{ChangeError, NotLeading, TransferError};
 use crate::member::Member;
 use crate::replica::Office;
-use crate::transport::{Purpose, Request, Response};
+use crate::transport::{Purpose, Request, Response, is_at};
 use crate::types::{Membership, StoredMembership};
 
 pub(crate) use removed::{Removed, expelled};
@@ -70,6 +70,13 @@ pub enum Change {
         /// Also if no quorum of the others can be reached.
         forced: bool,
     },
+    /// Changes the addresses of a member.
+    Move {
+        /// Its id.
+        id: MemberId,
+        /// Where it is now, or is about to be.
+        member: Member,
+    },
 }
 
 /// A change that is in force.
@@ -100,8 +107,8 @@ impl RaftCore {
             if matches!(change, Change::Remove { id, .. } if *id == self.config.member) {
                 return Err(self.step_aside().await);
             }
-            let term = office.epoch.0 & ((1 << TERM_BITS) - 1);
-            match self.append_configuration(next, &stored, term).await {
+            let term = self.feed.term(office.epoch).ok_or(ChangeError::NotLeader { leader: None })?;
+            match self.append_configuration(change, next, &stored, term).await {
                 Err(ChangeError::UnderWay) => met_another = true,
                 appended => {
                     let index = appended?;
@@ -122,7 +129,23 @@ impl RaftCore {
                 self.check_quorum(next, Some(id)).await
             }
             Change::Remove { .. } => self.check_quorum(next, None).await,
+            Change::Move { id, ref member } => self.check_move(next, id, member).await,
         }
+    }
+
+    /// A member that does not respond at its new address yet can move only if a quorum remains without it.
+    async fn check_move(&self, next: &Membership, id: MemberId, member: &Member) -> Result<(), ChangeError> {
+        let mut silent: BTreeSet<MemberId> = &next.voter_ids().map(MemberId).collect() - &self.responding(next).await;
+        if is_at(&self.context, id, &member.raft).await {
+            silent.remove(&id);
+        } else if next.voter_ids().any(|voter| voter == id.0) {
+            silent.insert(id);
+        }
+        let voters = next.voter_ids().count();
+        if voters - silent.len() > voters / 2 {
+            return Ok(());
+        }
+        Err(ChangeError::NoQuorumLeft { voters, silent: silent.into_iter().collect() })
     }
 
     /// Waits until a configuration is committed and applied; tells whether it was before.
@@ -174,12 +197,7 @@ impl RaftCore {
     /// Asks the voters of a configuration for a sign of life: a quorum must give one, and `required`.
     async fn check_quorum(&self, next: &Membership, required: Option<MemberId>) -> Result<(), ChangeError> {
         let voters: BTreeSet<MemberId> = next.voter_ids().map(MemberId).collect();
-        let asked = voters.iter().map(async |id| {
-            let member = next.get_node(&id.0)?;
-            let is_there = *id == self.config.member || self.answers(*id, member).await;
-            is_there.then_some(*id)
-        });
-        let reachable: BTreeSet<MemberId> = join_all(asked).await.into_iter().flatten().collect();
+        let reachable = self.responding(next).await;
         if let Some(id) = required.filter(|id| !reachable.contains(id)) {
             return Err(ChangeError::NotReachable(id));
         }
@@ -188,6 +206,17 @@ impl RaftCore {
         }
         let silent = voters.difference(&reachable).copied().collect();
         Err(ChangeError::NoQuorumLeft { voters: voters.len(), silent })
+    }
+
+    /// The voters of a configuration that respond.
+    async fn responding(&self, next: &Membership) -> BTreeSet<MemberId> {
+        let voters: Vec<MemberId> = next.voter_ids().map(MemberId).collect();
+        let asked = voters.iter().map(async |id| {
+            let member = next.get_node(&id.0)?;
+            let is_there = *id == self.config.member || self.answers(*id, member).await;
+            is_there.then_some(*id)
+        });
+        join_all(asked).await.into_iter().flatten().collect()
     }
 
     async fn answers(&self, id: MemberId, member: &Member) -> bool {
@@ -227,6 +256,7 @@ impl RaftCore {
     /// Appends a configuration, if the one before is still in force and this term's leadership is.
     async fn append_configuration(
         &self,
+        change: &Change,
         next: Membership,
         before: &StoredMembership,
         term: u64,
@@ -235,7 +265,14 @@ impl RaftCore {
             Precondition::LastMembershipLogId { last_membership_log_id: *before.log_id() },
             Precondition::CommittedLeaderId { committed_leader_id: CommittedLeaderId::new(term) },
         ];
-        let appended = self.raft.append_membership(next, EntryPayload::Blank, conditions);
+        let appended = async {
+            if let Change::Move { id, member } = change {
+                // `append_membership` refuses new addresses. The voters are unchanged, so this is one entry too.
+                let moved = ChangeMembers::SetNodes([(id.0, member.clone())].into());
+                return self.raft.change_membership_if(moved, true, conditions).await;
+            }
+            self.raft.append_membership(next, EntryPayload::Blank, conditions).await
+        };
         let error = match timeout(self.with_latency(COMMIT_WITHIN), appended).await {
             Ok(Ok(written)) => return Ok(LogIndex(written.log_id.index)),
             Ok(Err(RaftError::Fatal(_))) => return Err(ChangeError::Stopped),

@@ -33,6 +33,14 @@ pub(super) fn next(
                 return Ok(None);
             }
         }
+        Change::Move { id, member } => {
+            known(&members, removed, *id)?;
+            if members.remove(&id.0).as_ref() == Some(member) {
+                return Ok(None);
+            }
+            may_be_added(&members, removed, *id, member)?;
+            members.insert(id.0, member.clone());
+        }
         Change::Remove { id, .. } => {
             if removed.contains(id) {
                 return Ok(None);
@@ -137,6 +145,15 @@ mod tests {
         shared.http = "r:2".into();
         let taken = ChangeError::AddressTaken { address: "r:2".into(), id: MemberId(2) };
         assert_eq!(after(&add(5, shared)), Err(taken));
+    }
+
+    #[test]
+    fn a_member_moves_only_to_free_addresses() {
+        let moved = |id, to| after(&Change::Move { id: MemberId(id), member: member(to) });
+        assert_eq!(moved(1, 5), Ok(Some((vec![1, 2, 3], vec![4]))));
+        assert_eq!(moved(1, 1), Ok(None));
+        assert_eq!(moved(1, 2), Err(ChangeError::AddressTaken { address: "r:2".into(), id: MemberId(2) }));
+        assert_eq!(moved(7, 7), Err(ChangeError::Unknown(MemberId(7))));
     }
 
     #[test]

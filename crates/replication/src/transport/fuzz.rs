@@ -123,7 +123,7 @@ fn greetings_of_peers() {
 #[test]
 fn lineages_of_peers() {
     Target::new(FOLDER, "lineages_of_peers")
-        .sample([20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0])
+        .sample([20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0, 0])
         .takes(GROWTH * size_of::<(u64, Option<u64>)>())
         .run(decode(Kind::Lineage), |_, lineage: LineageV2| is_the_same_again(Kind::Lineage, &lineage));
 }

@@ -12,14 +12,14 @@
 use std::io;
 use std::time::Duration;
 
-use antfarm_env::{Identity, Peer, Stream};
+use antfarm_env::{Identity, Net, Peer, Stream};
 use antfarm_model::{MemberId, Name};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{ReadHalf, WriteHalf};
 
 use crate::codec::{self, Kind};
-use crate::identity::DiskRefused;
+use crate::identity::{self, DiskRefused};
 use crate::lineage::LineageV2;
 use crate::transport::frame::{FrameReader, write_frame};
 use crate::transport::peers::Context;
@@ -132,6 +132,15 @@ pub(super) async fn connect(
 pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), HandshakeError> {
     let dial = Dial { context, address, to: ANYBODY, purpose: Purpose::Probe, expect_newcomer: true };
     dial.connect(PROTOCOL).await.map(drop)
+}
+
+/// Returns the response of whoever is at an address, and does not complete the handshake.
+pub(super) async fn greet(net: &Net, own: &identity::Identity, address: &str) -> io::Result<WelcomeV1> {
+    let mut connection = Connection::new(net.connect(address).await?);
+    let (cluster, from, disk, purpose) = (own.cluster.clone(), own.member, own.disk, Purpose::Probe);
+    let hello = HelloV1 { magic: MAGIC, protocol: NEWEST_PROTOCOL, cluster, from, to: ANYBODY, disk, purpose };
+    connection.send(Kind::Hello, &hello).await?;
+    connection.receive(Kind::Welcome).await
 }
 
 struct Dial<'a> {
@@ -361,10 +370,10 @@ mod tests {
             .assert_eq(&hex(&codec::encode(Kind::Hello, &hello)));
         let welcome = WelcomeV1::Welcome { member: MemberId(2), disk: 7 };
         expect!["11 01 00 00 02 07"].assert_eq(&hex(&codec::encode(Kind::Welcome, &welcome)));
-        let lineage = codec::decode(Kind::Lineage, &[20, 1, 0, 0, 0]).expect("it is an empty lineage");
+        let lineage = codec::decode(Kind::Lineage, &[20, 1, 0, 0, 0, 0]).expect("it is an empty lineage");
         let introduction =
             WelcomeV1::Introduction { member: MemberId(2), disk: 7, lineage, refusal: Some(Refusal::Busy) };
-        expect!["11 01 00 02 02 07 00 00 01 04"].assert_eq(&hex(&codec::encode(Kind::Welcome, &introduction)));
+        expect!["11 01 00 02 02 07 00 00 00 01 04"].assert_eq(&hex(&codec::encode(Kind::Welcome, &introduction)));
         let refused = WelcomeV1::Refused(Refusal::OtherDisk(MemberId(1)));
         expect!["11 01 00 01 02 01"].assert_eq(&hex(&codec::encode(Kind::Welcome, &refused)));
         let removed = WelcomeV1::Refused(Refusal::Removed(MemberId(1)));

@@ -28,6 +28,7 @@ mod peers;
 mod ping;
 mod probe;
 mod server;
+mod survey;
 mod wire;
 
 pub use foreign::ForeignQueen;
@@ -42,6 +43,8 @@ pub(crate) use links::{Links, Standing};
 pub(crate) use network::NetworkFactory;
 pub(crate) use peers::{Context, Peers, Refusals};
 pub(crate) use ping::ping_members;
-pub(crate) use probe::{Finding, probe};
+pub(crate) use probe::{Finding, is_at, probe};
 pub(crate) use server::{Handler, serve};
+pub use survey::PeerState;
+pub(crate) use survey::survey;
 pub(crate) use wire::{LifeV1, Purpose, ReadV1, Request, Response, StatementV1, StatusV1};

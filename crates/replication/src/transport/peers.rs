@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
 use crate::lineage::Lineage;
+use crate::member::Member;
 use crate::membership::Removed;
 use crate::regressions::Regressions;
 use crate::tasks::Tasks;
@@ -61,11 +62,12 @@ pub(crate) enum CallError {
 pub(crate) struct Peers {
     context: Arc<Context>,
     lanes: Mutex<BTreeMap<(MemberId, Purpose), Lane>>,
+    members: watch::Receiver<BTreeMap<MemberId, Member>>,
 }
 
 impl Peers {
-    pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, lanes: Mutex::default() }
+    pub(crate) fn new(context: Arc<Context>, members: watch::Receiver<BTreeMap<MemberId, Member>>) -> Self {
+        Self { context, lanes: Mutex::default(), members }
     }
 
     /// Sends a request, and waits for the answer for `within` plus the round trips of a new connection.
@@ -95,6 +97,9 @@ impl Peers {
     }
 
     fn lane(&self, member: MemberId, address: &str, purpose: Purpose) -> Lane {
+        // openraft keeps its clients when a member moves, so the caller's address may be out of date.
+        let current = self.members.borrow().get(&member).filter(|at| at.raft != address).map(|at| at.raft.clone());
+        let address = current.as_deref().unwrap_or(address);
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(lane) = lanes.get(&(member, purpose))
             && lane.address() == address

@@ -44,6 +44,18 @@ pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, te
     }
 }
 
+/// Whether a member, which may be this one, responds at an address.
+pub(crate) async fn is_at(context: &Context, member: MemberId, address: &str) -> bool {
+    let asked = async {
+        if member == context.identity.member {
+            let welcome = hello::greet(&context.net, &context.identity, address).await;
+            return matches!(welcome, Ok(hello::WelcomeV1::Introduction { disk, .. }) if disk == context.identity.disk);
+        }
+        call_once(context, member, address, &Request::Life).await.is_ok()
+    };
+    timeout(hello::TIMEOUT, asked).await.unwrap_or(false)
+}
+
 /// Refused or reset, and nothing else, says that nobody is there.
 fn read(kind: io::ErrorKind) -> Finding {
     if matches!(kind, io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset) {

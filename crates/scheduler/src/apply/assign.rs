@@ -68,6 +68,7 @@ impl Step<'_> {
                     && instance.open.iter().all(|open| open.fence != fence && open.forager != forager)
             })
         });
-        if ready && running && !expired { Ok(()) } else { Err(Refusal::NotReady) }
+        let waits = self.state.restore_wait(instances.first(), self.elapsed()).is_some();
+        if ready && running && !expired && !waits { Ok(()) } else { Err(Refusal::NotReady) }
     }
 }

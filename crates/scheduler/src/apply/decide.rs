@@ -28,7 +28,11 @@ impl Step<'_> {
             Verdict::Retry { assume_ended } if !assume_ended && !last.ending.is_proven() => Err(Refusal::EndNotProven),
             Verdict::Retry { .. } => {
                 self.note(decision);
-                self.requeue(id);
+                if self.state.precedes_restore(decision.fence) {
+                    self.retry_restored(id);
+                } else {
+                    self.requeue(id);
+                }
                 Ok(Reply::Decided { new: true })
             }
             Verdict::Succeed { result } if result.len() > Command::MAX_RESULT_BYTES => Err(Refusal::ResultTooLarge),

@@ -130,6 +130,9 @@ impl Step<'_> {
 
     /// The late end of an irrevocable attempt whose fate was unknown is taken, unless somebody has decided.
     fn take_late(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
+        if self.state.precedes_restore(id.fence) {
+            return self.take_restored(id, forager, outcome);
+        }
         let Some(instance) = self.instance_mut(id.instance) else { return false };
         let undecided = instance.state == InstanceState::NeedsDecision
             || (planted(Bug::LateResultTaken) && !instance.state.is_final());
@@ -155,6 +158,19 @@ impl Step<'_> {
             }
             AttemptOutcome::Cancelled { started: true } => last.ending = Ending::Cancelled,
         }
+        true
+    }
+
+    /// Only a success of the previous cluster's attempt is conclusive: after any other end, that cluster may have retried.
+    fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
+        let AttemptOutcome::Succeeded { result } = outcome else { return false };
+        if !self.state.accepts_late_result(&id) {
+            return false;
+        }
+        if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.story_mut().closed.last_mut()) {
+            (last.fence, last.forager, last.ending) = (id.fence, forager, Ending::Succeeded);
+        }
+        self.succeed(&Instances::one(id.instance), result, Some((forager, id.fence)));
         true
     }
 }

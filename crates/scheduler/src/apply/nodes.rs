@@ -99,7 +99,7 @@ impl Step<'_> {
     }
 
     /// Whether it is too late for another attempt; the instance is then brought to its end.
-    fn is_over(&mut self, id: InstanceId) -> bool {
+    pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline);
         if matches!(graph.phase, GraphPhase::Stopped(_)) {

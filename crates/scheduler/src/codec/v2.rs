@@ -4,6 +4,7 @@ mod access;
 mod backlog;
 mod drill;
 mod lease;
+mod restore;
 
 use antfarm_model::{FeatureLevel, Limits, Name};
 use serde::{Deserialize, Serialize};
@@ -54,6 +55,7 @@ enum CommandV2 {
     RewindWall,
     Drill(drill::DrillCommandV2),
     Access(access::AccessCommandV2),
+    Activate(restore::ActivationV2),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -66,6 +68,7 @@ impl Frozen<Command> for CommandV2 {
             Command::SetWorkBudget { units } => Self::SetWorkBudget { units: *units },
             Command::Lease(command) => Self::Lease(Frozen::freeze(command)),
             Command::SetClusterUid(bits) => Self::SetClusterUid(*bits),
+            Command::Activate(activation) => Self::Activate(Frozen::freeze(activation)),
             Command::RewindWall => Self::RewindWall,
             Command::Drill(command) => Self::Drill(Frozen::freeze(command)),
             Command::Access(command) => Self::Access(Frozen::freeze(command)),
@@ -81,6 +84,7 @@ impl Frozen<Command> for CommandV2 {
             Self::SetWorkBudget { units } => Command::SetWorkBudget { units },
             Self::RemoveForager { forager } => Command::RemoveForager { forager: forager.thaw() },
             Self::SetClusterUid(bits) => Command::SetClusterUid(bits),
+            Self::Activate(activation) => Command::Activate(activation.thaw()),
             Self::RewindWall => Command::RewindWall,
             Self::Drill(command) => Command::Drill(command.thaw()),
             Self::Access(command) => Command::Access(command.thaw()),
@@ -99,6 +103,7 @@ pub(super) enum RecordV2 {
     RemovedGraph { name: Name, until: u64, summary: Box<GraphSummaryV2> },
     Drill(drill::DrillV2),
     Access(access::AccessRecordV2),
+    Restore(restore::RestoreV2),
 }
 
 impl RecordV2 {
@@ -112,6 +117,7 @@ impl RecordV2 {
                 Self::Settings { settings: Frozen::freeze(settings), lease_horizon: lease_horizon.0 }
             }
             Record::Backlog(record) => Self::Backlog(Frozen::freeze(record)),
+            Record::Restore(restore) => Self::Restore(Frozen::freeze(restore)),
             Record::ClusterUid(uid) => Self::ClusterUid(Frozen::freeze(uid)),
             Record::RemovedGraph { name, until, summary } => {
                 Self::RemovedGraph { name: name.clone(), until: until.0, summary: Frozen::freeze(summary) }
@@ -128,6 +134,7 @@ impl RecordV2 {
             Self::Access(record) => Record::Access(record.thaw()),
             Self::Backlog(record) => Record::Backlog(record.thaw()),
             Self::Lease(record) => Record::Lease(record.thaw()),
+            Self::Restore(restore) => Record::Restore(restore.thaw()),
             Self::ClusterUid(uid) => Record::ClusterUid(uid.thaw()),
             Self::RemovedGraph { name, until, summary } => {
                 Record::RemovedGraph { name, until: until.thaw(), summary: Frozen::thaw(summary) }

@@ -260,6 +260,9 @@ impl<'a> Placement<'a> {
     }
 
     pub(super) fn place(&mut self, class: CostClass, lane: &Lane, id: InstanceId) -> Place {
+        if self.state.restore_wait(id, self.now.elapsed).is_some() {
+            return Place::Full; // the rest of the lane uses the same tool, so it waits too
+        }
         match &lane.pin {
             Some(pin) => {
                 let Some(forager) = self.state.forager_named(pin.as_str()) else { return Place::Full };

@@ -29,6 +29,9 @@ impl View<'_> {
         let (Some(node), Some(name)) = (shape.node(self.id.node), self.state.tool_name(tool.tool)) else {
             return Reason::AboutToBeAssigned;
         };
+        if let Some(left) = self.state.restore_wait(self.id, self.now.elapsed) {
+            return Reason::PreviousCluster { left };
+        }
         if let Some(pin) = node.pin {
             return self.pinned(pin, tool.tool);
         }

@@ -27,6 +27,11 @@ pub enum Reason {
         /// Attempts that may be made.
         tries: u32,
     },
+    /// The cluster was restored, and the leases of the previous cluster have not ended.
+    PreviousCluster {
+        /// Until they have.
+        left: Span,
+    },
     /// Its graph is paused.
     Paused,
     /// Its deadline has passed, and is about to be noted.
@@ -226,6 +231,7 @@ impl Reason {
             Self::WaitsFor { .. } => "waits_for",
             Self::NotBefore(_) => "not_before",
             Self::HeldBack { .. } => "held_back",
+            Self::PreviousCluster { .. } => "previous_cluster",
             Self::Paused => "paused",
             Self::DeadlinePassed => "deadline_passed",
             Self::NoForagerWithTool { .. } => "no_forager_with_tool",
@@ -258,6 +264,7 @@ impl Reason {
             Self::WaitsFor { .. }
             | Self::NotBefore(_)
             | Self::HeldBack { .. }
+            | Self::PreviousCluster { .. }
             | Self::Paused
             | Self::DeadlinePassed
             | Self::NoForagerWithTool { .. }

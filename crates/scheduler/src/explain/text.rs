@@ -26,6 +26,9 @@ impl fmt::Display for Reason {
             Self::HeldBack { left, failures, tries } => {
                 write!(f, "it failed {failures} of {tries} times, and will be retried in {}", Rough(*left))
             }
+            Self::PreviousCluster { left } => {
+                write!(f, "an attempt from before the restore may still run; its lease ends in {}", Rough(*left))
+            }
             Self::Paused => f.write_str("its graph is paused"),
             Self::DeadlinePassed => f.write_str("its deadline has passed, and it is about to expire"),
             Self::NoForagerWithTool { tool, lost } => no_forager_with(f, tool, lost),
@@ -98,7 +101,9 @@ impl Explanation {
         Some(match &self.reason {
             Reason::WaitsFor { .. } => "it is ready when they have succeeded".into(),
             Reason::NotBefore(_) => "it is ready at that time".into(),
-            Reason::HeldBack { .. } | Reason::AboutToBeAssigned => "nothing needs to be done".into(),
+            Reason::HeldBack { .. } | Reason::PreviousCluster { .. } | Reason::AboutToBeAssigned => {
+                "nothing needs to be done".into()
+            }
             Reason::Paused => format!("`antfarm graph resume {graph}` resumes it"),
             Reason::DeadlinePassed => "it expires shortly".into(),
             Reason::NoForagerWithTool { tool, .. } => {

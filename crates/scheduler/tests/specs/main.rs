@@ -34,6 +34,7 @@ mod ranges;
 mod references;
 mod registration;
 mod released_histories;
+mod restores;
 mod retries;
 mod round_robin;
 mod settings;

@@ -57,6 +57,33 @@ pub(super) struct Remove {
     force: bool,
 }
 
+/// Change the addresses of a queen while the cluster runs
+///
+/// The queen keeps its id, its data and its vote. Restart it at the new addresses before or after this command. Move one
+/// queen at a time. A retry is safe.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/cluster-move.txt"))]
+pub(super) struct Move {
+    /// The member id
+    id: u64,
+    /// New address for clients and foragers (host:port)
+    #[arg(long, value_name = "ADDR")]
+    http: String,
+    /// New address for the other queens (host:port)
+    #[arg(long, value_name = "ADDR")]
+    raft: String,
+}
+
+impl Move {
+    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        let member = client.move_member(self.id, &self.http, &self.raft).await?;
+        console.result(&member, || {
+            format!("queen {} is at {} (http) and {} (raft)\n", member.id, member.http, member.raft)
+        })?;
+        Ok(Exit::Done)
+    }
+}
+
 impl Add {
     pub(super) async fn run(&self, client: &Client, patience: Duration, console: &Console) -> anyhow::Result<Exit> {
         let added = client.add_member(self.id, &self.http, &self.raft).await?;

@@ -36,6 +36,7 @@ frozen! {
         End { forager: u32, attempts: AttemptsV1, outcome: AttemptOutcomeV1 },
     }
     except Command::Lease(_)
+        | Command::Activate(_)
         | Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
         | Command::SetWorkBudget { .. }
         | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)

@@ -1,0 +1,129 @@
+//! What the commands that work without a running cluster share: reading their inputs, and summarizing a state.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::BufReader;
+use std::path::Path;
+
+use antfarm_model::MemberId;
+use antfarm_queen::{EngineKind, QueenConfig, QueenOptions};
+use antfarm_replication::Member;
+use antfarm_replication::backup::{self, BackupError, Verified};
+use antfarm_replication::offline::{Store, Stored};
+use antfarm_scheduler::{InstanceState, State};
+use anyhow::Context;
+use serde::Serialize;
+
+use crate::daemon::ConfigText;
+use crate::data_dir::DataDir;
+use crate::exit::Stop;
+
+/// Reads a queen's configuration. `queen run --insecure` is implied, because nothing listens.
+pub(super) fn read_config(path: &Path) -> anyhow::Result<(QueenConfig, QueenOptions)> {
+    let mut text = ConfigText::read(path, &[])?;
+    text.queen().or_else(|error| {
+        text.overrides.push(("insecure".to_owned(), "true".to_owned()));
+        text.queen().map_err(|_| error)
+    })
+}
+
+/// The configured queen alone, at its advertised addresses.
+pub(super) fn only_member(config: &QueenConfig) -> BTreeMap<MemberId, Member> {
+    let member = Member { http: config.advertised_http().to_owned(), raft: config.advertised_raft().to_owned() };
+    [(config.id, member)].into()
+}
+
+/// The `initial_members` of a configuration, and the queen itself.
+pub(super) fn configured_members(config: &QueenConfig) -> BTreeMap<MemberId, Member> {
+    only_member(config).into_iter().chain(config.replica().initial_members).collect()
+}
+
+pub(super) fn load_backup(path: &Path) -> anyhow::Result<(Verified, State)> {
+    let name = path.display();
+    let unreadable = |error| Stop::usage(format!("cannot read {name}: {error}"));
+    backup::load(BufReader::new(File::open(path).map_err(unreadable)?)).map_err(|error| {
+        if let BackupError::Io(error) = error { unreadable(error) } else { Stop::refused(format!("{name}: {error}")) }
+    })
+}
+
+pub(super) fn read_data(dir: &DataDir) -> anyhow::Result<(Store, Stored, EngineKind)> {
+    let (store, engine) = dir.open()?;
+    let stored = store.read().with_context(|| format!("cannot read {}", dir.path().display()))?;
+    Ok((store, stored, engine))
+}
+
+/// Like [`read_data`], and refuses the data of another queen.
+pub(super) fn read_own_data(dir: &DataDir, config: &QueenConfig) -> anyhow::Result<(Store, Stored)> {
+    let (store, stored, _) = read_data(dir)?;
+    let (cluster, member) = (stored.cluster(), stored.member());
+    if (cluster, member) != (&config.cluster_id, config.id) {
+        return Err(Stop::refused(format!(
+            "{} belongs to queen {member} of cluster {cluster}, but the configuration is for queen {} of cluster {}",
+            dir.path().display(),
+            config.id,
+            config.cluster_id
+        )));
+    }
+    Ok((store, stored))
+}
+
+pub(super) fn member_ids<'a>(ids: impl IntoIterator<Item = &'a MemberId>) -> String {
+    ids.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// What a state holds.
+#[derive(Debug, Serialize)]
+pub(super) struct Summary {
+    cluster_uid: Option<String>,
+    /// The number of restores and recoveries.
+    generation: u16,
+    feature_level: u16,
+    pub(super) index: u64,
+    term: u64,
+    /// The cluster time of the last entry.
+    pub(super) last_write: String,
+    graphs: usize,
+    pub(super) open_graphs: usize,
+    pub(super) open_instances: u64,
+    pub(super) needs_decision: u64,
+    open_attempts: usize,
+    foragers: usize,
+    tools: usize,
+}
+
+impl Summary {
+    pub(super) fn of(state: &State) -> Self {
+        let open = || state.graphs_from(antfarm_model::GraphNo(0)).filter(|graph| graph.finished_at.is_none());
+        let count = |wanted| open().map(|graph| u64::from(graph.counts().of(wanted))).sum::<u64>();
+        Self {
+            cluster_uid: state.cluster_uid().map(|uid| uid.to_string()),
+            generation: state.generation(),
+            feature_level: state.feature_level().0,
+            index: state.applied().index.0,
+            term: state.applied().term,
+            last_write: state.wall().to_string(),
+            graphs: state.graph_count(),
+            open_graphs: open().count(),
+            open_instances: InstanceState::ALL.into_iter().filter(|state| !state.is_final()).map(count).sum(),
+            needs_decision: count(InstanceState::NeedsDecision),
+            open_attempts: state.open_count(),
+            foragers: state.foragers().count(),
+            tools: state.manifests().count(),
+        }
+    }
+
+    pub(super) fn fields(&self) -> Vec<(&'static str, String)> {
+        vec![
+            ("uid", self.cluster_uid.clone().unwrap_or_else(|| "-".to_owned())),
+            ("restores", self.generation.to_string()),
+            ("level", self.feature_level.to_string()),
+            ("last entry", format!("index {} in term {}, at {}", self.index, self.term, self.last_write)),
+            ("graphs", format!("{}, of which {} open", self.graphs, self.open_graphs)),
+            ("open instances", self.open_instances.to_string()),
+            ("need a decision", self.needs_decision.to_string()),
+            ("open attempts", self.open_attempts.to_string()),
+            ("foragers", self.foragers.to_string()),
+            ("tools", self.tools.to_string()),
+        ]
+    }
+}

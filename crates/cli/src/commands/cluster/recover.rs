@@ -1,0 +1,118 @@
+//! `antfarm cluster recover`: rebuilds a cluster that has lost its quorum from one queen's data.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
+use antfarm_model::MemberId;
+use antfarm_replication::offline::{PeerState, Stored};
+use clap::Args;
+use serde::Serialize;
+
+use super::offline;
+use super::restore::{Fences, Restored};
+use crate::console::Console;
+use crate::data_dir::DataDir;
+use crate::exit::{Exit, Stop};
+
+/// Rebuild a cluster that has lost its quorum from one surviving queen
+///
+/// Stop the survivor and run this on its host. It becomes the only voter of a new cluster, with everything in its log.
+/// The previous data is kept in `replaced-N` in the data directory. The command refuses while another member responds.
+///
+/// Writes that had not reached the survivor are lost. As after a restore, open graphs come back paused and their
+/// unfinished irrevocable nodes need a decision. The other old queens are refused from then on.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/cluster-recover.txt"))]
+pub(super) struct Recover {
+    /// The survivor's configuration file
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Make all `initial_members` voters; the others then join by starting with empty data directories
+    #[arg(long)]
+    keep_members: bool,
+    /// Members that are gone although something else accepts connections at their Raft address
+    #[arg(long, value_name = "ID[,ID…]", value_delimiter = ',')]
+    assume_dead: Vec<u64>,
+    #[command(flatten)]
+    fences: Fences,
+}
+
+#[derive(Serialize)]
+struct Recovered {
+    #[serde(flatten)]
+    restored: Restored,
+    /// Entries that are kept although the survivor did not know whether they were committed.
+    unconfirmed_entries: u64,
+}
+
+impl Recover {
+    pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
+        let (config, options) = offline::read_config(&self.config)?;
+        let tcp = Net::new(TcpNetwork);
+        let tls = options.start_tls(&Env::new(SystemEnvironment::current()), &config)?;
+        let peers = tls.map_or_else(|| tcp.clone(), |tls| tls.network(tcp.clone(), options.tls_allow_plaintext));
+        let dir = DataDir::lock_existing(&config.data_dir)?;
+        let (_, stored) = offline::read_own_data(&dir, &config)?;
+        if stored.voters.iter().eq([&config.id]) {
+            return Err(Stop::refused(format!(
+                "queen {} is the only voter, so it is a quorum: start it, and add others with `antfarm cluster add`",
+                config.id
+            )));
+        }
+        let found = stored.survey(&tcp, &peers).await;
+        for (id, state) in &found {
+            console.say(&format!("queen {id} at {}: {}", stored.members[id].raft, describe(state)));
+        }
+        self.check_others(&stored, &found)?;
+        self.fences.check_clock(stored.state.wall())?;
+
+        let unconfirmed_entries = stored.state.applied().index.0 - stored.committed.0;
+        let voters =
+            if self.keep_members { offline::configured_members(&config) } else { offline::only_member(&config) };
+        let restored = Restored::write(&dir, stored.state, &config, voters, &self.fences).await?;
+        let recovered = Recovered { restored, unconfirmed_entries };
+        console.result(&recovered, || recovered.restored.render())?;
+        recovered.restored.advise(&dir, console);
+        Ok(Exit::Done)
+    }
+
+    /// A running minority is refused too: it may have a longer log, or be part of a quorum that the survivor does not know.
+    fn check_others(&self, stored: &Stored, found: &BTreeMap<MemberId, PeerState>) -> anyhow::Result<()> {
+        let running: Vec<&MemberId> =
+            found.iter().filter(|(_, state)| **state == PeerState::Running).map(|(id, _)| id).collect();
+        let own = stored.member();
+        let votes = stored.voters.iter().filter(|id| **id == own || running.contains(id)).count();
+        if votes > stored.voters.len() / 2 {
+            return Err(Stop::refused(format!(
+                "a quorum is alive: {votes} of {} voters, counting this one. Start this queen instead, and replace the \
+                 lost ones with `antfarm cluster remove` and `antfarm cluster add`; that loses nothing",
+                stored.voters.len()
+            )));
+        }
+        if !running.is_empty() {
+            return Err(Stop::refused(format!(
+                "other members still run ({}): stop them, compare all survivors with `antfarm cluster inspect`, and \
+                 recover the one whose last entry has the highest term and index",
+                offline::member_ids(running)
+            )));
+        }
+        let is_doubtful =
+            |id: &MemberId| matches!(found[id], PeerState::Unverified(_)) && !self.assume_dead.contains(&id.0);
+        if let Some(id) = found.keys().find(|id| is_doubtful(id)) {
+            return Err(Stop::refused(format!(
+                "queen {id} may be alive: check its host and the certificates; if it is gone, add --assume-dead {id}"
+            )));
+        }
+        Ok(())
+    }
+}
+
+fn describe(state: &PeerState) -> String {
+    match state {
+        PeerState::Running => "running".to_owned(),
+        PeerState::Unverified(why) => format!("accepts connections, but the handshake failed: {why}"),
+        PeerState::Replaced => "empty, or a queen of another cluster".to_owned(),
+        PeerState::Unreachable(why) => format!("unreachable: {why}"),
+    }
+}

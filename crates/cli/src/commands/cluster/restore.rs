@@ -1,0 +1,198 @@
+//! `antfarm cluster restore`: writes a queen's data directory from a backup.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use antfarm_env::{Env, SystemEnvironment};
+use antfarm_model::{MemberId, Span, WallTime};
+use antfarm_queen::QueenConfig;
+use antfarm_replication::Member;
+use antfarm_replication::backup::Header;
+use antfarm_replication::offline::NewCluster;
+use antfarm_scheduler::{RestorePlan, State};
+use clap::Args;
+use serde::Serialize;
+
+use super::offline::{self, Summary};
+use crate::console::Console;
+use crate::data_dir::DataDir;
+use crate::exit::{Exit, Stop};
+use crate::table;
+
+/// How far this host's clock may be behind the data that it restores.
+const CLOCK_TOLERANCE: Span = Span::from_secs(60);
+
+/// Write a queen's data directory from a backup
+///
+/// The new cluster has the `initial_members` and the storage engine of the configuration. Stop the old queens first.
+/// Then run this on every new queen, or on one if the others have empty data directories.
+///
+/// The old cluster may have run work after the backup, so open graphs come back paused and their unfinished irrevocable
+/// nodes need a decision. Epochs and fences continue above all earlier ones, and foragers move over by themselves.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/cluster-restore.txt"))]
+pub(super) struct Restore {
+    /// The backup
+    file: PathBuf,
+    /// The queen's configuration file
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Replace existing data, which is kept in `replaced-N` in the data directory
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    fences: Fences,
+}
+
+#[derive(Debug, Default, Args)]
+pub(super) struct Fences {
+    /// Start epochs and fences above N, even if the clocks give a lower number; needed only after a wrong clock
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=RestorePlan::MAX_FENCE_ABOVE))]
+    fence_above: Option<u64>,
+}
+
+/// A backup that was verified and loaded.
+pub(crate) struct LoadedBackup {
+    header: Header,
+    state: State,
+}
+
+/// The result of a restore or a recovery.
+#[derive(Debug, Serialize)]
+pub(super) struct Restored {
+    cluster_id: String,
+    member: MemberId,
+    voters: Vec<MemberId>,
+    data_dir: String,
+    /// Where the previous data was moved.
+    replaced: Option<String>,
+    /// The last entry of the previous cluster that survives.
+    index: u64,
+    last_write: String,
+    paused_graphs: usize,
+    open_instances: u64,
+    needs_decision: u64,
+}
+
+impl Restore {
+    pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
+        let (config, _) = offline::read_config(&self.config)?;
+        let LoadedBackup { header, state } = LoadedBackup::read(&self.file)?;
+        self.fences.check_clock(header.taken_at)?;
+        let dir = DataDir::lock(&config.data_dir)?;
+        if dir.has_data() && !self.force {
+            return Err(Stop::refused(format!(
+                "{} already holds data; --force replaces it and keeps a copy. If it is newer than the backup, \
+                 `antfarm cluster recover` loses less",
+                dir.path().display()
+            )));
+        }
+        let restored =
+            Restored::write(&dir, state, &config, offline::configured_members(&config), &self.fences).await?;
+        console.result(&restored, || restored.render())?;
+        if header.cluster != config.cluster_id {
+            console.say(&format!(
+                "the backup is of cluster {}, but `cluster_id` is {}: the old cluster's foragers will not move to this one",
+                header.cluster, config.cluster_id
+            ));
+        }
+        restored.advise(&dir, console);
+        Ok(Exit::Done)
+    }
+}
+
+impl Fences {
+    /// New fences derive from the clock, so one that is behind could repeat old ones.
+    pub(super) fn check_clock(&self, known: WallTime) -> anyhow::Result<()> {
+        let now = WallTime(Env::new(SystemEnvironment::current()).wall_ms());
+        if self.fence_above.is_none() && now.plus(CLOCK_TOLERANCE) < known {
+            return Err(Stop::refused(format!(
+                "this host's clock reads {now}, but the data is from {known}, so new fences could be lower than old \
+                 ones: correct the clock, or give the highest fence so far with --fence-above"
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl LoadedBackup {
+    pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
+        offline::load_backup(path).map(|(file, state)| Self { header: file.header, state })
+    }
+
+    /// Restores the first queen of a development cluster. The others get the state from it.
+    pub(crate) async fn restore_local(self, config: &Path, console: &Console) -> anyhow::Result<()> {
+        let (config, _) = offline::read_config(config)?;
+        let dir = DataDir::lock(&config.data_dir)?;
+        if dir.has_data() {
+            return Err(Stop::usage("--dir already holds a cluster: omit --restore to run it, or use another --dir"));
+        }
+        let voters = offline::configured_members(&config);
+        let Restored { index, paused_graphs, needs_decision, .. } =
+            Restored::write(&dir, self.state, &config, voters, &Fences::default()).await?;
+        console.say(&format!(
+            "restored cluster {} at log index {index}; paused graphs: {paused_graphs}, instances that need a decision: \
+             {needs_decision}",
+            self.header.cluster
+        ));
+        Ok(())
+    }
+}
+
+impl Restored {
+    /// Replaces the directory's data with a new cluster of `voters` that continues from `state`.
+    pub(super) async fn write(
+        dir: &DataDir,
+        state: State,
+        config: &QueenConfig,
+        voters: BTreeMap<MemberId, Member>,
+        fences: &Fences,
+    ) -> anyhow::Result<Self> {
+        let (name, fence_above) = (config.cluster_id.clone(), fences.fence_above.unwrap_or(0));
+        let cluster = NewCluster { name, member: config.id, voters, fence_above };
+        let (index, env) = (state.applied().index.0, Env::new(SystemEnvironment::current()));
+        let write =
+            async |store: &antfarm_replication::offline::Store| Ok(store.restore(state, &cluster, &env).await?);
+        let (state, replaced) = dir.replace(config.storage.engine, write).await?;
+        let Summary { last_write, open_instances, needs_decision, .. } = Summary::of(&state);
+        let graphs = state.graphs_from(antfarm_model::GraphNo(0));
+        Ok(Self {
+            cluster_id: cluster.name.to_string(),
+            member: cluster.member,
+            voters: cluster.voters.into_keys().collect(),
+            data_dir: dir.path().display().to_string(),
+            replaced: replaced.map(|path| path.display().to_string()),
+            index,
+            last_write,
+            paused_graphs: graphs.filter(|graph| graph.phase == antfarm_scheduler::GraphPhase::Paused).count(),
+            open_instances,
+            needs_decision,
+        })
+    }
+
+    pub(super) fn render(&self) -> String {
+        let mut fields = vec![
+            ("written", format!("queen {} of cluster {}, in {}", self.member, self.cluster_id, self.data_dir)),
+            ("voters", offline::member_ids(&self.voters)),
+            ("kept", format!("everything up to log index {}, written at {}", self.index, self.last_write)),
+            ("may be lost", "later submissions, results, decisions and other changes".to_owned()),
+            ("paused graphs", self.paused_graphs.to_string()),
+            ("need a decision", format!("{} of {} open instances", self.needs_decision, self.open_instances)),
+        ];
+        fields.extend(self.replaced.clone().map(|path| ("previous data", path)));
+        table::fields(&fields)
+    }
+
+    pub(super) fn advise(&self, dir: &DataDir, console: &Console) {
+        if dir.belongs_to_root() {
+            console
+                .say(&format!("{} belongs to root; if the queen runs as another user, `chown -R` it", self.data_dir));
+        }
+        let start = if self.voters.len() > 1 {
+            "start the queens; the others need the same restore or an empty data directory"
+        } else {
+            "start this queen, and add others with `antfarm cluster add`"
+        };
+        console.hint(&format!("{start}\n`antfarm graph list --state paused` then shows what to review and resume"));
+    }
+}

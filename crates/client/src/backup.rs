@@ -1,0 +1,90 @@
+//! Downloads a backup without holding it in memory.
+
+use std::time::Duration;
+
+use antfarm_api::{Operation, Problem, ProblemType};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Collected, Limited};
+use hyper::StatusCode;
+use hyper::body::Incoming;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::answer::Answer;
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::transport::Ask;
+
+/// The pause after all queens were asked in vain.
+const ROUND_PAUSE: Duration = Duration::from_millis(100);
+
+/// The next queen is asked if one has not started to respond after this time.
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+const MAX_PROBLEM_BYTES: usize = 64 << 10;
+
+/// A backup that is being downloaded. Only its checksum proves that it is complete.
+#[derive(Debug)]
+pub struct BackupStream {
+    server: String,
+    body: Incoming,
+    timeout: Duration,
+}
+
+impl Client {
+    /// Starts a backup that holds every write acknowledged so far. With `stale`, the first queen that responds sends its
+    /// own state, which needs no quorum.
+    pub async fn backup(&self, stale: bool) -> Result<BackupStream, ClientError> {
+        let ask = Ask::read([Operation::Backup.path(), if stale { "?consistency=stale" } else { "" }].concat());
+        let deadline = Instant::now() + self.timeout;
+        loop {
+            let mut last = ClientError::NoServer;
+            for server in self.servers.iter() {
+                last = match timeout(BEGIN_TIMEOUT.min(self.timeout), self.open_backup(server, &ask)).await {
+                    Ok(Err(error @ ClientError::NoLeader(_))) => error,
+                    Ok(result) => return result,
+                    Err(_) => ClientError::NoLeader(format!("{server}: no response")),
+                };
+            }
+            if Instant::now() + ROUND_PAUSE >= deadline {
+                return Err(last);
+            }
+            sleep(ROUND_PAUSE).await;
+        }
+    }
+
+    /// Returns [`ClientError::NoLeader`] if another try may succeed.
+    async fn open_backup(&self, server: &str, ask: &Ask) -> Result<BackupStream, ClientError> {
+        let unavailable = |why: &str| ClientError::NoLeader(format!("{server}: {why}"));
+        let (parts, body) = self.transport.open(server, ask).await.map_err(|no| unavailable(&no.why))?.into_parts();
+        if parts.status.is_success() {
+            return Ok(BackupStream { server: server.to_owned(), body, timeout: self.timeout });
+        }
+        if parts.status == StatusCode::NOT_FOUND {
+            let detail = "the queen that responded cannot take backups: start the new version on every queen";
+            return Err(ClientError::Refused(Problem::new(ProblemType::FeatureLevelTooLow, detail.to_owned())));
+        }
+        let body = Limited::new(body, MAX_PROBLEM_BYTES).collect().await.map(Collected::to_bytes).unwrap_or_default();
+        let answer = Answer { server: server.to_owned(), status: parts.status, index: None, leader: None, body };
+        Err(match (answer.gateway_error(), answer.problem()) {
+            (Some(why), _) => unavailable(&why),
+            (None, Some(problem)) if parts.status == StatusCode::SERVICE_UNAVAILABLE => unavailable(&problem.detail),
+            (None, Some(problem)) => ClientError::Refused(problem),
+            (None, None) => {
+                ClientError::NotUnderstood { server: server.to_owned(), why: "it sent no backup".to_owned() }
+            }
+        })
+    }
+}
+
+impl BackupStream {
+    /// Returns the next bytes, or `None` at the end.
+    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>, ClientError> {
+        let why = match timeout(self.timeout, self.body.frame()).await {
+            Ok(None) => return Ok(None),
+            Ok(Some(Ok(frame))) => return Ok(Some(frame.into_data().unwrap_or_default())),
+            Ok(Some(Err(error))) => error.to_string(),
+            Err(_) => "it stopped sending".to_owned(),
+        };
+        Err(ClientError::NoLeader(format!("{}: the backup was interrupted: {why}", self.server)))
+    }
+}

@@ -1,0 +1,26 @@
+//! Hostile bytes for the backup file.
+
+use std::io::Cursor;
+
+use antfarm_fuzzing::Target;
+use antfarm_scheduler::State;
+use sha2::{Digest, Sha256};
+
+use super::load;
+use super::tests::{FIXTURE, encoded};
+use crate::fuzz::FOLDER;
+
+/// The checksum is appended to each input, or no mutation would get past it.
+#[test]
+fn backup_files() {
+    let unsealed = |bytes: &[u8]| bytes[..bytes.len() - 32].to_vec();
+    let read = |body: &[u8]| load(Cursor::new([body, &Sha256::digest(body)].concat())).ok();
+    Target::new(FOLDER, "backup_files")
+        .samples([unsealed(&encoded(&State::new(0))), unsealed(FIXTURE)])
+        .takes(256)
+        .beside(1 << 20)
+        .run(
+            |body| read(body).map(|(verified, _)| verified.bytes),
+            |body, bytes| assert_eq!(bytes, body.len() as u64 + 32),
+        );
+}

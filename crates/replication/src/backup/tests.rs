@@ -1,0 +1,32 @@
+//! The backup format against its fixture and against damage.
+
+use std::io::Cursor;
+
+use super::*;
+
+pub(super) const FIXTURE: &[u8] = include_bytes!("../../tests/fixtures/format-1.backup");
+
+pub(super) fn encoded(state: &State) -> Vec<u8> {
+    encode(Name::new("ants").expect("a name"), WallTime(7), &state.snapshot()).flatten().collect()
+}
+
+#[test]
+fn the_fixture_loads_and_is_encoded_to_the_same_bytes() {
+    let (Verified { header, bytes }, state) = load(Cursor::new(FIXTURE)).expect("it is intact");
+    assert_eq!((header.index, bytes), (state.applied().index, FIXTURE.len() as u64));
+    assert!(state.graph_count() > 0);
+    let again: Vec<u8> = encode(header.cluster, header.taken_at, &state.snapshot()).flatten().collect();
+    assert_eq!(again, FIXTURE);
+}
+
+#[test]
+fn every_changed_missing_or_extra_byte_is_detected() {
+    let bytes = encoded(&State::new(0));
+    assert!(verify(bytes.as_slice()).is_ok());
+    for at in 0..bytes.len() {
+        let mut changed = bytes.clone();
+        changed[at] ^= 1;
+        assert!(verify(changed.as_slice()).is_err() && verify(&bytes[..at]).is_err(), "byte {at}");
+    }
+    assert!(matches!(verify([bytes, vec![b'\n']].concat().as_slice()), Err(BackupError::TrailingData)));
+}

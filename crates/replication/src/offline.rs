@@ -1,0 +1,139 @@
+//! Reads and writes the data of a replica that is not running, for restores, recoveries and address changes.
+//!
+//! Each operation writes to an empty [`Store`] and leaves its source unchanged. The caller then swaps the two.
+
+mod readdress;
+mod stored;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use antfarm_env::Env;
+use antfarm_model::{MemberId, Name};
+use antfarm_scheduler::{RestorePlan, State};
+use antfarm_storage::{Fact, LogEngine, SnapshotFiles, StorageError};
+use sha2::{Digest, Sha256};
+
+use crate::codec::{self, Kind};
+use crate::core::BoxFuture;
+use crate::identity::Identity;
+use crate::log_store::durable;
+use crate::member::Member;
+use crate::record::{encode_log_id, encode_vote};
+use crate::snapshot;
+use crate::types::{Membership, SnapshotMeta, StoredMembership, Vote, log_id};
+
+pub use crate::transport::PeerState;
+pub use stored::Stored;
+
+/// The log and the snapshots of one replica.
+#[derive(Clone)]
+pub struct Store {
+    engine: Arc<dyn LogEngine>,
+    files: SnapshotFiles,
+}
+
+/// The cluster that a restore creates. All fields but `member` must be equal on all its queens.
+#[derive(Debug, Clone)]
+pub struct NewCluster {
+    /// Its name.
+    pub name: Name,
+    /// The member whose data is written.
+    pub member: MemberId,
+    /// All voters, including that one.
+    pub voters: BTreeMap<MemberId, Member>,
+    /// See [`RestorePlan::fence_above`].
+    pub fence_above: u64,
+}
+
+/// Why an offline operation failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum OfflineError {
+    /// The source has no identity, or no log.
+    #[error("the directory holds no cluster's data")]
+    Empty,
+    /// The destination has been used.
+    #[error("the destination already holds data")]
+    NotEmpty,
+    /// The member to be written is not among the voters.
+    #[error("member {0} is not one of the new cluster's voters")]
+    NotAVoter(MemberId),
+    /// The storage failed, or is damaged.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// A snapshot or an entry cannot be read or written.
+    #[error(transparent)]
+    Data(#[from] io::Error),
+}
+
+impl Store {
+    /// Nothing else may use the engine or the files meanwhile.
+    pub fn new(engine: Arc<dyn LogEngine>, files: SnapshotFiles) -> Self {
+        Self { engine, files }
+    }
+
+    /// Makes this empty store a member of a new cluster that continues from `state`, and returns the state it wrote.
+    ///
+    /// Queens that restore the same state into the same [`NewCluster`] form one cluster, and so do voters that start empty.
+    pub fn restore<'a>(
+        &'a self,
+        state: State,
+        cluster: &'a NewCluster,
+        env: &'a Env,
+    ) -> BoxFuture<'a, Result<State, OfflineError>> {
+        Box::pin(async move {
+            self.check_empty()?;
+            if !cluster.voters.contains_key(&cluster.member) {
+                return Err(OfflineError::NotAVoter(cluster.member));
+            }
+            let plan = RestorePlan { seed: seed(&state, cluster), fence_above: cluster.fence_above };
+            let state = state.into_restored(plan);
+            let last = log_id(state.applied().term, state.applied().index.0);
+            let members: BTreeMap<u64, Member> = cluster.voters.iter().map(|(id, at)| (id.0, at.clone())).collect();
+            let membership =
+                Membership::new(vec![members.keys().copied().collect()], members).expect("every voter is a member");
+            let meta = SnapshotMeta {
+                last_log_id: Some(last),
+                last_membership: StoredMembership::new(Some(last), membership),
+            };
+            snapshot::write(&self.files, &meta, &state.snapshot(), |_| {})?;
+
+            let identity = Identity { cluster: cluster.name.clone(), member: cluster.member, disk: env.random() };
+            self.save_fact(Fact::Purged, encode_log_id(last)).await?;
+            durable(|done| self.engine.purge_to(last.index, done)).await?;
+            self.save_fact(Fact::Committed, encode_log_id(last)).await?;
+            // No member has id 0, so nobody campaigns or leads in this term.
+            durable(|done| self.engine.save_vote(encode_vote(&Vote::new(last.leader_id.term, 0)), done)).await?;
+            // A replica refuses to start from a log without an identity, so this comes last.
+            self.save_fact(Fact::Identity, codec::encode(Kind::Identity, &identity)).await?;
+            Ok(state)
+        })
+    }
+
+    fn check_empty(&self) -> Result<(), OfflineError> {
+        let is_used = self.engine.fact(Fact::Identity).is_some()
+            || self.engine.bounds().next() > 0
+            || self.files.latest()?.is_some();
+        if is_used { Err(OfflineError::NotEmpty) } else { Ok(()) }
+    }
+
+    async fn save_fact(&self, fact: Fact, value: Vec<u8>) -> Result<(), StorageError> {
+        durable(|done| self.engine.save_fact(fact, value, done)).await
+    }
+}
+
+/// Covers everything that the restored snapshot depends on, so that queens with different snapshots refuse each other.
+fn seed(state: &State, cluster: &NewCluster) -> [u64; 2] {
+    let inputs = (state.snapshot().digest(), &cluster.name, &cluster.voters, cluster.fence_above);
+    let hash = Sha256::digest(antfarm_binary::encode(&inputs));
+    let (words, _) = hash.as_chunks::<8>();
+    [u64::from_le_bytes(words[0]), u64::from_le_bytes(words[1])]
+}
+
+impl std::fmt::Debug for Store {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Store").field("files", &self.files).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,71 @@
+//! Copies a replica's data with other member addresses in every configuration.
+//!
+//! No log id changes, so the replica keeps its votes and acknowledgements, and the cluster loses nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_model::MemberId;
+use antfarm_storage::{Fact, Record};
+use openraft::EntryPayload;
+
+use super::{OfflineError, Store};
+use crate::core::BoxFuture;
+use crate::log_store::durable;
+use crate::member::Member;
+use crate::record::encode_entry;
+use crate::snapshot;
+use crate::types::{Membership, StoredMembership};
+
+impl Store {
+    /// Copies this store to the empty `target`. Members that `addresses` does not list keep theirs.
+    pub fn readdress<'a>(
+        &'a self,
+        target: &'a Self,
+        addresses: &'a BTreeMap<MemberId, Member>,
+    ) -> BoxFuture<'a, Result<(), OfflineError>> {
+        Box::pin(async move {
+            target.check_empty()?;
+            let mut mentioned = BTreeSet::new();
+            let mut rewrite = |membership: &Membership| {
+                mentioned.extend(membership.nodes().map(|(id, _)| *id));
+                let moved = |(id, at): (&u64, &Member)| (*id, addresses.get(&MemberId(*id)).unwrap_or(at).clone());
+                let members: BTreeMap<u64, Member> = membership.nodes().map(moved).collect();
+                Membership::new(membership.get_joint_config().clone(), members).expect("the ids are unchanged")
+            };
+            if let Some(file) = self.files.latest()? {
+                let (mut meta, mut reader) = snapshot::open(&self.files, &file)?;
+                let stored = &meta.last_membership;
+                meta.last_membership = StoredMembership::new(*stored.log_id(), rewrite(stored.membership()));
+                let mut writer = snapshot::begin(&target.files, &meta)?;
+                while let Some(chunk) = reader.next_chunk()? {
+                    writer.write(&chunk)?;
+                }
+                writer.finish()?;
+            }
+            let first = self.engine.bounds().first;
+            if let Some(purged) = first.checked_sub(1) {
+                durable(|done| target.engine.purge_to(purged, done)).await?;
+            }
+            for batch in self.batches(first) {
+                let records = batch?.into_iter().map(|mut entry| {
+                    if let EntryPayload::Membership(membership) = &mut entry.payload {
+                        *membership = rewrite(membership);
+                    }
+                    Record { index: entry.log_id.index, payload: encode_entry(&entry) }
+                });
+                let records = records.collect();
+                durable(|done| target.engine.append(records, done)).await?;
+            }
+            if let Some(vote) = self.engine.vote() {
+                durable(|done| target.engine.save_vote(vote, done)).await?;
+            }
+            let disks = mentioned.into_iter().map(Fact::PeerDisk);
+            for fact in disks.chain([Fact::Purged, Fact::Committed, Fact::Identity]) {
+                if let Some(value) = self.engine.fact(fact) {
+                    target.save_fact(fact, value).await?;
+                }
+            }
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,136 @@
+//! Replays a stopped replica's snapshot and log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use antfarm_env::Net;
+use antfarm_model::{FeatureLevel, LogIndex, MemberId, Name};
+use antfarm_scheduler::{Entry, Position, State};
+use antfarm_storage::Fact;
+use futures_util::future::join_all;
+use openraft::EntryPayload;
+
+use super::{OfflineError, PeerState, Store};
+use crate::codec::{self, Kind};
+use crate::core::BoxFuture;
+use crate::identity::Identity;
+use crate::member::Member;
+use crate::record::{decode_entry, decode_log_id, invalid};
+use crate::snapshot;
+use crate::transport::survey;
+use crate::types::{Membership, Payload, RaftEntry};
+
+/// The log is read in batches of this size.
+const BATCH_BYTES: usize = 4 << 20;
+
+/// Everything that a stopped replica knows.
+#[derive(Debug)]
+pub struct Stored {
+    /// The state after the last entry in the log, committed or not.
+    pub state: State,
+    /// The entries up to here are known to be committed. Later ones may be.
+    pub committed: LogIndex,
+    /// The members in the latest configuration.
+    pub members: BTreeMap<MemberId, Member>,
+    /// Those of them that vote.
+    pub voters: BTreeSet<MemberId>,
+    identity: Identity,
+}
+
+impl Stored {
+    /// The name of the cluster.
+    pub fn cluster(&self) -> &Name {
+        &self.identity.cluster
+    }
+
+    /// The member that the data belongs to.
+    pub fn member(&self) -> MemberId {
+        self.identity.member
+    }
+
+    /// Finds out which other members run. `peers` is the replica's network, and `tcp` the same without TLS.
+    pub fn survey<'a>(&'a self, tcp: &'a Net, peers: &'a Net) -> BoxFuture<'a, BTreeMap<MemberId, PeerState>> {
+        Box::pin(async move {
+            let uid = self.state.cluster_uid().map(|uid| uid.bits);
+            let others = self.members.iter().filter(|(id, _)| **id != self.identity.member);
+            let asked = others.map(async |(id, at)| (*id, survey(tcp, peers, &self.identity, uid, &at.raft).await));
+            join_all(asked).await.into_iter().collect()
+        })
+    }
+}
+
+impl Store {
+    /// Loads the latest snapshot and applies the whole log. An entry that this replica does not know to be committed may
+    /// still have been acknowledged to a client.
+    pub fn read(&self) -> Result<Stored, OfflineError> {
+        let identity = self.identity()?;
+        let (mut state, mut membership) = (State::new(0), Membership::default());
+        let mut first = 0;
+        if let Some(file) = self.files.latest()? {
+            membership = snapshot::open(&self.files, &file)?.0.last_membership.membership().clone();
+            state = snapshot::read_state(&self.files, &file)?.0;
+            first = state.applied().index.0 + 1;
+        }
+        let mut committed = state.applied().index;
+        if let Some(bytes) = self.engine.fact(Fact::Committed) {
+            committed = committed.max(LogIndex(decode_log_id(&bytes)?.index));
+        }
+        for batch in self.batches(first) {
+            for entry in batch? {
+                replay(&mut state, &mut membership, entry)?;
+            }
+        }
+        let members: BTreeMap<_, _> = membership.nodes().map(|(id, member)| (MemberId(*id), member.clone())).collect();
+        if members.is_empty() {
+            return Err(OfflineError::Empty);
+        }
+        let (voters, committed) =
+            (membership.voter_ids().map(MemberId).collect(), committed.min(state.applied().index));
+        Ok(Stored { state, committed, members, voters, identity })
+    }
+
+    fn identity(&self) -> Result<Identity, OfflineError> {
+        let bytes = self.engine.fact(Fact::Identity).ok_or(OfflineError::Empty)?;
+        Ok(codec::decode(Kind::Identity, &bytes).map_err(invalid)?)
+    }
+
+    /// The entries from index `next` on.
+    pub(super) fn batches(&self, mut next: u64) -> impl Iterator<Item = io::Result<Vec<RaftEntry>>> + Send + '_ {
+        std::iter::from_fn(move || {
+            let records = match self.engine.read(next, u64::MAX, BATCH_BYTES) {
+                Ok(records) => records,
+                Err(error) => return Some(Err(io::Error::other(error))),
+            };
+            next = records.last()?.index + 1;
+            Some(records.iter().map(|record| decode_entry(record.index, &record.payload)).collect())
+        })
+    }
+}
+
+fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> io::Result<()> {
+    let (applied, position) =
+        (state.applied(), Position { index: LogIndex(entry.log_id.index), term: entry.log_id.leader_id.term });
+    // A new state already includes the initial configuration, at index 0.
+    let is_initial = position.index.0 == 0;
+    if !is_initial && (position.index.0 != applied.index.0 + 1 || position.term < applied.term) {
+        let text = format!("log entry {} does not follow entry {}: a file is missing", position.index, applied.index);
+        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+    }
+    match entry.payload {
+        EntryPayload::Membership(next) => {
+            let before = std::mem::replace(membership, next);
+            let gone = before.nodes().map(|(id, _)| *id).filter(|id| membership.get_node(id).is_none());
+            if !is_initial {
+                state.skip_membership(position, gone.map(MemberId));
+            }
+        }
+        EntryPayload::Blank | EntryPayload::Normal(_) if is_initial => {}
+        EntryPayload::Blank => state.skip(position),
+        EntryPayload::Normal(Payload(bytes)) => {
+            let entry = Entry::decode(&bytes).map_err(invalid)?;
+            entry.check_supported(FeatureLevel::LATEST).map_err(invalid)?;
+            state.apply(position, &entry);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,41 @@
+//! Finds out whether a member of this cluster runs at an address, without a running replica.
+
+use std::time::Duration;
+
+use antfarm_env::Net;
+use tokio::time::timeout;
+
+use crate::identity::Identity;
+use crate::transport::hello::{self, Refusal, WelcomeV1};
+
+/// The limit for connecting, and again for the handshake.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What was found at a member's Raft address.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PeerState {
+    /// A member of this cluster responds.
+    Running,
+    /// Something accepts connections but completes no handshake, for this reason. It may be a member.
+    Unverified(String),
+    /// A queen responds that is empty or belongs to another cluster.
+    Replaced,
+    /// No TCP connection can be opened, for this reason.
+    Unreachable(String),
+}
+
+/// The peer records nothing, because the handshake is not completed.
+pub(crate) async fn survey(tcp: &Net, peers: &Net, own: &Identity, uid: Option<[u64; 2]>, address: &str) -> PeerState {
+    match timeout(TIMEOUT, tcp.connect(address)).await {
+        Ok(Ok(_)) => {}
+        Ok(Err(error)) => return PeerState::Unreachable(error.to_string()),
+        Err(_) => return PeerState::Unreachable("timed out".to_owned()),
+    }
+    match timeout(TIMEOUT, hello::greet(peers, own, address)).await {
+        Ok(Ok(WelcomeV1::Refused(Refusal::OtherCluster { .. }))) => PeerState::Replaced,
+        Ok(Ok(WelcomeV1::Introduction { lineage, .. })) if lineage.holds_no_log_of(uid) => PeerState::Replaced,
+        Ok(Ok(_)) => PeerState::Running,
+        Ok(Err(error)) => PeerState::Unverified(error.to_string()),
+        Err(_) => PeerState::Unverified("no response to the handshake".to_owned()),
+    }
+}

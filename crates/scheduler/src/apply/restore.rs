@@ -1,0 +1,172 @@
+//! Turns the state of a lost cluster into the first state of its successor, and applies `Activate`.
+
+use std::sync::Arc;
+
+use antfarm_model::{FeatureLevel, GraphNo, LogIndex};
+
+use super::step::Step;
+use crate::cluster_uid::ClusterUid;
+use crate::draft::Drafts;
+use crate::entry::Position;
+use crate::graph_record::{GraphPhase, GraphRecord};
+use crate::instance::{AttemptTimes, ClosedAttempt, Ending, Instance, InstanceState};
+use crate::instances::{AttemptId, InstanceId, Instances};
+use crate::outcome::Reply;
+use crate::restore::{Activated, Activation, Restore, RestorePlan};
+use crate::state::{GENERATION_SHIFT, State};
+
+/// The log continues this far ahead, so that a client that resumes an event stream of the previous cluster gets an error.
+const INDEX_GAP: u64 = 1_000_000_000;
+
+const MAY_HAVE_RUN: &str = "the cluster was restored, and the previous cluster may have run it";
+
+impl State {
+    /// Returns the first state of a cluster that replaces this one, which may have continued after this state was saved.
+    ///
+    /// All foragers are lost, open graphs are paused, and their unfinished irrevocable instances need a decision. The
+    /// result is deterministic, is at feature level 2, and awaits an [`Activation`]. O(instances).
+    #[must_use]
+    pub fn into_restored(mut self, plan: RestorePlan) -> Self {
+        let last = self.core.applied;
+        let unknown = self.unknown_attempt();
+        let restore = Restore {
+            seed: plan.seed,
+            family: self.core.cluster_uid.map(|uid| uid.bits[0]).or(self.core.restore.map(|it| it.family)).unwrap_or(0),
+            floor: self.token_floor().max(plan.fence_above).min(RestorePlan::MAX_FENCE_ABOVE),
+            activated: None,
+        };
+        let mut drafts = Drafts::default();
+        let mut step = Step::new(&mut self, &mut drafts);
+        step.raise_feature_level(FeatureLevel::V2);
+        step.begin_phase();
+        step.lose_all_foragers();
+        drop(step.finish());
+
+        let mut core = self.core;
+        for graph in core.graphs.values_mut().filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_))) {
+            let graph = Arc::make_mut(graph);
+            graph.phase = GraphPhase::Paused;
+            require_decisions(graph, &unknown);
+        }
+        core.uploads.clear();
+        core.removed_members.clear();
+        core.generation = core.generation.saturating_add(1);
+        core.cluster_uid = None;
+        core.restore = Some(restore);
+        core.applied =
+            Position { index: LogIndex(last.index.0.saturating_add(INDEX_GAP)), term: last.term.saturating_add(1) };
+        Self::from_core(core)
+    }
+
+    /// An upper bound of the epochs and fences in this state. A cluster that counts from zero stays within its generation.
+    fn token_floor(&self) -> u64 {
+        let Position { index, term } = self.core.applied;
+        match self.core.restore {
+            None => (u64::from(self.core.generation) + 1).saturating_mul(1 << GENERATION_SHIFT),
+            Some(Restore { activated: None, floor, .. }) => floor,
+            Some(_) => self.fence(LogIndex(index.0 + 1)).0.max(self.epoch(term).0),
+        }
+    }
+
+    /// The record of whatever the previous cluster did to an instance after this state.
+    fn unknown_attempt(&self) -> ClosedAttempt {
+        let Position { index, term } = self.core.applied;
+        ClosedAttempt {
+            fence: self.fence(LogIndex(index.0.saturating_add(1))),
+            forager: Activation::UNKNOWN_FORAGER,
+            epoch: self.epoch(term),
+            times: AttemptTimes { assigned_at: self.core.wall, started_at: None },
+            closed_at: self.core.wall,
+            ending: Ending::Lost,
+            message: None,
+            decided: None,
+        }
+    }
+}
+
+/// Changes the graph without its indexes, which the caller rebuilds.
+fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
+    let (shape, why) = (Arc::clone(&graph.shape), Arc::<str>::from(MAY_HAVE_RUN));
+    for (node, spec) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
+        let all = Instances { graph: graph.no, node, start: 0, len: spec.instances() };
+        for run in graph.alike(&all).collect::<Vec<_>>() {
+            let Some(before) = graph.instance(node, run.start).map(|first| first.state) else { continue };
+            if before.is_final() {
+                continue;
+            }
+            graph.change_alike(&run, |instance| {
+                let is_recorded = awaits_unproven_end(instance);
+                instance.state = InstanceState::NeedsDecision;
+                let story = instance.story_mut();
+                story.held_until = None;
+                story.text = Some(Arc::clone(&why));
+                if !is_recorded {
+                    story.remember(unknown.clone());
+                }
+            });
+            graph.counts.shift(before, InstanceState::NeedsDecision, run.len);
+        }
+    }
+}
+
+fn awaits_unproven_end(instance: &Instance) -> bool {
+    instance.state == InstanceState::NeedsDecision
+        && instance.closed.last().is_some_and(|last| !last.ending.is_proven())
+}
+
+impl Step<'_> {
+    /// Closes all attempts without counting a loss against their instances, which did not cause it.
+    fn lose_all_foragers(&mut self) {
+        let foragers: Vec<_> = self.state.foragers().filter(|one| !one.is_gone()).map(|one| one.no).collect();
+        for &forager in &foragers {
+            self.change_forager(forager, |record| (record.lost, record.suspect) = (true, false));
+            self.remember_for_a_while(forager);
+            self.state.core.leases.absences.remove(&forager);
+        }
+        for forager in foragers {
+            let open: Vec<AttemptId> =
+                self.forager(forager).into_iter().flat_map(|record| record.attempts().map(|(id, _)| *id)).collect();
+            for id in open {
+                self.close(&id.into(), forager, |_| (Ending::Lost, None));
+                self.follow_unknown_end(id, Ending::Lost, u32::MAX);
+            }
+        }
+    }
+
+    /// Counts epochs, fences and graph numbers from the current time in microseconds. A cluster uses less than one of each
+    /// per microsecond, so this exceeds those of every earlier cluster, even of one that the backup does not know.
+    pub(super) fn activate(&mut self, activation: &Activation) -> Reply {
+        let core = &mut self.state.core;
+        let Some(restore) = core.restore.as_mut().filter(|restore| restore.activated.is_none()) else {
+            return Reply::Done;
+        };
+        let base = activation.now.0.saturating_mul(1_000).max(restore.floor).min(RestorePlan::MAX_FENCE_ABOVE) + 1;
+        let stored_wait = core.settings.map(|settings| settings.policy.lease().patience()).unwrap_or_default();
+        let leases_end = core.elapsed.plus(stored_wait.max(activation.lease_wait)).max(core.lease_horizon);
+        restore.activated = Some(Activated { base, index: core.applied.index, leases_end });
+        core.cluster_uid = Some(ClusterUid { bits: [restore.family, activation.random], from_bootstrap: false });
+        core.next_graph = core.next_graph.max(GraphNo(base));
+        Reply::Done
+    }
+
+    /// Retries an instance that has needed a decision since a restore, and may never have been ready.
+    pub(super) fn retry_restored(&mut self, id: InstanceId) {
+        let Some(shape) = self.shape(id.graph) else { return };
+        let progress = self.state.graph(id.graph).and_then(|graph| graph.progress(id.node).copied());
+        let (Some(spec), Some(progress)) = (shape.node(id.node), progress) else { return };
+        let is_free = progress.unresolved == 0 && spec.not_before.is_none_or(|moment| moment <= self.wall());
+        if is_free && !progress.skipped && spec.references().len() == 0 {
+            return self.requeue(id);
+        }
+        if self.is_over(id) {
+            return;
+        }
+        self.set_alike(&Instances::one(id), InstanceState::Waiting, None, |instance| instance.story_mut().text = None);
+        if progress.skipped {
+            self.set(id, InstanceState::Skipped, None);
+            self.finish_graph(id.graph);
+        } else {
+            self.resolve_node(id.graph, &shape, id.node);
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! A restored state continues above its predecessor, and repeats nothing that must not run twice.
+
+use antfarm_model::{
+    CostClass, EffectClass, Elapsed, Epoch, FeatureLevel, ForagerNo, GraphNo, LogIndex, Span, WallTime,
+};
+use antfarm_scheduler::{
+    Activation, AttemptId, AttemptOutcome, Command, Entry, GraphState, InstanceState, LeaseCommand, LoadError, Refusal,
+    Reply, RestorePlan, State, Verdict,
+};
+use expect_test::expect;
+
+use crate::farm::{Farm, manifest};
+
+const TOOLS: [&str; 3] = ["note", "lock", "pay"];
+const LEASE: Span = Span(10_000);
+const NOW: u64 = 1_800_000_000_000;
+const RETRY: Verdict = Verdict::Retry { assume_ended: true };
+
+/// A level 1 cluster that runs whatever it can of a graph.
+fn running(nodes: &str) -> (Farm, ForagerNo) {
+    let mut farm = Farm::new();
+    for (tool, effects) in TOOLS.into_iter().zip([EffectClass::Pure, EffectClass::Guarded, EffectClass::Irrevocable]) {
+        farm.tool(tool, CostClass::Io, effects);
+    }
+    let forager = farm.forager("f", 8, &TOOLS);
+    farm.submit(&format!("{{id: g, on_failure: continue, nodes: {{{nodes}}}}}")).expect("it is valid");
+    farm.work();
+    (farm, forager)
+}
+
+fn copy(state: &State) -> State {
+    State::load(state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads")
+}
+
+/// Restores a copy of the state at wall time `now`, and registers the forager again.
+fn restored(old: &Farm, now: u64, fence_above: u64) -> Farm {
+    let mut farm = Farm::new();
+    farm.state = copy(&copy(&old.state).into_restored(RestorePlan { seed: [1, 2], fence_above }));
+    farm.state.check();
+    farm.now = old.now;
+    (0..farm.state.applied().term).for_each(|_| farm.elect());
+    assert!(farm.state.awaits_activation() && farm.state.cluster_uid().is_none());
+    farm.one(Command::Activate(Activation { now: WallTime(now), random: now, lease_wait: LEASE }))
+        .expect("it is level 2");
+    farm.state = copy(&farm.state);
+    farm.forager("f", 8, &TOOLS);
+    farm
+}
+
+fn resume(farm: &mut Farm) {
+    farm.one(Command::ResumeGraph { graph: GraphNo(1) }).expect("it is paused");
+}
+
+fn state_of(farm: &Farm, node: &str) -> InstanceState {
+    farm.instance(farm.id("g", node)).state
+}
+
+fn decide(farm: &mut Farm, node: &str, verdict: Verdict) -> Result<Reply, Refusal> {
+    let instance = farm.id("g", node);
+    let fence = farm.instance(instance).closed.last().expect("there is an attempt to decide about").fence;
+    farm.decide(AttemptId { instance, fence }, verdict)
+}
+
+fn work_after(farm: &mut Farm, span: Span) -> usize {
+    farm.pass(span);
+    farm.hear_all();
+    farm.work();
+    farm.state.open_count()
+}
+
+#[test]
+fn each_restore_continues_above_every_earlier_cluster() {
+    let numbers = |farm: &mut Farm, id: &str| {
+        let Ok(Reply::Submitted { graph, .. }) = farm.submit(&format!("{{id: {id}, nodes: {{a: {{tool: note}}}}}}"))
+        else {
+            panic!("{id} is valid")
+        };
+        let last = farm.state.applied();
+        [farm.state.epoch(last.term).0, farm.state.fence(last.index).0, graph.0]
+    };
+    let (older, _) = running("a: {tool: note}");
+    let mut first = restored(&older, NOW, 0);
+    let mut highest = numbers(&mut first, "first");
+    assert!(highest.iter().all(|number| (1 << 48..1 << 53).contains(number)), "{highest:?}");
+    // The same backup, a backup of the restored cluster, and the older backup after that one.
+    for (step, source) in (1..).zip([&older, &first, &older]) {
+        let next = numbers(&mut restored(source, NOW + step, 0), "next");
+        assert!(next.iter().min() > highest.iter().max(), "{next:?} after {highest:?}");
+        highest = next;
+    }
+}
+
+#[test]
+fn with_a_wrong_clock_fences_still_exceed_the_backup_and_the_given_floor() {
+    let (old, _) = running("a: {tool: note}");
+    let first = restored(&old, NOW, 0);
+    assert!(restored(&old, 5, 0).state.restore_base() > Some(1 << 48));
+    assert!(restored(&first, 5, 0).state.restore_base() > Some(first.state.fence(first.state.applied().index).0));
+    assert!(restored(&old, 5, 1 << 60).state.fence(LogIndex(0)).0 > 1 << 60);
+}
+
+#[test]
+fn a_restore_keeps_half_of_the_unique_id_and_is_activated_once() {
+    let (mut old, _) = running("a: {tool: note}");
+    assert_eq!(restored(&old, NOW, 0).state.cluster_uid().map(|uid| uid.bits), Some([0, NOW]));
+    old.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetClusterUid([7, 8])]);
+    let mut farm = restored(&restored(&old, NOW, 0), NOW + 1, 0);
+    farm.apply(vec![Command::Activate(Activation { now: WallTime(NOW + 9), random: 9, lease_wait: LEASE })]);
+    assert_eq!((farm.state.cluster_uid().map(|uid| uid.bits), farm.state.generation()), (Some([7, NOW + 1]), 2));
+}
+
+#[test]
+fn open_graphs_are_paused_and_every_unfinished_irrevocable_instance_needs_a_decision() {
+    let (old, _) = running(
+        "a: {tool: note}, started: {tool: pay}, later: {tool: pay, args: {$ref: a}}, \
+         many: {tool: pay, after: [a], array: {count: 600}}",
+    );
+    let mut farm = restored(&old, NOW, 0);
+    let graph = farm.state.graph(GraphNo(1)).expect("it is kept");
+    assert_eq!((graph.state(), graph.counts().of(InstanceState::NeedsDecision)), (GraphState::Paused, 602));
+    assert_eq!(work_after(&mut farm, Span(LEASE.0 + 1)), 0);
+    assert_eq!(decide(&mut farm, "later", Verdict::Retry { assume_ended: false }), Err(Refusal::EndNotProven));
+    decide(&mut farm, "later", RETRY).expect("it needs one");
+    resume(&mut farm);
+    assert_eq!(state_of(&farm, "later"), InstanceState::Waiting, "a retry still waits for its dependencies");
+    farm.run_all("1");
+    assert_eq!(
+        ["later", "started"].map(|node| state_of(&farm, node)),
+        [InstanceState::Succeeded, InstanceState::NeedsDecision]
+    );
+}
+
+#[test]
+fn a_retry_is_skipped_if_a_dependency_has_failed_meanwhile() {
+    let (old, _) = running("a: {tool: pay}, b: {tool: pay, after: [a]}");
+    let mut farm = restored(&old, NOW, 0);
+    decide(&mut farm, "a", Verdict::Fail).expect("it needs one");
+    decide(&mut farm, "b", RETRY).expect("it needs one");
+    assert_eq!(state_of(&farm, "b"), InstanceState::Skipped);
+    assert_eq!(farm.state.graph(GraphNo(1)).map(antfarm_scheduler::GraphRecord::state), Some(GraphState::Failed));
+}
+
+#[test]
+fn only_a_success_of_an_old_irrevocable_attempt_is_taken() {
+    let (old, forager) = running("a: {tool: note}, b: {tool: pay, after: [a]}");
+    let pure = old.open(forager)[0];
+    let after_backup = AttemptId { instance: old.id("g", "b"), fence: old.state.fence(LogIndex(900)) };
+    let mut farm = restored(&old, NOW, 0);
+    assert_eq!(farm.succeed(forager, pure, "1"), Err(Refusal::UnknownAttempt));
+    assert_eq!(
+        farm.end(forager, after_backup, AttemptOutcome::Cancelled { started: false }),
+        Err(Refusal::UnknownAttempt)
+    );
+    farm.succeed(forager, after_backup, "2").expect("it settles the question");
+    resume(&mut farm);
+    farm.run_all("3");
+    assert_eq!(farm.instance(after_backup.instance).result().map(AsRef::as_ref), Some("2"));
+    assert!(farm.state.graph(GraphNo(1)).is_some_and(|graph| graph.finished_at.is_some()));
+}
+
+#[test]
+fn guarded_work_waits_for_the_old_leases_and_graces() {
+    let (mut old, _) = running("a: {tool: note}, b: {tool: lock}");
+    let slow = manifest("slow", CostClass::Io, EffectClass::Guarded);
+    old.apply(vec![
+        Command::RaiseFeatureLevel { level: FeatureLevel::V2 },
+        Command::Lease(LeaseCommand::PutToolWithGrace { manifest: slow, grace: Span(5_000) }),
+    ]);
+    let mut farm = restored(&old, NOW, 0);
+    resume(&mut farm);
+    farm.submit("{id: new, nodes: {c: {tool: slow}}}").expect("it is valid");
+    let forager = farm.forager("other", 8, &["slow"]);
+    let (incarnation, level) = (farm.incarnation(forager), FeatureLevel::V2);
+    farm.apply(vec![Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level })]);
+    assert!(farm.explain("g", "b").contains("from before the restore"), "{}", farm.explain("g", "b"));
+    assert_eq!([LEASE, Span(1), Span(4_999), Span(1)].map(|span| work_after(&mut farm, span)), [1, 2, 2, 3]);
+}
+
+#[test]
+fn the_command_and_the_record_keep_their_bytes() {
+    let commands = vec![Command::Activate(Activation { now: WallTime(4), random: 5, lease_wait: Span(6) })];
+    let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
+    let snapshot = restored(&Farm::new(), NOW, 0).state.snapshot();
+    let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
+    let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    expect![[r#"
+        010200010203010a040506
+        0202000002
+        02020008010200fd000000000000010001fd0180982817650600fc01ca9a3bfb1027
+        0202000400fd00505c18a301000000"#]]
+    .assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
+}

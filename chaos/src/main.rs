@@ -47,6 +47,15 @@ enum Tier {
         #[arg(long, default_value_t = 0)]
         from: u64,
     },
+    /// Restores and recoveries of a simulated cluster under load.
+    Restores {
+        /// How many seeds to run.
+        #[arg(long, default_value_t = 100)]
+        seeds: u64,
+        /// The first one.
+        #[arg(long, default_value_t = 0)]
+        from: u64,
+    },
     /// Hostile bytes for every decoder.
     Fuzz(fuzz::FuzzArguments),
     /// What a power cut may leave of logs, votes, snapshots and journals, each recovered and judged.
@@ -80,6 +89,7 @@ fn main() -> anyhow::Result<()> {
             real::quick()
         }
         Tier::Core { seeds, from } => core_seeds(from..from.saturating_add(seeds)),
+        Tier::Restores { seeds, from } => sim::restores::play_all(from..from.saturating_add(seeds)),
         Tier::Fuzz(arguments) => fuzz::fuzz(&arguments),
         Tier::Crash(arguments) => crash_states::crash(&arguments),
         Tier::RecoverLog => crash_states::answer_questions(),

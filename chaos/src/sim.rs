@@ -32,6 +32,7 @@ pub(crate) mod outages;
 mod panics;
 mod plan;
 mod report;
+pub(crate) mod restores;
 mod run;
 mod seeds;
 mod settings;

@@ -1,6 +1,7 @@
 //! One machine with one daemon on it: started, killed, held up, and what is left of it in between.
 
 mod data_copy;
+mod offline;
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

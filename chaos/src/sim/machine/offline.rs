@@ -1,0 +1,52 @@
+//! Runs restores and recoveries on the data of a stopped queen.
+
+use std::sync::Arc;
+
+use antfarm_env::Env;
+use antfarm_queen::QueenConfig;
+use antfarm_replication::offline::{NewCluster, Store};
+use antfarm_scheduler::State;
+use antfarm_storage::{Disk as _, MemoryEngine, SnapshotFiles};
+
+use super::{Daemon, Machine};
+use crate::sim::disk::SNAPSHOTS;
+
+impl Machine {
+    /// The state after the last durable entry.
+    pub(in crate::sim) fn read_data(&self) -> anyhow::Result<State> {
+        let log = Arc::new(self.state().durable.restart());
+        Ok(Store::new(log, self.snapshot_files()?).read()?.state)
+    }
+
+    pub(in crate::sim) fn wipe_data(&self) -> anyhow::Result<()> {
+        let (folder, files) = (self.queen_config().data_dir.join(SNAPSHOTS), self.disk.files());
+        files.create_folders(&folder)?;
+        files.list(&folder)?.iter().try_for_each(|name| files.remove(&folder.join(name)))?;
+        files.sync_folder(&folder)?;
+        self.state().durable = MemoryEngine::held();
+        Ok(())
+    }
+
+    /// Replaces the data with a new cluster of the initial members that continues from `state`.
+    pub(in crate::sim) async fn restore(&self, state: State, env: &Env) -> anyhow::Result<()> {
+        self.wipe_data()?;
+        let config = self.queen_config().replica();
+        let cluster =
+            NewCluster { name: config.cluster, member: config.member, voters: config.initial_members, fence_above: 0 };
+        let log = Arc::new(MemoryEngine::new());
+        Store::new(log.clone(), self.snapshot_files()?).restore(state, &cluster, env).await?;
+        let durable = log.restart();
+        durable.hold(true);
+        self.state().durable = durable;
+        Ok(())
+    }
+
+    fn snapshot_files(&self) -> anyhow::Result<SnapshotFiles> {
+        Ok(SnapshotFiles::open(Arc::new(self.disk.files().clone()), &self.queen_config().data_dir.join(SNAPSHOTS))?)
+    }
+
+    fn queen_config(&self) -> &QueenConfig {
+        let Daemon::Queen(config, _) = &self.daemon else { panic!("{} is not a queen", self.name) };
+        config
+    }
+}

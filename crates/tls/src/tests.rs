@@ -199,15 +199,16 @@ async fn an_expired_certificate_ends_its_connections_and_opens_no_more() {
 
 #[test]
 fn unusable_files_are_named_with_the_cause() {
+    type Damage<'a> = &'a dyn Fn(&Host);
     let (ca, other) = (authority(), authority());
-    let error = |damage: &dyn Fn(&Host)| {
+    let error = |damage: Damage| {
         let host = Host::new(&ca, "c", QUEEN);
         damage(&host);
         host.files.check(Some("c"), &QUEEN).expect_err("it is refused").to_string()
     };
     let copy = |from: &std::path::Path, to: &std::path::Path| fs::copy(from, to).map(drop).expect("it is copied");
     let (second, worker) = (Host::new(&ca, "c", QUEEN), Host::new(&ca, "c", forager()));
-    let cases: [(&dyn Fn(&Host), &str); 8] = [
+    let cases: [(Damage, &str); 8] = [
         (&|host| fs::remove_file(&host.files.key).expect("it exists"), "cannot read"),
         (&|host| copy(&host.files.key, &host.files.ca), "ca is not a PEM file of X.509"),
         (&|host| copy(&host.files.cert, &host.files.key), "key is not a PEM file with"),

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use antfarm_env::Identity;
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod,
+    KeyPair, KeyUsagePurpose, SanType, SigningKey,
 };
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
@@ -19,7 +19,8 @@ const BACKDATE_SECONDS: i64 = 3_600;
 
 const CA_LIFETIME: Duration = Duration::from_hours(24 * 3_650);
 
-const PEM_END: &str = "-----END CERTIFICATE-----";
+/// The position of the issuer's name among the signed fields of a certificate (RFC 5280, section 4.1).
+const ISSUER_FIELD: usize = 3;
 
 /// A CA certificate with its key.
 pub struct Authority {
@@ -88,10 +89,14 @@ impl Authority {
         if certificate.public_key != key.public_key_raw() {
             return Err(AuthorityError::KeyMismatch);
         }
-        // Only the certificates are kept, in case the file also holds the key.
-        let block = |text: &str| Some(format!("{}\n", &text[text.rfind("-----BEGIN CERTIFICATE-----")?..]));
-        let chain = chain.split_inclusive(PEM_END).filter(|text| text.ends_with(PEM_END)).filter_map(block).collect();
-        Ok(Self { issuer: Issuer::from_ca_cert_der(&encoded[0], key)?, certificate, chain })
+        let mut params = CertificateParams::default();
+        params.key_identifier_method =
+            KeyIdMethod::PreSpecified(certificate.key_identifier.clone().unwrap_or_default());
+        Ok(Self {
+            issuer: Issuer::new(params, key),
+            certificate,
+            chain: encoded.iter().map(|der| to_pem(der)).collect(),
+        })
     }
 
     /// The signing certificate.
@@ -131,12 +136,38 @@ impl Authority {
         if let Identity::Queen(_) = subject.identity {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
-        params.use_authority_key_identifier_extension = true;
+        params.use_authority_key_identifier_extension = self.certificate.key_identifier.is_some();
         let key = KeyPair::generate()?;
         let intermediates = self.chain.split_last().map(|(_, rest)| rest.concat()).unwrap_or_default();
-        let cert = params.signed_by(&key, &self.issuer)?.pem() + &intermediates;
+        let cert = to_pem(&self.sign(params.signed_by(&key, &self.issuer)?.der())?) + &intermediates;
         Ok(Issued { cert, key: key.serialize_pem(), validity })
     }
+
+    /// Puts the CA's exact name into a certificate, and signs it again. rcgen cannot express a name that repeats an
+    /// attribute, such as `DC=example,DC=com`, and verifiers compare names byte by byte.
+    fn sign(&self, certificate: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
+        let split = |der: &[u8]| {
+            yasna::parse_der(der, |reader| reader.collect_sequence_of(|field| field.read_der()))
+                .expect("rcgen writes DER")
+        };
+        let join = |fields: &[Vec<u8>]| {
+            yasna::construct_der(|writer| {
+                writer.write_sequence(|all| fields.iter().for_each(|one| all.next().write_der(one)))
+            })
+        };
+        let parts = split(certificate);
+        let mut fields = split(&parts[0]);
+        fields[ISSUER_FIELD].clone_from(&self.certificate.subject_name);
+        let signed = join(&fields);
+        let signature = self.issuer.key().sign(&signed)?;
+        let signature = yasna::construct_der(|writer| writer.write_bitvec_bytes(&signature, signature.len() * 8));
+        Ok(join(&[signed, parts[1].clone(), signature]))
+    }
+}
+
+fn to_pem(der: &[u8]) -> String {
+    let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    pem::encode_config(&pem::Pem::new("CERTIFICATE", der), config)
 }
 
 fn validity(now: i64, lifetime: Duration) -> Validity {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use antfarm_env::Identity;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
+use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificate};
 
 const SCHEME: &str = "antfarm://";
 
@@ -40,7 +40,9 @@ pub struct Certificate {
     pub validity: Validity,
     pub(crate) is_ca: bool,
     pub(crate) public_key: Vec<u8>,
-    subject_name: Vec<u8>,
+    pub(crate) key_identifier: Option<Vec<u8>>,
+    /// As DER.
+    pub(crate) subject_name: Vec<u8>,
     issuer_name: Vec<u8>,
 }
 
@@ -64,6 +66,10 @@ impl Certificate {
                 hosts.extend(v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from)).map(|ip| ip.to_string()));
             }
         }
+        let key_identifier = parsed.iter_extensions().find_map(|extension| {
+            let ParsedExtension::SubjectKeyIdentifier(identifier) = extension.parsed_extension() else { return None };
+            Some(identifier.0.to_vec())
+        });
         let validity = parsed.validity();
         Some(Self {
             subject: if let [uri] = uris[..] { Subject::from_path(uri) } else { None },
@@ -74,6 +80,7 @@ impl Certificate {
             },
             is_ca: parsed.is_ca(),
             public_key: parsed.public_key().subject_public_key.data.to_vec(),
+            key_identifier,
             subject_name: parsed.subject().as_raw().to_vec(),
             issuer_name: parsed.issuer().as_raw().to_vec(),
         })

@@ -239,3 +239,14 @@ fn a_ca_needs_its_own_key_and_no_certificate_outlives_it() {
     assert!(matches!(Authority::load(&issued.cert, &issued.key), Err(AuthorityError::NotACa)));
     assert!(matches!(ca.issue(&subject, &[], one.validity.not_after + 1, DAY), Err(AuthorityError::Expired)));
 }
+
+#[test]
+fn a_ca_whose_name_repeats_an_attribute_issues_valid_certificates() {
+    let (key, mut params) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    params.distinguished_name.push(rcgen::DnType::OrganizationalUnitName, "one");
+    params.distinguished_name.push(rcgen::DnType::CustomDnType(vec![2, 5, 4, 11]), "two");
+    let ca =
+        Authority::load(&params.self_signed(&key).expect("a CA").pem(), &key.serialize_pem()).expect("it is valid");
+    Host::new(&ca, "c", QUEEN).files.check(Some("c"), &QUEEN).expect("the certificate names its issuer exactly");
+}

@@ -63,9 +63,10 @@ pub(crate) struct Batch {
 pub(crate) struct SessionSender(mpsc::Sender<Batch>);
 
 impl SessionSender {
-    /// Queues messages. Returns false if the session's channel is full or closed.
+    /// Queues messages. Returns false if the session's channel is full. A closed session reports its own end.
     pub(crate) fn send(&self, batch: Batch) -> bool {
-        (batch.messages.is_empty() && batch.extensions.is_empty()) || self.0.try_send(batch).is_ok()
+        (batch.messages.is_empty() && batch.extensions.is_empty())
+            || !matches!(self.0.try_send(batch), Err(mpsc::error::TrySendError::Full(_)))
     }
 }
 

@@ -6,14 +6,13 @@ use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::machines::guide::CHECKOUT;
-use crate::machines::site::{QUEENS, SOON, Site};
+use crate::machines::site::{QUEENS, SOON, Site, WORKSTATION};
 
 /// The guide's spare host.
 const OPERATOR: &str = "forager-3";
 
-const DRILL: &str = "ANTFARM_SERVER=http://10.0.0.1:7101 TMPDIR=/srv setpriv --reuid=65534 --regid=65534 --clear-groups \
-     /usr/local/bin/antfarm drill";
+const DRILL: &str = "ANTFARM_SERVER=https://queen-1:7101 ANTFARM_CA=/srv/ca.pem ANTFARM_TOKEN=$(cat /srv/token) TMPDIR=/srv \
+     setpriv --reuid=65534 --regid=65534 --clear-groups /usr/bin/antfarm drill";
 
 const HOLD: &str = r#"
 [tools.hold]
@@ -30,14 +29,19 @@ const ROUND: Duration = Duration::from_mins(3);
 
 /// Installs the binary on the operator's host, and starts a guarded program on each forager.
 fn start_work(site: &Site) {
-    site.shell(CHECKOUT, "scp target/release/antfarm root@10.0.0.6:/usr/local/bin/");
+    site.shell(
+        WORKSTATION,
+        "ssh root@forager-3 'tar xz -C /var/tmp && /var/tmp/antfarm/install.sh' < antfarm.tar.gz
+         cp colony/ca.pem \"$SITE/srv\"
+         antfarm token create driller --role operate > \"$SITE/srv/token\"",
+    );
     for forager in FORAGERS {
         site.shell(
             forager,
             &format!("cat >> /etc/antfarm/forager.toml <<'END'{HOLD}END\nsystemctl restart antfarm-forager"),
         );
     }
-    site.shell("queen-1", "printf '[tools.hold]\\ncost_class = \"io\"\\ntimeout = \"3h\"' | antfarm tool apply -");
+    site.shell(WORKSTATION, "printf '[tools.hold]\\ncost_class = \"io\"\\ntimeout = \"3h\"' | antfarm tool apply -");
     let node = |forager| json!({"tool": "hold", "pin": forager});
     site.submit("queen-1", &json!({"id": "user", "nodes": {"one": node(FORAGERS[0]), "two": node(FORAGERS[1])}}));
     wait_for(site, "the users' programs", SOON, "test -e /srv/one -a -e /srv/two");

@@ -5,7 +5,7 @@ use anyhow::ensure;
 
 use crate::machines::given::append;
 use crate::machines::guide;
-use crate::machines::site::{QUEENS, SOON, Site};
+use crate::machines::site::{QUEENS, SOON, Site, WORKSTATION};
 
 /// Instances that run while everything is restarted, and their length.
 const COUNT: usize = 160;
@@ -20,10 +20,13 @@ fn the_guide_is_true_from_its_first_line_to_its_last() {
     for step in guide::steps() {
         if step.section != section {
             match step.section.as_str() {
+                "Start" => site.allow_ledger(),
                 "Run something" => all_are_ready(&site),
-                "Restart, upgrade" => site.submit("queen-2", &append("restarts", COUNT, EACH_MS, &path)),
+                "Renew certificates" => site.submit("queen-2", &append("restarts", COUNT, EACH_MS, &path)),
+                "Restart, upgrade" => certificates_are_reloaded(&site),
+                // The new forager may not write to the ledger.
+                "Add or remove foragers" => site.succeeds("queen-1", "restarts", 6 * SOON),
                 "Stop" => {
-                    site.succeeds("queen-1", "restarts", SOON);
                     ledger.each_node_started_exactly_once("restarts", ["each"]);
                     assert_eq!(ledger.attempts().len(), COUNT);
                     site.agrees();
@@ -41,9 +44,22 @@ fn the_guide_is_true_from_its_first_line_to_its_last() {
     for queen in ["queen-3", "queen-1"] {
         site.shell(queen, "systemctl start antfarm-queen");
     }
-    site.shell("queen-1", "until antfarm cluster status; do sleep 0.1; done");
-    let results = site.shell("queen-3", "antfarm graph results hello");
+    site.shell(WORKSTATION, "until antfarm cluster status; do sleep 0.1; done");
+    let results = site.shell(WORKSTATION, "antfarm graph results hello");
     assert!(results.contains("forager-1") || results.contains("forager-2"), "where it ran: {results}");
+}
+
+fn certificates_are_reloaded(site: &Site) {
+    for host in QUEENS.into_iter().chain(["forager-1", "forager-2"]) {
+        site.shell(host, "until grep -q 'reloaded the TLS' /var/log/antfarm-*.log; do sleep 0.1; done");
+    }
+    let metrics = site.ask("queen-1", |http| http.get("/metrics")).expect("it responds").body;
+    for certificate in ["own", "ca"] {
+        assert!(
+            metrics.contains(&format!("antfarm_certificate_expiry_seconds{{certificate=\"{certificate}\"}}")),
+            "{metrics}"
+        );
+    }
 }
 
 fn all_are_ready(site: &Site) {

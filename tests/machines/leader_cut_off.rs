@@ -6,7 +6,7 @@ use antfarm_testkit::{Ledger, wait_until};
 use anyhow::ensure;
 
 use crate::machines::given::append;
-use crate::machines::site::{SOON, Site};
+use crate::machines::site::{SOON, Site, WORKSTATION};
 
 /// Another leader is there within this time on a machine that does other things, too.
 const ELECTED_WITHIN: Duration = Duration::from_secs(8);
@@ -55,10 +55,9 @@ fn cut_off_and_back(cut: impl Fn(&Site, &str, &[&'static str])) {
     site.agrees();
     println!("{leader} had caught up {:.1?} after it was brought back", healed_at.elapsed());
     assert_eq!((site.leader_among(&[next, leader]), site.term(next)), (next, term), "the return disturbs nobody");
-    let again = site.shell(
-        leader,
-        "antfarm submit --wait - <<'END'\n{\"id\": \"late\", \"nodes\": {\"one\": {\"tool\": \"noop\"}}}\nEND",
-    );
+    let late = r#"{"id": "late", "nodes": {"one": {"tool": "noop"}}}"#;
+    let again =
+        site.shell(WORKSTATION, &format!("echo '{late}' | antfarm submit --server https://{leader}:7101 --wait -"));
     assert!(again.contains("late"), "{again}");
     assert_eq!(site.term(leader), term);
 }

@@ -2,11 +2,12 @@
 //! processes and its own name, and programs that stand for those of systemd and ssh.
 
 mod cluster;
+mod https;
 mod layout;
 mod machine;
 
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use antfarm_testkit::{Hosts, Ledger, Scratch, Turn, print_log_tails, wait_until};
@@ -15,22 +16,25 @@ use anyhow::{Context, ensure};
 use layout::SHARED_FOLDER;
 use machine::Machine;
 
-use crate::machines::guide::{self, CHECKOUT, Step, What};
+use crate::machines::guide::{self, Step};
 
 /// The hosts of the guide, in the order of their addresses.
 const HOSTS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
+
+/// Where the operator runs the guide. It shares the network of the last host.
+pub(crate) const WORKSTATION: &str = "workstation";
 
 /// Those of them that run queens.
 pub(crate) const QUEENS: [&str; 3] = ["queen-1", "queen-2", "queen-3"];
 
 /// A step of the guide ends within this time, in seconds.
-const STEP_SECONDS: &str = "60";
+const STEP_SECONDS: &str = "120";
 
 /// Something that needs no more than some messages happens within this time.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 /// The sections of the guide after which a cluster runs.
-const SET_UP: [&str; 3] = ["Install", "Configure", "Start"];
+const SET_UP: [&str; 2] = ["Configure", "Start"];
 
 /// Longer than the defaults, so that only a cut causes an election.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
@@ -38,7 +42,7 @@ const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.ele
 /// The hosts, and what is on them.
 pub(crate) struct Site {
     // Dropped in this order: the hosts' own first processes, and with each all others of it; then what they used.
-    machines: Vec<Machine>,
+    _machines: Vec<Machine>,
     pub(crate) hosts: Hosts,
     scratch: Scratch,
     _turn: Turn,
@@ -51,8 +55,9 @@ impl Site {
         let hosts = Hosts::new(&HOSTS);
         let scratch = Scratch::new();
         layout::lay_out(&scratch, &hosts);
+        scratch.write("profile", "");
         let machines = HOSTS.map(|name| Machine::boot(name, &hosts, &scratch)).into();
-        Self { machines, hosts, scratch, _turn: turn }
+        Self { _machines: machines, hosts, scratch, _turn: turn }
     }
 
     /// Hosts on which a cluster runs as the guide says, but with longer election timeouts.
@@ -63,14 +68,11 @@ impl Site {
     /// Hosts on which a cluster runs as the guide says, with these lines added to each queen's configuration.
     pub(crate) fn set_up_with(settings: &str) -> Self {
         let site = Self::empty();
-        let steps = guide::steps();
-        let steps = steps.iter().filter(|step| SET_UP.contains(&step.section.as_str()));
-        for step in steps {
-            site.follow(step);
-            if let What::File { path, text } = &step.what
-                && path.ends_with("/queen.toml")
-            {
-                step.on.iter().for_each(|host| site.write(host, path, &format!("{settings}{text}")));
+        for section in SET_UP {
+            guide::steps().iter().filter(|step| step.section == section).for_each(|step| site.follow(step));
+            if section == "Configure" {
+                QUEENS.iter().for_each(|queen| site.prepend(&format!("{queen}/queen.toml"), settings));
+                site.allow_ledger();
             }
         }
         wait_until("both foragers", SOON, || {
@@ -83,39 +85,59 @@ impl Site {
         site
     }
 
-    /// Does what a step says, on each of its hosts.
+    /// Runs a step on the workstation.
     pub(crate) fn follow(&self, step: &Step) {
-        for on in &step.on {
-            match &step.what {
-                What::File { path, text } => self.write(on, path, text),
-                What::Commands(lines) => {
-                    let begun = Instant::now();
-                    self.shell(on, lines);
-                    println!("{}: {on}: {:.1?}\n{lines}", step.section, begun.elapsed());
-                }
-            }
+        if step.is_definition() {
+            let profile = std::fs::read_to_string(self.scratch.path("profile")).expect("it was created");
+            self.scratch.write("profile", &(profile + &step.lines));
+            return;
+        }
+        let begun = Instant::now();
+        self.shell(WORKSTATION, &step.lines);
+        println!(
+            "{}: {:.1?}
+{}",
+            step.section,
+            begun.elapsed(),
+            step.lines
+        );
+    }
+
+    /// Lets the foragers on the workstation's list write to the ledger. Call it before they are deployed.
+    pub(crate) fn allow_ledger(&self) {
+        for forager in ["forager-1", "forager-2"] {
+            self.prepend(
+                &format!("{forager}/forager.toml"),
+                &format!(
+                    "append_dirs = ['/{SHARED_FOLDER}']
+"
+                ),
+            );
         }
     }
 
-    fn write(&self, host: &str, path: &str, text: &str) {
-        let path = self.root(host).join(path.trim_start_matches('/'));
-        std::fs::write(&path, text).unwrap_or_else(|why| panic!("{} on {host}: {why}", path.display()));
+    fn prepend(&self, file: &str, lines: &str) {
+        let path = self.scratch.path(&format!("{WORKSTATION}/colony/{file}"));
+        let text = std::fs::read_to_string(&path).expect("`cluster init` wrote it");
+        std::fs::write(&path, format!("{lines}{text}")).expect("it is writable");
     }
 
-    /// Runs lines with a login shell on a host, which stops at the first that fails; returns what it wrote.
+    /// Runs lines on a host or on the workstation, stops at the first that fails, and returns their output.
     pub(crate) fn shell(&self, host: &str, lines: &str) -> String {
-        let mut command = Command::new("timeout");
-        command.args(["--kill-after=5", STEP_SECONDS]);
-        if host == CHECKOUT {
-            command.current_dir(self.scratch.path("checkout")).env("SITE", self.scratch.folder());
-            command.env("ANTFARM_PACKAGE_FAST", "1");
-            command.env("PATH", format!("{}:{}", self.scratch.path("bin").display(), path_variable()));
+        let mut command = self.hosts.command(HOSTS[5], "timeout");
+        command.args(["--kill-after=5", STEP_SECONDS]).current_dir(self.scratch.path(WORKSTATION));
+        command.env("SITE", self.scratch.folder()).stdin(Stdio::null());
+        command.env("PATH", format!("{}:{}", self.scratch.path("bin").display(), path_variable()));
+        if host == WORKSTATION {
+            let script = format!(
+                "mount --bind \"$SITE/hosts\" /etc/hosts
+. \"$SITE/profile\"
+{lines}"
+            );
+            command.args(["unshare", "--mount", "sh", "-eu", "-c", &script]);
         } else {
-            command.args(["nsenter", "--mount", "--uts", "--net", "--pid", "--target"]);
-            command.args([&self.machine(host).pid.to_string(), "env", "--ignore-environment", "HOME=/"]);
+            command.args(["ssh", &format!("root@{host}"), lines]);
         }
-        let shell: &[&str] = if host == CHECKOUT { &["sh"] } else { &["sh", "-l"] };
-        command.args(shell).args(["-eu", "-c", lines]).stdin(Stdio::null());
         let output = command.output().expect("a shell can be run");
         let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{host}: {}\n{lines}\n{out}\n{err}", output.status);
@@ -130,10 +152,6 @@ impl Site {
 
     fn root(&self, host: &str) -> PathBuf {
         self.scratch.path(&self.hosts.address(host).to_string())
-    }
-
-    fn machine(&self, name: &str) -> &Machine {
-        self.machines.iter().find(|machine| machine.name == name).unwrap_or_else(|| panic!("no host is named {name}"))
     }
 }
 

@@ -1,26 +1,23 @@
 //! The cluster on the hosts, as clients beside each queen see it.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
-use antfarm_testkit::{Answer, Http, wait_until};
+use antfarm_testkit::{Answer, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::Value;
 
+use super::https::Https;
 use super::{QUEENS, SOON, Site};
-
-/// Where the guide's queens take requests.
-const HTTP_PORT: u16 = 7_101;
 
 impl Site {
     /// The HTTP interface of a queen, asked by a client on her own host.
     pub(crate) fn ask(
         &self,
         queen: &str,
-        ask: impl Fn(Http) -> anyhow::Result<Answer> + Sync,
+        ask: impl Fn(&Https) -> anyhow::Result<Answer> + Sync,
     ) -> anyhow::Result<Answer> {
-        let http = Http::at(SocketAddr::from((self.hosts.address(queen), HTTP_PORT)));
-        self.hosts.inside(queen, || ask(http))
+        let http = Https::of(&self.scratch.path("workstation/colony"))?;
+        self.hosts.inside(queen, || ask(&http))
     }
 
     /// What a queen answers to a GET, if all is well.

@@ -1,12 +1,13 @@
-//! What is there before the guide begins: folders for each host, a checkout, and programs that stand for systemctl and scp.
+//! What is there before the guide begins: folders for each host, a workstation, and stand-ins for systemctl, ssh and scp.
 
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 
 use antfarm_testkit::{Hosts, Scratch, binary};
 
-use super::HOSTS;
+use super::{HOSTS, WORKSTATION};
 
 /// What a host has for itself; the rest of the file system is this machine's, with an overlay on `/usr`.
 pub(super) const OWN_FOLDERS: [&str; 5] = ["etc", "usr/local/bin", "var/lib", "var/log", "var/tmp"];
@@ -17,7 +18,7 @@ pub(super) const SHARED_FOLDER: &str = "srv";
 /// What programs need of `/etc`.
 const OF_ETC: [&str; 5] = ["passwd", "group", "login.defs", "nsswitch.conf", "alternatives"];
 
-/// The folders of all hosts, the checkout, and the programs that stand for others.
+/// The folders of all hosts, the workstation, and the programs that stand for others.
 pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
     let folder = |path: &Path| std::fs::create_dir_all(path).expect("a temporary folder can be written");
     let mode = |path: &Path, mode| {
@@ -32,7 +33,9 @@ pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
         for own in OWN_FOLDERS {
             folder(&root.join(own));
         }
+        symlink(&root, scratch.path(host)).expect("a link can be made");
         let etc = root.join("etc");
+        std::fs::write(etc.join("hosts"), host_names(hosts, host)).expect("a temporary folder can be written");
         folder(&etc.join("systemd/system"));
         folder(&etc.join("profile.d"));
         std::fs::write(etc.join("profile"), include_str!("profile")).expect("a temporary folder can be written");
@@ -46,9 +49,28 @@ pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
     mode(&scratch.path(SHARED_FOLDER), 0o1777);
     folder(&scratch.path("bin"));
     program(&scratch.path("bin/scp"), include_str!("scp.sh"));
-    let checkout = scratch.path("checkout");
-    folder(&checkout.join("target/release"));
-    symlink(binary(), checkout.join("target/release/antfarm")).expect("a link can be made");
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    symlink(repository.join("deploy"), checkout.join("deploy")).expect("a link can be made");
+    program(&scratch.path("bin/ssh"), include_str!("ssh.sh"));
+    symlink(binary(), scratch.path("bin/antfarm")).expect("a link can be made");
+    scratch.write("hosts", &host_names(hosts, WORKSTATION));
+    folder(&scratch.path(WORKSTATION));
+    symlink(tarball(), scratch.path(WORKSTATION).join("antfarm.tar.gz")).expect("a link can be made");
+}
+
+/// The `/etc/hosts` of a host. As on Debian, its own name resolves to loopback.
+fn host_names(hosts: &Hosts, own: &str) -> String {
+    let line =
+        |host: &str| format!("{} {host}\n", if host == own { [127, 0, 1, 1].into() } else { hosts.address(host) });
+    HOSTS.map(line).concat()
+}
+
+/// The package of the binary under test, built once for all sites.
+fn tarball() -> &'static Path {
+    static TARBALL: LazyLock<PathBuf> = LazyLock::new(|| {
+        let mut package = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/package.sh"));
+        package.arg("--binary").arg(binary()).arg("--out").arg(Path::new(env!("CARGO_TARGET_TMPDIR")).join("machines"));
+        let output = package.arg("tar").env("ANTFARM_PACKAGE_FAST", "1").output().expect("the script can be run");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).trim_end().into()
+    });
+    &TARBALL
 }

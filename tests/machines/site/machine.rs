@@ -9,10 +9,7 @@ use super::layout::OWN_FOLDERS;
 
 /// A host that runs. It ends with its first process.
 pub(super) struct Machine {
-    pub(super) name: &'static str,
     first: Child,
-    /// The first process, seen from here.
-    pub(super) pid: i32,
 }
 
 impl Machine {
@@ -29,7 +26,8 @@ impl Machine {
         BufReader::new(output).read_line(&mut up).expect("a pipe can be read");
         assert_eq!(up, "up\n", "{name} does not come up; what it said stands above");
         let (pid, _) = child_processes(first.id().cast_signed()).swap_remove(0);
-        Self { name, first, pid }
+        scratch.write(&format!("{name}/pid"), &pid.to_string());
+        Self { first }
     }
 }
 

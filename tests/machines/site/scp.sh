@@ -1,8 +1,8 @@
 #!/bin/sh
-# scp FILE root@ADDRESS:FOLDER: stands for scp. The file goes below the folder that stands for that host's root.
+# scp -r FILE... root@HOST:FOLDER: stands for scp. The files go below the folder that stands for that host's root.
 set -eu
-file=$(realpath "$1") address=${2#root@}
-folder="$SITE/${address%%:*}${address#*:}"
-copy="$folder/$(basename "$1")"
-test -d "$folder"
-ln -f "$file" "$copy" 2>/dev/null || cp "$file" "$copy"
+for target; do :; done
+target=${target#root@}
+for file; do
+  case $file in -r | root@*) ;; *) cp -r "$file" "$SITE/${target%%:*}${target#*:}" ;; esac
+done

@@ -5,6 +5,7 @@ use antfarm_model::CostClass;
 use antfarm_replication::ReplicaStatus;
 use antfarm_scheduler::{ForagerState, State};
 use antfarm_storage::LogEngine;
+use antfarm_tls::Expiry;
 
 use super::page::Page;
 use crate::capacity::watermarks::{Demand, headroom};
@@ -25,6 +26,13 @@ pub(super) fn add(page: &mut Page, shared: &Shared, status: &ReplicaStatus) {
     );
     alarms(page, shared);
     resources(page, shared);
+    if let Some(tls) = &shared.tls {
+        let Expiry { own, ca, forager } = tls.expiry();
+        let all = [("own", own), ("ca", ca)].into_iter().chain(forager.map(|(_, validity)| ("forager", validity)));
+        let times = all.map(|(label, validity)| (label, u64::try_from(validity.not_after).unwrap_or(0)));
+        let help = "Unix time at which a certificate expires. Of the connected foragers, the one that expires first.";
+        page.gauges("antfarm_certificate_expiry_seconds", help, "certificate", times);
+    }
 }
 
 fn log(page: &mut Page, log: &dyn LogEngine) {

@@ -69,6 +69,23 @@ fn released_data_opens_whole_on_both_engines() {
     assert_eq!(&antfarm(&["node", "show", "in-journal/a", "--json"]).exits(0).json()["result"], fence);
 }
 
+#[test]
+fn released_data_is_recovered_from_either_engine() {
+    let _addresses = wait_until("the fixture's addresses", GRAPH_WITHIN, || Ok(TcpListener::bind(ADDRESS_LOCK)?));
+    let scratch = Scratch::new();
+    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/0.1.0/cluster"), scratch.folder());
+    let cluster = |arguments: &[&str]| {
+        Command::antfarm([&["cluster", "--json"], arguments].concat()).in_folder(scratch.folder()).run().exits(0).json()
+    };
+    for (engine, _) in QUEENS {
+        let before = cluster(&["inspect", engine]);
+        cluster(&["recover", "--config", &format!("{engine}.toml")]);
+        let after = cluster(&["inspect", engine]);
+        assert!(before["feature_level"] == 1 && after["feature_level"] == 2, "{before} became {after}");
+        assert!(before["graphs"].as_u64() > Some(0) && before["graphs"] == after["graphs"], "{before} became {after}");
+    }
+}
+
 fn assert_responses(expected: &Value) {
     for (path, response) in expected["responses"].as_object().expect("a map") {
         assert_contains(&get(QUEENS[0].1, path), response);

@@ -34,6 +34,8 @@ impl Client {
     /// Starts a backup that holds every write acknowledged so far. With `stale`, the first queen that responds sends its
     /// own state, which needs no quorum.
     pub async fn backup(&self, stale: bool) -> Result<BackupStream, ClientError> {
+        // An ordinary request first, which explains a wrong address or CA.
+        self.ask(&Ask::read(Operation::Health.path())).await?;
         let ask = Ask::read([Operation::Backup.path(), if stale { "?consistency=stale" } else { "" }].concat());
         let deadline = Instant::now() + self.timeout;
         loop {

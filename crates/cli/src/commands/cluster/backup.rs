@@ -12,6 +12,7 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
+use crate::interrupts::Interrupts;
 
 /// Save the state of a running cluster to a file
 ///
@@ -34,15 +35,23 @@ impl Backup {
             return Err(Stop::usage(format!("{name} is not a regular file: give the name of the backup file")));
         }
         let dir = self.file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        // Temporary files have mode 0600.
+        // Handling signals lets the temporary file be removed. It has mode 0600.
+        let interrupts = Interrupts::listen()?;
         let file = tempfile::Builder::new().prefix(".antfarm-backup-").tempfile_in(dir);
         let mut file =
             file.map_err(|error| Stop::usage(format!("cannot write in {}: {}", dir.display(), error.kind())))?;
         let cannot_write = || format!("cannot write {name}");
 
-        let mut stream = client.backup(self.stale).await?;
-        while let Some(chunk) = stream.next_chunk().await? {
-            file.write_all(&chunk).with_context(cannot_write)?;
+        let download = async {
+            let mut stream = client.backup(self.stale).await?;
+            while let Some(chunk) = stream.next_chunk().await? {
+                file.write_all(&chunk).with_context(cannot_write)?;
+            }
+            anyhow::Ok(())
+        };
+        tokio::select! {
+            downloaded = download => downloaded?,
+            () = interrupts.reach(1) => anyhow::bail!("interrupted; {name} is unchanged"),
         }
         file.as_file().sync_all().and_then(|()| file.rewind()).with_context(cannot_write)?;
         let Verified { header, bytes, .. } = backup::verify(BufReader::new(&file))

@@ -37,7 +37,7 @@ impl Readdress {
         let (store, stored) = offline::read_own_data(&dir, &config)?;
         let mut addresses = offline::configured_members(&config);
         addresses.extend(self.member.iter().cloned());
-        let members = self.check(&stored.members, &addresses)?;
+        let members = relocated(&stored.members, &addresses)?;
 
         let mut replaced = None;
         if members != stored.members {
@@ -60,32 +60,27 @@ impl Readdress {
         });
         Ok(Exit::Done)
     }
+}
 
-    /// Returns the current members at their new addresses. Each must be given, so that all queens end up with one list.
-    fn check(
-        &self,
-        current: &BTreeMap<MemberId, Member>,
-        addresses: &BTreeMap<MemberId, Member>,
-    ) -> anyhow::Result<BTreeMap<MemberId, Member>> {
-        if let Some((id, _)) = self.member.iter().find(|(id, _)| !current.contains_key(id)) {
-            let members = offline::member_ids(current.keys());
-            return Err(Stop::usage(format!("--member: there is no member {id}; the members are {members}")));
+/// Returns the current members at their new addresses. Each must be given, so that all queens end up with one list.
+fn relocated(
+    current: &BTreeMap<MemberId, Member>,
+    addresses: &BTreeMap<MemberId, Member>,
+) -> anyhow::Result<BTreeMap<MemberId, Member>> {
+    let mut taken = BTreeSet::new();
+    let moved = current.iter().map(|(id, old)| {
+        let Some(new) = addresses.get(id) else {
+            return Err(Stop::usage(format!(
+                "`initial_members` does not list member {id}: add --member {id}=HTTP,RAFT (now {},{})",
+                old.http, old.raft
+            )));
+        };
+        match [&new.http, &new.raft].into_iter().find(|address| !taken.insert(*address)) {
+            Some(address) => Err(Stop::usage(format!("{address} is given twice: each member needs two addresses"))),
+            None => Ok((*id, new.clone())),
         }
-        let mut taken = BTreeSet::new();
-        let moved = current.iter().map(|(id, old)| {
-            let Some(new) = addresses.get(id) else {
-                return Err(Stop::usage(format!(
-                    "`initial_members` does not list member {id}: add --member {id}=HTTP,RAFT (now {},{})",
-                    old.http, old.raft
-                )));
-            };
-            match [&new.http, &new.raft].into_iter().find(|address| !taken.insert(*address)) {
-                Some(address) => Err(Stop::usage(format!("{address} is given twice: each member needs two addresses"))),
-                None => Ok((*id, new.clone())),
-            }
-        });
-        moved.collect()
-    }
+    });
+    moved.collect()
 }
 
 fn parse_member(text: &str) -> Result<(MemberId, Member), &'static str> {

@@ -54,12 +54,6 @@ impl Recover {
         let peers = tls.map_or_else(|| tcp.clone(), |tls| tls.network(tcp.clone(), options.tls_allow_plaintext));
         let dir = DataDir::lock_existing(&config.data_dir)?;
         let (_, stored) = offline::read_own_data(&dir, &config)?;
-        if stored.voters.iter().eq([&config.id]) {
-            return Err(Stop::refused(format!(
-                "queen {} is the only voter, so it is a quorum: start it, and add others with `antfarm cluster add`",
-                config.id
-            )));
-        }
         let found = stored.survey(&tcp, &peers).await;
         for (id, state) in &found {
             console.say(&format!("queen {id} at {}: {}", stored.members[id].raft, describe(state)));
@@ -83,7 +77,7 @@ impl Recover {
             found.iter().filter(|(_, state)| **state == PeerState::Running).map(|(id, _)| id).collect();
         let own = stored.member();
         let votes = stored.voters.iter().filter(|id| **id == own || running.contains(id)).count();
-        if votes > stored.voters.len() / 2 {
+        if !running.is_empty() && votes > stored.voters.len() / 2 {
             return Err(Stop::refused(format!(
                 "a quorum is alive: {votes} of {} voters, counting this one. Start this queen instead, and replace the \
                  lost ones with `antfarm cluster remove` and `antfarm cluster add`; that loses nothing",

@@ -47,7 +47,7 @@ services:
   antfarm:
     <<: *common
     profiles: [client]
-    entrypoint: [sh, -c, '. /cluster/client.env && ANTFARM_CA=/cluster/queen-1/queen/ca.pem exec antfarm "$$@"', antfarm]
+    entrypoint: [sh, -c, '. /cluster/client.env && ANTFARM_CA=/cluster/ca.pem exec antfarm "$$@"', antfarm]
     volumes: ["./cluster:/cluster:ro"]
 
 volumes:

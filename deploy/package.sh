@@ -34,6 +34,7 @@ if [ -z "$binary" ]; then
   binary=$(realpath "${CARGO_TARGET_DIR:-target}/dist/antfarm")
 fi
 version=$("$binary" --version | cut -d ' ' -f 2)
+maintainer="${DEBFULLNAME:-The Antfarm contributors} <${DEBEMAIL:-antfarm@example.org}>"
 level=9
 [ -z "${ANTFARM_PACKAGE_FAST:-}" ] || level=1
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || date +%s)}
@@ -81,10 +82,11 @@ lay_out() {
   "$binary" man --quiet "$share/man/man1"
   gzip -9 --no-name "$share"/man/man1/*
   install -D -m 0644 -t "$share/antfarm/monitoring" deploy/monitoring/{alerts.yml,dashboard.json,prometheus.yml}
-  install -D -m 0644 -t "$doc" README.md LICENSE-APACHE LICENSE-MIT
+  install -D -m 0644 -t "$doc" README.md CHANGELOG.md LICENSE-APACHE LICENSE-MIT
   install -D -m 0644 -t "$doc/docs" docs/*.md
   install -m 0644 deploy/package/copyright "$doc"
-  gzip -9 --no-name < CHANGELOG.md > "$doc/changelog.gz"
+  printf 'antfarm (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
+    "$version" "$maintainer" "$(date --utc --rfc-email --date "@$SOURCE_DATE_EPOCH")" | gzip -9 --no-name > "$doc/changelog.gz"
   third_party_licences | gzip -9 --no-name > "$doc/THIRD-PARTY-LICENSES.gz"
 }
 
@@ -109,7 +111,7 @@ build_deb() {
 Package: antfarm
 Version: $version
 Architecture: $architecture
-Maintainer: ${DEBFULLNAME:-Antfarm developers} <${DEBEMAIL:-antfarm@example.org}>
+Maintainer: $maintainer
 Installed-Size: $(du --summarize --apparent-size --block-size=1K "$tree/usr" | cut -f 1)
 Depends: ${libraries#shlibs:Depends=}, passwd
 Section: admin

@@ -52,7 +52,8 @@ fn supervise(signals: &SignalFd) -> anyhow::Result<ExitCode> {
             }
         } else if let Some(status) = reap(child) {
             // A forager exits on SIGHUP and leaves its programs to the next one. They would die with PID 1.
-            if !(status == 0 && is_reloading && !is_stopping && is_forager()) {
+            let has_hung_up = status == 0 || i32::from(status) == 128 + Signal::SIGHUP as i32; // the latter while starting
+            if !(has_hung_up && is_reloading && !is_stopping && is_forager()) {
                 return Ok(status.into());
             }
             (child, is_reloading) = (spawn()?, false);

@@ -35,20 +35,26 @@ impl Drop for LogTails {
 
 impl Dev {
     pub(crate) fn start(arguments: &[&str]) -> Self {
-        Self::with_turn(Turn::take(), arguments)
+        Self::with_turn(Turn::take(), arguments, &[])
     }
 
     /// For tests that run graphs: `dev` has the default election timeouts, so other clusters would cause elections.
     pub(crate) fn start_exclusive(arguments: &[&str]) -> Self {
-        Self::with_turn(Turn::exclusive(), arguments)
+        Self::with_turn(Turn::exclusive(), arguments, &[])
     }
 
-    fn with_turn(turn: Turn, arguments: &[&str]) -> Self {
+    /// Like [`Dev::start`], with a variable in its environment.
+    pub(crate) fn start_with_env(arguments: &[&str], name: &str, value: &str) -> Self {
+        Self::with_turn(Turn::take(), arguments, &[(name, value)])
+    }
+
+    fn with_turn(turn: Turn, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         let ports = Ports::take();
         let scratch = Scratch::new();
         let base = ports.base().to_string();
         let always = ["dev", "--base-port", &base, "--dir", scratch.folder().to_str().expect("UTF-8")];
         let command = Command::antfarm(always.iter().chain(arguments)).within(WITHIN);
+        let command = variables.iter().fold(command, |command, (name, value)| command.env(name, value));
         let logs = LogTails(scratch.folder().to_owned());
         Self { running: command.start(), _logs: logs, scratch, ports, _turn: turn }
     }

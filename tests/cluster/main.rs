@@ -65,6 +65,7 @@ mod swarm;
 mod tls_migration;
 mod tls_refusals;
 mod tls_rotation;
+mod tokens;
 mod tool;
 mod two_builds;
 mod upgrade;

@@ -25,8 +25,7 @@ const GRACE: Duration = Duration::from_secs(10);
 const RECOVERY: Duration = Duration::from_secs(4);
 
 pub(crate) fn play(seed: u64) -> Result<(), Violation> {
-    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
-    let played = run_script(&plan, async |field, plan, _| {
+    let played = run_script(&plan(seed), async |field, plan, _| {
         let mut scene = Scene::start(field, plan).await?;
         scene.drop_connections().await.context("silently dropped connections")?;
         scene.lose_quorum().await.context("quorum outages")?;
@@ -34,6 +33,10 @@ pub(crate) fn play(seed: u64) -> Result<(), Violation> {
         scene.change_leaders().await.context("changing leaders")
     });
     played.map(drop).map_err(|error| Violation::new("L11 outages", format!("{error:#}")))
+}
+
+fn plan(seed: u64) -> Plan {
+    Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) }
 }
 
 struct Scene<'a> {
@@ -152,8 +155,25 @@ impl<'a> Scene<'a> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
     #[test]
     fn long_jobs_survive_control_plane_trouble() {
-        super::play(1).expect("seed 1");
+        play(1).expect("seed 1");
+    }
+
+    #[test]
+    fn a_revoked_foragers_long_jobs_move_without_overlap_while_leaders_change() {
+        let played = run_script(&plan(1), async |field, plan, _| {
+            let scene = Scene::start(field, plan).await?;
+            let revoked = scene.holder("graced")?;
+            let plain = 1 + u32::from(scene.holder("plain")?.host == revoked.host);
+            scene.client.revoke_forager(&revoked.name).await?;
+            scene.client.transfer(None).await?;
+            sleep(LEASE + GRACE + RECOVERY).await;
+            ensure!(scene.holder("graced")?.host != revoked.host, "the revoked forager has work again");
+            scene.expect_attempts(2, plain)
+        });
+        played.map(drop).expect("seed 1");
     }
 }

@@ -34,7 +34,7 @@ pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result
 /// A client of some queens. Addresses without a scheme use TLS if a CA is given.
 pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
-    let (token, timeout) = (global.token.clone(), global.timeout.to_std());
+    let (token, timeout) = (global.token.as_ref().map(|token| token.expose().to_owned()), global.timeout.to_std());
     let any = |scheme: &str| servers.iter().any(|server| server.trim().starts_with(scheme));
     if any("https://") || (global.ca.is_some() && !any("http://")) {
         let trust = Trust::load(global.ca.as_deref()).map_err(|error| Stop::usage(format!("--ca: {error}")))?;

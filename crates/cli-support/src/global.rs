@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use antfarm_model::Span;
+use antfarm_model::{Span, TokenSecret};
 use clap::Args;
 
 /// Where the help lists what every command takes.
@@ -18,9 +18,9 @@ pub struct Global {
     /// CA certificates (PEM) for https addresses [default: the system's]
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_CA", value_name = "FILE")]
     pub ca: Option<PathBuf>,
-    /// Token that identifies the caller
+    /// API token; prefer the variable, because other users can read a command line
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
-    pub token: Option<String>,
+    pub token: Option<TokenSecret>,
     /// Write results as JSON: one document, or one per line for streams
     #[arg(long, global = true, help_heading = EVERYWHERE)]
     pub json: bool,

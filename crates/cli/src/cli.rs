@@ -110,6 +110,16 @@ mod tests {
     }
 
     #[test]
+    fn debug_output_hides_the_token() {
+        let cli = Cli::try_parse_from(["antfarm", "version", "--token", "aft_secret"]).expect("a command line");
+        let exit = crate::connection::with(&cli.global, async |client| {
+            assert!(!format!("{cli:?} {client:?}").contains("aft_secret"));
+            Ok(Exit::Done)
+        });
+        assert_eq!(exit.expect("nothing is sent"), Exit::Done);
+    }
+
+    #[test]
     fn servers_are_separated_by_commas() {
         let cli =
             Cli::try_parse_from(["antfarm", "version", "--server", "http://a:1,http://b:2"]).expect("a command line");

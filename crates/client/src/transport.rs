@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use antfarm_api::headers;
 use antfarm_env::{Env, Net};
+use antfarm_model::TokenSecret;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
@@ -94,7 +95,7 @@ impl NoAnswer {
 pub(crate) struct Transport {
     env: Env,
     net: Net,
-    token: Option<String>,
+    token: Option<TokenSecret>,
     /// At most one idle connection to each queen.
     idle: Arc<Mutex<BTreeMap<String, SendRequest<Full<Bytes>>>>>,
     /// Whether any queen has answered anything.
@@ -103,6 +104,8 @@ pub(crate) struct Transport {
 
 impl Transport {
     pub(crate) fn new(env: Env, net: Net, token: Option<String>) -> Self {
+        // A token that was read from a file may end with a line break.
+        let token = token.map(|token| token.trim().to_owned().into());
         Self { env, net, token, idle: Arc::default(), answered: Arc::default() }
     }
 
@@ -158,7 +161,7 @@ impl Transport {
         let mut request = Request::builder().method(ask.method.clone()).uri(&ask.path).header(header::HOST, server);
         request = request.header(header::USER_AGENT, concat!("antfarm/", env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.token {
-            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+            request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()));
         }
         if let Some((_, kind)) = &ask.body {
             request = request.header(header::CONTENT_TYPE, *kind);

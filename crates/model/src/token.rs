@@ -18,7 +18,7 @@ pub enum TokenRole {
 }
 
 /// The text that a client presents. It has no `Display`, and its `Debug` output is redacted.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct TokenSecret(String);
 
 /// The SHA-256 hash of a secret's text, which is all that a queen stores.

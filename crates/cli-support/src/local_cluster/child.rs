@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use antfarm_model::TokenSecret;
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, ChildStderr, ChildStdin, Command};
@@ -35,7 +36,7 @@ pub struct Spec {
     /// Where its standard error goes.
     pub log: PathBuf,
     /// Its `ANTFARM_TOKEN`. Only the canary foragers of a drill have one.
-    pub token: Option<String>,
+    pub token: Option<TokenSecret>,
 }
 
 /// A child that runs. Dropping it kills it.
@@ -77,7 +78,7 @@ impl Spec {
         if let Some(filter) = filter {
             command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1").env_remove(logging::LOG_FORMAT);
         }
-        command.envs(self.token.iter().map(|token| ("ANTFARM_TOKEN", token)));
+        command.envs(self.token.iter().map(|token| ("ANTFARM_TOKEN", token.expose())));
         let mut child = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).context("a new child has a pid")?;
         let stdin = child.stdin.take();

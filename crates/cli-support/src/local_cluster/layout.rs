@@ -113,7 +113,7 @@ impl Layout {
     /// `global` with this cluster's CA and token instead of the user's.
     pub fn credentials(&self, global: &Global) -> Global {
         let files = self.files();
-        let (ca, token) = if self.secure { (Some(files.ca()), files.token()) } else { (None, None) };
+        let (ca, token) = if self.secure { (Some(files.ca()), files.token().map(Into::into)) } else { (None, None) };
         Global { ca, token, ..global.clone() }
     }
 

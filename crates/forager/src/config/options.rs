@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use antfarm_model::TokenSecret;
 use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -24,7 +25,7 @@ pub struct ForagerOptions {
     pub tls: Option<ForagerTls>,
     /// The operator's token, which a drill's canary presents instead of a certificate. It is never in a file.
     #[serde(skip)]
-    pub canary_token: Option<String>,
+    pub canary_token: Option<TokenSecret>,
 }
 
 /// The `[tls]` section. Only a drill's canaries do without a certificate.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::Goodbye;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -42,7 +42,7 @@ pub(crate) struct Surroundings {
     /// The network.
     pub(crate) net: Net,
     /// Sent instead of a certificate by the canary of a drill.
-    pub(crate) canary_token: Option<String>,
+    pub(crate) canary_token: Option<TokenSecret>,
     /// Where the foreman listens.
     pub(crate) events: mpsc::Sender<Event>,
     /// The largest frame, in bytes.

@@ -73,7 +73,8 @@ pub(super) async fn connect(address: &QueenAddress, around: &Surroundings) -> Re
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
     request.headers_mut().insert(headers::LEVEL, around.level.0.into());
-    if let Some(Ok(bearer)) = around.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {token}")))
+    if let Some(Ok(bearer)) =
+        around.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {}", token.expose())))
     {
         request.headers_mut().insert("Authorization", bearer);
     }

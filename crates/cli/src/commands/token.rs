@@ -4,7 +4,7 @@ use antfarm_cli_support::cluster_dir::new_secret;
 use antfarm_client::api::{self, TokenState};
 use antfarm_client::views::TokenView;
 use antfarm_client::{Client, ClientError};
-use antfarm_model::{Span, TokenRole, TokenSecret};
+use antfarm_model::{Name, Span, TokenRole, TokenSecret};
 use anyhow::Context;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
@@ -159,6 +159,7 @@ fn checked(name: &str) -> anyhow::Result<&str> {
     if name.starts_with(TokenSecret::PREFIX) {
         return Err(Stop::usage("expected a token's name, not its secret; `antfarm token show` prints the name"));
     }
+    Name::new(name).map_err(|error| Stop::usage(format!("invalid token name: {error}")))?;
     Ok(name)
 }
 

@@ -68,15 +68,16 @@ async fn run(api: Api, operation: Operation, handler: MethodRouter<Api>, request
     let handler: MethodRouter = handler.with_state(api.clone());
     let handled = TowerToHyperService::new(handler).call(Request::from_parts(parts.clone(), body));
     let Ok(response) = handled.await;
-    if operation.method() == Method::GET {
-        // A read can wait for a minute.
-        return api.check_caller().map_or_else(|denial| api.deny(&parts, denial), |()| response);
+    let is_read = operation.method() == Method::GET;
+    // A read can wait for a minute.
+    if is_read && let Err(denial) = api.check_caller() {
+        return api.deny(&parts, denial);
     }
-    if let Some(caller) = &api.caller {
+    if let Some(caller) = api.caller.as_ref().filter(|_| !is_read || operation == Operation::Backup) {
         // The path of a failed request may hold anything, even a secret given in place of a name.
         let path = if response.status().is_success() { parts.uri.path() } else { operation.path() };
         let (by, method, status) = (&caller.name, &parts.method, response.status().as_u16());
-        tracing::info!(target: "antfarm_audit", %by, %method, %path, status, peer = %peer_of(&parts), "change request");
+        tracing::info!(target: "antfarm_audit", %by, %method, %path, status, peer = %peer_of(&parts), "request handled");
     }
     response
 }
@@ -104,10 +105,12 @@ impl Api {
             return false;
         };
         let is_status = |target: &str| [peers::PATH, Operation::ShowDrill.path()].contains(&target);
+        // A queen that has not joined yet knows no members, and has no state to protect.
+        let is_member = |members: &BTreeMap<MemberId, _>| members.is_empty() || members.contains_key(&MemberId(*id));
         request.method == Method::GET
             && request.uri.path_and_query().is_some_and(|target| is_status(target.as_str()))
             && !request.headers.contains_key(FORWARDED)
-            && self.shared.replica.members().borrow().contains_key(&MemberId(*id))
+            && is_member(&self.shared.replica.members().borrow())
     }
 
     fn deny(&self, request: &Parts, denial: Denial) -> Response {

@@ -2,6 +2,7 @@
 
 use antfarm_client::Client;
 use antfarm_client::views::ForagerView;
+use antfarm_model::Name;
 use clap::Args;
 use serde_json::json;
 
@@ -51,14 +52,15 @@ pub(super) struct Remove {
 #[command(after_long_help = include_str!("../../help/forager-revoke.txt"))]
 pub(super) struct Revoke {
     /// The forager, as named in its certificate
-    name: String,
+    #[arg(value_parser = Name::new)]
+    name: Name,
 }
 
 impl Revoke {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let revoked = client.revoke_forager(&self.name).await?;
+        let revoked = client.revoke_forager(self.name.as_str()).await?;
         console.result(&revoked, || format!("{} revoked\n", revoked.name))?;
-        if client.forager(&self.name).await.is_err_and(|error| error.is_not_found()) {
+        if client.forager(&revoked.name).await.is_err_and(|error| error.is_not_found()) {
             console.say("no forager of this name is registered; check the spelling with `antfarm forager list`");
         }
         Ok(Exit::Done)

@@ -28,20 +28,11 @@ fn run(code: i32, command: impl Fn() -> Command) -> Finished {
     finished.exits(code)
 }
 
-fn files_with_a_secret(directory: &Path, found: &mut Vec<String>) {
-    // Daemons keep replacing files, so any may be gone.
-    for path in std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()) {
-        if path.is_dir() {
-            files_with_a_secret(&path, found);
-        } else if path.is_file() && path.file_name().is_some_and(|name| name != "reserve") {
-            let bytes = std::fs::read(&path).unwrap_or_default();
-            let is_secret =
-                |rest: &str| rest.as_bytes().get(..64).is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit));
-            if String::from_utf8_lossy(&bytes).split("aft_").skip(1).any(is_secret) {
-                found.extend(path.file_name().map(|name| name.to_string_lossy().into_owned()));
-            }
-        }
-    }
+/// Uses grep, because the preallocated log segments are large. Daemons keep replacing files, so any may be gone.
+fn files_with_a_secret(directory: &Path) -> String {
+    let mut grep = std::process::Command::new("grep");
+    let grep = grep.env("LC_ALL", "C").current_dir(directory).args(["-rlsE", "aft_[0-9a-f]{64}", "."]);
+    String::from_utf8(grep.output().expect("grep runs").stdout).expect("the paths are UTF-8")
 }
 
 #[test]
@@ -95,8 +86,6 @@ fn tokens_are_created_used_and_revoked_and_no_secret_leaks() {
         let environment = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
         assert!(!String::from_utf8_lossy(&environment).contains(inherited), "{line}");
     }
-    let mut found = Vec::new();
-    files_with_a_secret(dev.scratch.folder(), &mut found);
-    assert_eq!(found, ["client.env"]);
+    assert_eq!(files_with_a_secret(dev.scratch.folder()), "./client.env\n");
     assert!(!format!("{}{}", dev.running.stdout(), dev.running.stderr()).contains("aft_"));
 }

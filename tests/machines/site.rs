@@ -71,7 +71,9 @@ impl Site {
         for section in SET_UP {
             guide::steps().iter().filter(|step| step.section == section).for_each(|step| site.follow(step));
             if section == "Configure" {
-                QUEENS.iter().for_each(|queen| site.prepend(&format!("{queen}/queen.toml"), settings));
+                for queen in QUEENS {
+                    site.prepend(&format!("{queen}/queen.toml"), settings);
+                }
                 site.allow_ledger();
             }
         }

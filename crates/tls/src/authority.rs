@@ -146,15 +146,6 @@ impl Authority {
     /// Puts the CA's exact name into a certificate, and signs it again. rcgen cannot express a name that repeats an
     /// attribute, such as `DC=example,DC=com`, and verifiers compare names byte by byte.
     fn sign(&self, certificate: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
-        let split = |der: &[u8]| {
-            yasna::parse_der(der, |reader| reader.collect_sequence_of(|field| field.read_der()))
-                .expect("rcgen writes DER")
-        };
-        let join = |fields: &[Vec<u8>]| {
-            yasna::construct_der(|writer| {
-                writer.write_sequence(|all| fields.iter().for_each(|one| all.next().write_der(one)))
-            })
-        };
         let parts = split(certificate);
         let mut fields = split(&parts[0]);
         fields[ISSUER_FIELD].clone_from(&self.certificate.subject_name);
@@ -163,6 +154,16 @@ impl Authority {
         let signature = yasna::construct_der(|writer| writer.write_bitvec_bytes(&signature, signature.len() * 8));
         Ok(join(&[signed, parts[1].clone(), signature]))
     }
+}
+
+/// The encoded fields of a DER sequence.
+#[expect(clippy::redundant_closure_for_method_calls, reason = "the method is not general enough in its lifetimes")]
+fn split(der: &[u8]) -> Vec<Vec<u8>> {
+    yasna::parse_der(der, |reader| reader.collect_sequence_of(|field| field.read_der())).expect("rcgen writes DER")
+}
+
+fn join(fields: &[Vec<u8>]) -> Vec<u8> {
+    yasna::construct_der(|writer| writer.write_sequence(|sequence| sequence.next().write_der(&fields.concat())))
 }
 
 fn to_pem(der: &[u8]) -> String {

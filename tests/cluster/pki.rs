@@ -25,7 +25,7 @@ fn init_writes_valid_hosts_and_keeps_secrets_private() {
         .exits(0);
     for file in ["queen q1.example", "queen 10.0.0.2", "queen fd00::3", "forager q1.example", "forager f"] {
         let (role, host) = file.split_once(' ').expect("two words");
-        let _ = antfarm(&scratch, &format!("config check {role} it's/{host}/{role}.toml")).exits(0);
+        assert_eq!(antfarm(&scratch, &format!("config check {role} it's/{host}/{role}.toml")).exits(0).stderr, "");
     }
     for secret in ["", "client.env", "issuer-key.pem", "f/forager/key.pem"] {
         let mode = fs::metadata(scratch.path("it's").join(secret)).expect(secret).permissions().mode();
@@ -45,6 +45,8 @@ fn init_writes_valid_hosts_and_keeps_secrets_private() {
     refuses(&scratch, "config check queen it's/10.0.0.2/queen.toml --set auth={}", 2, "auth.enabled is not set");
     refuses(&scratch, "config check forager it's/f/forager.toml --set name=g", 2, "belongs to forager f");
     assert!(!scratch.path("new").exists());
+    let moved = "--set initial_members=[{id=2,http='q:1',raft='q:2'}]";
+    refuses(&scratch, &format!("config check queen it's/10.0.0.2/queen.toml {moved}"), 0, "is not valid for q:1");
 }
 
 #[test]

@@ -158,6 +158,16 @@ fn a_damaged_backup_is_refused_before_anything_is_written() {
 }
 
 #[test]
+fn a_queen_that_joins_is_not_restored_as_a_second_cluster() {
+    let scratch = Scratch::new();
+    let config = standalone_config(&scratch);
+    let joins = ["initial_members=[]", "join=['127.0.0.1:9']", "http=127.0.0.1:1", "raft.address=127.0.0.1:2"];
+    let arguments = ["cluster", "restore", FIXTURE, "--config", &config].into_iter();
+    let refused = Command::antfarm(arguments.chain(joins.into_iter().flat_map(|key| ["--set", key]))).run().exits(4);
+    assert!(refused.stderr.contains("has `join`") && !scratch.path("data").exists(), "{}", refused.stderr);
+}
+
+#[test]
 #[ignore = "needs root"]
 fn root_leaves_restored_files_to_the_owner_of_the_directory() {
     const NOBODY: u32 = 65_534;

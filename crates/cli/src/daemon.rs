@@ -134,6 +134,18 @@ impl ConfigText {
     }
 }
 
+/// A warning if the queen's certificate is not valid for an address that it advertises. That is no error, because the
+/// addresses in the log can differ from those in the file.
+pub(crate) fn uncovered_address(config: &QueenConfig, options: &QueenOptions) -> Option<String> {
+    let files = options.tls_files()?;
+    let address =
+        [config.advertised_http(), config.advertised_raft()].into_iter().find(|address| !files.covers(address))?;
+    Some(format!(
+        "{} is not valid for {address}, so peers and clients refuse it there; add the name with `antfarm pki issue --san`",
+        files.cert.display()
+    ))
+}
+
 /// Puts a value at a key (`class_slots.model`). What is no TOML value is taken as text.
 fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
     let parsed = format!("value = {value}").parse::<Table>().ok().and_then(|mut one| one.remove("value"));

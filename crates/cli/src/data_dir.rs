@@ -8,7 +8,7 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt, lchown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl DataDir {
         let top = path.ancestors().take_while(|dir| !dir.exists()).last().unwrap_or(&path).to_owned();
         let existing = path.ancestors().find_map(|dir| dir.metadata().ok());
         let owner = existing.map_or((0, 0), |metadata| (metadata.uid(), metadata.gid()));
-        let lock = match DataFolderLock::acquire(&SystemDisk, &path) {
+        let lock = match acquire(&path) {
             Err(StorageError::Locked { .. }) => {
                 return Err(Stop::refused(format!("{} is in use: stop its queen first", path.display())));
             }
@@ -121,6 +121,16 @@ impl Drop for DataDir {
             ));
         }
     }
+}
+
+/// Locks a queen's data directory. A new one is private, because the log holds the arguments and results of tasks.
+pub(crate) fn acquire(path: &Path) -> Result<DataFolderLock, StorageError> {
+    let is_new = !path.exists();
+    let lock = DataFolderLock::acquire(&SystemDisk, path)?;
+    if is_new {
+        let _ = fs::set_permissions(path, fs::Permissions::from_mode(0o700)); // some file systems have no modes
+    }
+    Ok(lock)
 }
 
 /// Opens the log in a data directory.

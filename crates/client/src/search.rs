@@ -88,7 +88,8 @@ impl<'a> Search<'a> {
             if let Some(cause) =
                 self.untrusted.take().filter(|_| !self.transport.has_answered() && !self.may_have_arrived)
             {
-                let detail = format!("{cause}; check the address, and --ca or ANTFARM_CA");
+                let hint = if cause.contains("trusted CA") { "; check --ca or ANTFARM_CA" } else { "" };
+                let detail = format!("{cause}{hint}");
                 return Err(ClientError::Refused(Problem::new(ProblemType::Forbidden, detail)));
             }
             let again = Instant::now() + ROUND_PAUSE;

@@ -7,16 +7,17 @@ use std::sync::Arc;
 
 use antfarm_env::Identity;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::client::{Resumption, WebPkiServerVerifier};
+use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, ServerConfig};
 
 use crate::certificate::parse_all;
+use crate::network::server_name;
 use crate::{Certificate, Expiry, LoadError, Subject};
 
 /// The size limit of a PEM file. A system's whole CA bundle fits.
@@ -55,6 +56,15 @@ impl Files {
     /// Checks that peers would accept these files from `identity`. Without `cluster`, any cluster name will do.
     pub fn check(&self, cluster: Option<&str>, identity: &Identity) -> Result<(), LoadError> {
         Credentials::new(self, &self.read()?, cluster, identity).map(drop)
+    }
+
+    /// Whether the certificate is valid for the host of `address` (`host:port`).
+    pub fn covers(&self, address: &str) -> bool {
+        let covers = || {
+            let certificate = CertificateDer::from_pem_slice(&read(&self.cert).ok()?).ok()?;
+            verify_server_name(&ParsedCertificate::try_from(&certificate).ok()?, &server_name(address).ok()?).ok()
+        };
+        covers().is_some()
     }
 
     pub(crate) fn read(&self) -> Result<Contents, LoadError> {

@@ -1,5 +1,6 @@
 //! The credentials of a running queen or forager, which follow its files.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
@@ -9,12 +10,15 @@ use antfarm_env::{Env, Identity, Net};
 use rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::credentials::{Contents, Credentials};
-use crate::error::Refusal;
+use crate::error::{Refusal, date};
 use crate::network::TlsNetwork;
 use crate::{Certificate, Files, LoadError, Validity};
 
 /// The interval between two reads of the files.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long [`Tls::expiry`] includes a forager that was disconnected by the expiry of its certificate.
+const EXPIRED_SECONDS: i64 = 3_600;
 
 /// The TLS state of a queen or forager. Clones share it.
 ///
@@ -31,6 +35,8 @@ struct Inner {
     checked_at: AtomicU64,
     /// The certificates of foragers. Each is owned by its connection.
     foragers: Mutex<Vec<Weak<(String, Validity)>>>,
+    /// The foragers that were disconnected by the expiry of their certificates, until they return.
+    expired: Mutex<BTreeMap<String, Arc<(String, Validity)>>>,
 }
 
 /// When a daemon's certificates expire.
@@ -49,8 +55,8 @@ impl Tls {
     pub fn start(env: &Env, files: Files, cluster: Option<&str>, identity: &Identity) -> Result<Self, LoadError> {
         let contents = files.read()?;
         let credentials = RwLock::new(Arc::new(Credentials::new(&files, &contents, cluster, identity)?));
-        let (revision, checked_at, foragers) = Default::default();
-        let inner = Arc::new(Inner { credentials, revision, checked_at, foragers });
+        let (revision, checked_at, foragers, expired) = Default::default();
+        let inner = Arc::new(Inner { credentials, revision, checked_at, foragers, expired });
         env.spawn(follow(env.clone(), Arc::downgrade(&inner), files, contents));
         Ok(Self(inner))
     }
@@ -64,16 +70,28 @@ impl Tls {
 
     /// The validity of the certificates in use.
     pub fn expiry(&self) -> Expiry {
+        self.expired().retain(|_, forager| self.checked_at() < forager.1.not_after + EXPIRED_SECONDS);
         let first = self.foragers().iter().filter_map(Weak::upgrade).min_by_key(|forager| forager.1.not_after);
         Expiry { forager: first.as_deref().cloned(), ..self.credentials().expiry.clone() }
     }
 
     /// Includes a forager's certificate in [`Tls::expiry`] until the result is dropped.
     pub(crate) fn track(&self, name: String, validity: Validity) -> Arc<(String, Validity)> {
+        self.expired().remove(&name);
         let (tracked, mut foragers) = (Arc::new((name, validity)), self.foragers());
         foragers.retain(|forager| forager.strong_count() > 0);
         foragers.push(Arc::downgrade(&tracked));
         tracked
+    }
+
+    pub(crate) fn keep_if_expired(&self, forager: Arc<(String, Validity)>) {
+        if forager.1.not_after < self.checked_at() {
+            self.expired().insert(forager.0.clone(), forager);
+        }
+    }
+
+    fn expired(&self) -> MutexGuard<'_, BTreeMap<String, Arc<(String, Validity)>>> {
+        self.0.expired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn foragers(&self) -> MutexGuard<'_, Vec<Weak<(String, Validity)>>> {
@@ -126,7 +144,7 @@ async fn follow(env: Env, inner: Weak<Inner>, files: Files, mut loaded: Contents
         match env.blocking(reload).await {
             Ok(None) => last_error.clear(),
             Ok(Some((credentials, contents))) => {
-                tracing::info!(not_after = credentials.expiry.own.not_after, "reloaded the TLS certificates");
+                tracing::info!(expires_at = date(credentials.expiry.own.not_after), "reloaded the TLS certificates");
                 *tls.0.credentials.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
                 tls.0.revision.fetch_add(1, Ordering::Release);
                 loaded = contents;

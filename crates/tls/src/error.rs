@@ -101,12 +101,15 @@ pub(crate) fn translate(error: io::Error) -> io::Error {
     error.downcast::<rustls::Error>().map_or_else(|other| other, |error| Refusal::Protocol(error).into())
 }
 
+/// Formats a Unix time.
+pub(crate) fn date(seconds: i64) -> String {
+    ASN1Time::from_timestamp(seconds).map(|time| time.to_string()).unwrap_or_default()
+}
+
 #[expect(clippy::wildcard_enum_match_arm, reason = "rustls describes the rare cases well enough")]
 fn describe(error: &rustls::Error) -> String {
     use AlertDescription as Alert;
-    let time = |time: &rustls::pki_types::UnixTime| {
-        ASN1Time::from_timestamp(time.as_secs().cast_signed()).map(|time| time.to_string()).unwrap_or_default()
-    };
+    let time = |time: &rustls::pki_types::UnixTime| date(time.as_secs().cast_signed());
     match error {
         rustls::Error::InvalidCertificate(error) => match error {
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {
@@ -126,7 +129,7 @@ fn describe(error: &rustls::Error) -> String {
         rustls::Error::AlertReceived(Alert::CertificateExpired) => {
             "the other end refused this end's certificate as expired or not yet valid".to_owned()
         }
-        rustls::Error::InvalidMessage(_) => "the other end does not use TLS".to_owned(),
+        rustls::Error::InvalidMessage(_) => "the other end does not use TLS; its address may need http://".to_owned(),
         other => other.to_string(),
     }
 }

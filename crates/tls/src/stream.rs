@@ -29,7 +29,7 @@ pub(crate) struct PeerCheck {
     not_after: i64,
     /// The credentials of the handshake.
     used: Arc<Credentials>,
-    _forager: Option<Arc<(String, Validity)>>,
+    forager: Option<Arc<(String, Validity)>>,
 }
 
 impl PeerCheck {
@@ -46,7 +46,7 @@ impl PeerCheck {
             Identity::Forager(name) => Some(tls.track(name, own.validity)),
             Identity::Queen(_) => None,
         });
-        Self { tls, chain: chain.to_vec(), server, revision, not_after, used, _forager: forager }
+        Self { tls, chain: chain.to_vec(), server, revision, not_after, used, forager }
     }
 
     fn run(&mut self) -> io::Result<()> {
@@ -62,6 +62,9 @@ impl PeerCheck {
             let refusal = Refusal::Protocol(error);
             let peer = self.tls.identify(&self.chain).ok().map(tracing::field::display);
             tracing::warn!(peer, error = %refusal, "closing a connection; the peer must reconnect with a valid certificate");
+            if let Some(forager) = self.forager.take() {
+                self.tls.keep_if_expired(forager);
+            }
             return Err(refusal.into());
         }
         // The chain may hold an expired certificate that its verification does not need.

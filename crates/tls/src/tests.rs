@@ -191,6 +191,8 @@ async fn an_expired_certificate_ends_its_connections_and_opens_no_more() {
         let (_near, Ok((mut far, _))) = connect(&net, &listening).await else { continue };
         until("the expiry", || tls.checked_at() > expiring.expiry().own.not_after).await;
         assert!(cause(far.read_u8().await).contains("expired at"));
+        drop(far);
+        assert!(tls.expiry().forager.is_some(), "the alarm must outlast the connection");
         let (dialed, accepted) = connect(&net, &listening).await;
         assert!(cause(dialed).contains("as expired") && cause(accepted).contains("expired at"));
         return;

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
 use crate::console::Console;
-use crate::daemon::{ConfigText, key_and_value};
+use crate::daemon::{ConfigText, key_and_value, uncovered_address};
 use crate::exit::Exit;
 
 /// Print or check the configuration of a daemon
@@ -118,7 +118,16 @@ impl Config {
                 }
             }
             Command::Check(check) => {
-                check.of.print(Some(&check.file), &check.set)?;
+                let text = ConfigText::read(&check.file, &check.set)?;
+                match check.of {
+                    Role::Queen => {
+                        let (config, options) = text.queen()?;
+                        if let Some(warning) = uncovered_address(&config, &options) {
+                            console.say(&format!("warning: {warning}"));
+                        }
+                    }
+                    Role::Forager => drop(text.forager()?),
+                }
                 let text = format!("{}: valid\n", check.file.display());
                 console.result(&json!({"file": check.file, "valid": true}), || text)?;
             }

@@ -7,7 +7,7 @@ use antfarm_model::FeatureLevel;
 use antfarm_queen::{ProcessFault, QueenConfig, QueenHandle, QueenOptions};
 
 use antfarm_replication::{Failure, SystemRuntime};
-use antfarm_storage::{DataFolderLock, Disk, SystemDisk};
+use antfarm_storage::{Disk, SystemDisk};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 
@@ -60,6 +60,9 @@ impl Queen {
         huge_pages::use_them();
         run.daemon.log.run(|| {
             let (mut config, options) = run.config()?;
+            if let Some(warning) = daemon::uncovered_address(&config, &options) {
+                tracing::warn!("{warning}");
+            }
             config.limits.connections = affordable(config.limits.connections);
             let orphaned = run.daemon.orphaned();
             daemon::block_on(serve(run, config, options, orphaned))
@@ -94,8 +97,7 @@ fn affordable(connections: u32) -> u32 {
 async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
-    let _lock =
-        DataFolderLock::acquire(disk.as_ref(), &config.data_dir).context("cannot use the queen's data directory")?;
+    let _lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory")?;
     data_dir::complete_replacement(&config.data_dir).context("cannot complete an interrupted restore")?;
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
     let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;

@@ -93,7 +93,7 @@ impl Issue {
         }
         if let Some(id) = self.id.filter(|id| inventory.queens.iter().any(|(config, _)| config.id.0 == *id)) {
             return Err(Stop::usage(format!(
-                "member id {id} is in use, and ids are never reused; try {}",
+                "member id {id} is in use, and ids are never reused; try {}, or move that queen by renewing it with --san",
                 highest + 1
             )));
         }

@@ -90,8 +90,9 @@ impl Add {
         let standing = if added.voter { Standing::Votes } else { self.watch(client, patience, console).await? };
         console.end_progress();
         let document = json!({"id": added.id, "voter": added.voter, "caught_up": standing.has_caught_up()});
-        console
-            .result(&document, || format!("queen {} {}\n", self.id, if added.voter { "votes" } else { "learns" }))?;
+        console.result(&document, || {
+            format!("queen {} {}\n", self.id, if added.voter { "is a voter" } else { "was added as a learner" })
+        })?;
         console.hint(&match standing {
             Standing::Votes => String::new(),
             Standing::CaughtUp => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::BufReader;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use antfarm_model::MemberId;
 use antfarm_queen::{EngineKind, QueenConfig, QueenOptions};
@@ -12,15 +12,33 @@ use antfarm_replication::backup::{self, BackupError, Verified};
 use antfarm_replication::offline::{Store, Stored};
 use antfarm_scheduler::{InstanceState, State};
 use anyhow::Context;
+use clap::Args;
 use serde::Serialize;
 
-use crate::daemon::ConfigText;
+use crate::daemon::{ConfigText, key_and_value};
 use crate::data_dir::DataDir;
 use crate::exit::Stop;
 
+/// The configuration of the queen whose data a command changes.
+#[derive(Debug, Args)]
+pub(super) struct QueenFile {
+    /// The queen's configuration file
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Override a configuration key, such as `storage.engine=sled`; repeatable
+    #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value)]
+    set: Vec<(String, String)>,
+}
+
+impl QueenFile {
+    pub(super) fn read(&self) -> anyhow::Result<(QueenConfig, QueenOptions)> {
+        read_config(&self.config, &self.set)
+    }
+}
+
 /// Reads a queen's configuration. `queen run --insecure` is implied, because nothing listens.
-pub(super) fn read_config(path: &Path) -> anyhow::Result<(QueenConfig, QueenOptions)> {
-    let mut text = ConfigText::read(path, &[])?;
+pub(super) fn read_config(path: &Path, overrides: &[(String, String)]) -> anyhow::Result<(QueenConfig, QueenOptions)> {
+    let mut text = ConfigText::read(path, overrides)?;
     text.queen().or_else(|error| {
         text.overrides.push(("insecure".to_owned(), "true".to_owned()));
         text.queen().map_err(|_| error)

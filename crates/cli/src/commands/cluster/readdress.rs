@@ -1,7 +1,6 @@
 //! `antfarm cluster readdress`: changes the addresses of all members in a stopped queen's data.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 
 use antfarm_model::MemberId;
 use antfarm_replication::Member;
@@ -22,9 +21,8 @@ use crate::table::Table;
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-readdress.txt"))]
 pub(super) struct Readdress {
-    /// The queen's configuration file, with the new addresses
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[command(flatten)]
+    queen: offline::QueenFile,
     /// The addresses of a member that `initial_members` does not list; repeatable
     #[arg(long, value_name = "ID=HTTP,RAFT", value_parser = parse_member)]
     member: Vec<(MemberId, Member)>,
@@ -32,7 +30,7 @@ pub(super) struct Readdress {
 
 impl Readdress {
     pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
-        let (config, _) = offline::read_config(&self.config)?;
+        let (config, _) = self.queen.read()?;
         let dir = DataDir::lock_existing(&config.data_dir)?;
         let (store, stored) = offline::read_own_data(&dir, &config)?;
         let mut addresses = offline::configured_members(&config);

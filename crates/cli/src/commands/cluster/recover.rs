@@ -1,7 +1,6 @@
 //! `antfarm cluster recover`: rebuilds a cluster that has lost its quorum from one queen's data.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
 use antfarm_model::MemberId;
@@ -25,9 +24,8 @@ use crate::exit::{Exit, Stop};
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-recover.txt"))]
 pub(super) struct Recover {
-    /// The survivor's configuration file
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[command(flatten)]
+    queen: offline::QueenFile,
     /// Make all `initial_members` voters; the others then join by starting with empty data directories
     #[arg(long)]
     keep_members: bool,
@@ -48,7 +46,7 @@ struct Recovered {
 
 impl Recover {
     pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
-        let (config, options) = offline::read_config(&self.config)?;
+        let (config, options) = self.queen.read()?;
         let tcp = Net::new(TcpNetwork);
         let tls = options.start_tls(&Env::new(SystemEnvironment::current()), &config)?;
         let peers = tls.map_or_else(|| tcp.clone(), |tls| tls.network(tcp.clone(), options.tls_allow_plaintext));

@@ -34,9 +34,8 @@ const CLOCK_TOLERANCE: Span = Span::from_secs(60);
 pub(super) struct Restore {
     /// The backup
     file: PathBuf,
-    /// The queen's configuration file
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[command(flatten)]
+    queen: offline::QueenFile,
     /// Replace existing data, which is kept in `replaced-N` in the data directory
     #[arg(long)]
     force: bool,
@@ -76,7 +75,13 @@ pub(super) struct Restored {
 
 impl Restore {
     pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
-        let (config, _) = offline::read_config(&self.config)?;
+        let (config, _) = self.queen.read()?;
+        if config.initial_members.is_empty() {
+            return Err(Stop::refused(
+                "this configuration has `join`, so the queen would start a cluster of its own beside the restored one. \
+                 Replace `join` with the same `initial_members` on every queen, or start this one empty and add it",
+            ));
+        }
         let LoadedBackup { header, state } = LoadedBackup::read(&self.file)?;
         self.fences.check_clock(header.taken_at)?;
         let dir = DataDir::lock(&config.data_dir)?;
@@ -122,7 +127,7 @@ impl LoadedBackup {
 
     /// Restores the first queen of a development cluster. The others get the state from it.
     pub(crate) async fn restore_local(self, config: &Path, console: &Console) -> anyhow::Result<()> {
-        let (config, _) = offline::read_config(config)?;
+        let (config, _) = offline::read_config(config, &[])?;
         let dir = DataDir::lock(&config.data_dir)?;
         if dir.has_data() {
             return Err(Stop::usage("--dir already holds a cluster: omit --restore to run it, or use another --dir"));

@@ -101,7 +101,7 @@ fn greetings_of_peers() {
     Target::new(FOLDER, "greetings_of_peers")
         .sample(hello)
         .samples(welcomes)
-        .sample([17, 1, 0, 2, 2, 7, 0, 1, 1, 1, 11, 1, 4])
+        .sample([17, 1, 0, 2, 2, 7, 0, 1, 1, 1, 11, 0, 1, 4])
         .takes(GROWTH * size_of::<(u64, Option<u64>)>())
         .run(
             |bytes| {

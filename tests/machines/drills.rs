@@ -31,7 +31,7 @@ const ROUND: Duration = Duration::from_mins(3);
 fn start_work(site: &Site) {
     site.shell(
         WORKSTATION,
-        "ssh root@forager-3 'tar xz -C /var/tmp && /var/tmp/antfarm/install.sh' < antfarm.tar.gz
+        "ssh root@forager-3 'tar xz && antfarm/install.sh' < antfarm.tar.gz
          cp colony/ca.pem \"$SITE/srv\"
          antfarm token create driller --role operate > \"$SITE/srv/token\"",
     );

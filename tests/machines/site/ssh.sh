@@ -3,4 +3,4 @@
 set -eu
 pid=$(cat "$SITE/${1#root@}/pid")
 shift
-exec nsenter --mount --uts --net --pid --target "$pid" env --ignore-environment HOME=/ sh -l -eu -c "$*"
+exec nsenter --mount --uts --net --pid --target "$pid" env --ignore-environment HOME=/var/tmp sh -l -eu -c "cd; $*"

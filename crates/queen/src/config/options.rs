@@ -1,4 +1,4 @@
-//! Keys of the configuration file that [`QueenConfig`](super::QueenConfig) cannot hold.
+//! Keys of the configuration file that [`QueenConfig`] cannot hold.
 
 use std::path::{Path, PathBuf};
 

@@ -12,10 +12,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::answer::Answer;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::search::ROUND_PAUSE;
 use crate::transport::Ask;
-
-/// The pause after all queens were asked in vain.
-const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
 /// The next queen is asked if one has not started to respond after this time.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(5);

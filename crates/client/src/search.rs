@@ -19,7 +19,7 @@ const NEXT_AFTER: Duration = Duration::from_millis(300);
 const AFTER_NO_QUORUM: Duration = Duration::from_secs(2);
 
 /// The pause after all queens were asked in vain.
-const ROUND_PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
 /// A larger body goes to one queen at a time, because copies would compete for the same links.
 const LARGE_BODY_BYTES: usize = 64 << 10;

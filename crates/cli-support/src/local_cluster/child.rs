@@ -25,7 +25,7 @@ const LAST_LINES: usize = 8;
 const LAST_BYTES: u64 = 4 << 10;
 
 /// How a child is started.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct Spec {
     /// `queen-1`, `forager-2`.
     pub name: String,

@@ -1,6 +1,5 @@
 //! Keys of the configuration file that [`ForagerConfig`] cannot hold.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use antfarm_model::TokenSecret;
@@ -13,7 +12,7 @@ use super::{ConfigError, ForagerConfig};
 const KEYS: [&str; 2] = ["append_dirs", "tls"];
 
 /// Further settings of a forager. Callers build `ForagerConfig` with literals, so new keys go here.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ForagerOptions {
@@ -105,13 +104,6 @@ impl ForagerConfig {
             table["queens"] = self.queens.iter().map(|queen| format!("https://{queen}")).collect::<Vec<_>>().into();
         }
         Ok(table.to_string())
-    }
-}
-
-impl fmt::Debug for ForagerOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { append_dirs, tls, .. } = self;
-        f.debug_struct("ForagerOptions").field("append_dirs", append_dirs).field("tls", tls).finish_non_exhaustive()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use antfarm_env::{Env, Identity};
+use antfarm_model::TokenHash;
 use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -107,7 +108,6 @@ impl QueenOptions {
         let hosts = invalid
             .map(|host| format!("allowed_hosts: {host:?} must be a host name without a scheme, port or wildcard"));
         let files = [&self.tls_ca, &self.tls_cert, &self.tls_key].into_iter().flatten().count();
-        let is_hash = |text: &str| text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         let hash = self.bootstrap_token_sha256.as_deref();
         let rules = [
             (files == 1 || files == 2, "tls.ca, tls.cert and tls.key must be set together"),
@@ -115,7 +115,10 @@ impl QueenOptions {
             (files == 0 && self.auth_enabled, "auth.enabled needs TLS: set tls.ca, tls.cert and tls.key"),
             (hash.is_some() && !self.auth_enabled, "auth.bootstrap_token_sha256 needs auth.enabled = true"),
             // The value is not shown, because it may be the token itself.
-            (hash.is_some_and(|hash| !is_hash(hash)), "auth.bootstrap_token_sha256 must be 64 hexadecimal digits"),
+            (
+                hash.is_some_and(|hash| hash.parse::<TokenHash>().is_err()),
+                "auth.bootstrap_token_sha256 must be 64 hexadecimal digits",
+            ),
         ];
         hosts.chain(rules.into_iter().filter(|(broken, _)| *broken).map(|(_, error)| error.to_owned()))
     }

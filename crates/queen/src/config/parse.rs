@@ -35,10 +35,7 @@ impl QueenConfig {
             set(&mut table, key, value).map_err(one)?;
         }
         listen_as_listed(&mut table).map_err(one)?;
-        let unsupported = unsupported(&table);
-        if !unsupported.is_empty() {
-            return Err(InvalidConfig(unsupported));
-        }
+        check_placement(&table).map_err(one)?;
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
         let options = QueenOptions::take(&mut table).map_err(mistyped)?;
         let config: Self = table.try_into().map_err(mistyped)?;
@@ -95,15 +92,14 @@ fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn unsupported(table: &Table) -> Vec<String> {
-    let mut faults = Vec::new();
+fn check_placement(table: &Table) -> Result<(), String> {
     let placement = table.get("scheduler").and_then(|scheduler| scheduler.get("placement")).and_then(Value::as_str);
     if let Some(placement) = placement.filter(|name| PLACEMENTS_NOT_YET.contains(name)) {
-        faults.push(format!(
+        return Err(format!(
             "scheduler.placement = {placement:?} is not supported yet by this version: remove it, or use \"registry_order\""
         ));
     }
-    faults
+    Ok(())
 }
 
 impl fmt::Display for InvalidConfig {

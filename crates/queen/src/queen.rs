@@ -171,7 +171,7 @@ fn start_services(
         let shared = Shared::new(Parts {
             alarms: Alarms::default(),
             capacity: Capacity::new(env.clone(), replica.clone()),
-            settings: ClusterSettings::new(&config),
+            settings: ClusterSettings::new(&config, &options),
             config,
             options,
             env: env.clone(),

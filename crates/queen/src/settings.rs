@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use antfarm_model::{FeatureLevel, Limits};
 use antfarm_scheduler::{Policy, Settings, State};
 
-use crate::config::{QueenConfig, Size};
+use crate::config::{QueenConfig, QueenOptions, Size};
 
 /// Values as written in a configuration file, by key.
 pub(crate) type Values = BTreeMap<String, String>;
@@ -28,9 +28,11 @@ struct Observed {
 }
 
 impl ClusterSettings {
-    pub(crate) fn new(config: &QueenConfig) -> Self {
+    pub(crate) fn new(config: &QueenConfig, options: &QueenOptions) -> Self {
         let (policy, limits) = (config.policy(), config.limits.limits());
-        let configured = Settings { policy, limits, poison_limit: config.scheduler.poison_limit };
+        let args_bytes = options.args_bytes.map(|size| u32::try_from(size.0).unwrap_or(Settings::MAX_ARGS_BYTES));
+        let args_bytes = args_bytes.unwrap_or(Settings::DEFAULT_ARGS_BYTES);
+        let configured = Settings { policy, limits, poison_limit: config.scheduler.poison_limit, args_bytes };
         Self { configured, observed: Mutex::default() }
     }
 
@@ -87,7 +89,7 @@ pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
     actual.iter().filter_map(phrase).collect()
 }
 
-pub(crate) fn values(Settings { policy, limits, poison_limit }: &Settings) -> Values {
+pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes }: &Settings) -> Values {
     let Policy { heartbeat, lease_ttl, drift_percent, retention, dedupe_window } = *policy;
     let Limits { graph_bytes, nodes, entry_bytes, result_bytes, frame_bytes } = *limits;
     let all = [
@@ -98,6 +100,7 @@ pub(crate) fn values(Settings { policy, limits, poison_limit }: &Settings) -> Va
         ("limits.nodes", nodes.to_string()),
         ("limits.entry_bytes", Size(entry_bytes.into()).to_string()),
         ("limits.result_bytes", Size(result_bytes.into()).to_string()),
+        ("limits.args_bytes", Size((*args_bytes).into()).to_string()),
         ("limits.frame_bytes", Size(frame_bytes.into()).to_string()),
         ("retention.finished", retention.to_string()),
         ("retention.dedupe_window", dedupe_window.to_string()),

@@ -140,7 +140,8 @@ impl Results for GraphRecord {
 }
 
 impl GraphRecord {
-    /// The longest arguments after results have taken the places of the references, in bytes.
+    /// The size limit of resolved arguments at feature level 1, and for foragers of protocol level 1. See
+    /// [`State::args_limit`](crate::State::args_limit).
     pub const MAX_ARGS_BYTES: usize = 1 << 20;
 
     /// What never changes of it.
@@ -203,8 +204,13 @@ impl GraphRecord {
     /// # Errors
     /// A result is missing, has no such part, or makes the arguments longer than [`GraphRecord::MAX_ARGS_BYTES`].
     pub fn arguments(&self, node: NodeNo) -> Result<String, RenderError> {
+        self.arguments_within(node, Self::MAX_ARGS_BYTES)
+    }
+
+    /// Like [`arguments`](Self::arguments), with a size limit of `max_bytes`.
+    pub fn arguments_within(&self, node: NodeNo, max_bytes: usize) -> Result<String, RenderError> {
         match self.shape.node(node) {
-            Some(spec) => render(spec.json(), spec.references(), self, Self::MAX_ARGS_BYTES),
+            Some(spec) => render(spec.json(), spec.references(), self, max_bytes),
             None => Ok("null".into()),
         }
     }

@@ -28,6 +28,9 @@ pub struct QueenOptions {
     /// The size of the state above which submissions are refused. `None` derives it from the process's memory.
     #[serde(rename = "limits.state_bytes", skip_serializing_if = "Option::is_none")]
     pub state_bytes: Option<Size>,
+    /// The size limit of a node's arguments after references are resolved. `None` is 16 MiB.
+    #[serde(rename = "limits.args_bytes", skip_serializing_if = "Option::is_none")]
+    pub args_bytes: Option<Size>,
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,

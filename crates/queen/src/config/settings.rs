@@ -121,6 +121,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     setting("limits.entry_bytes", Size("64KiB", "64MiB"), "Maximum size of a Raft log entry."),
     setting("limits.result_bytes", Size("64B", "16MiB"), "Maximum size of a result, as JSON."),
+    option(
+        "limits.args_bytes",
+        Size("1MiB", "64MiB"),
+        "Maximum size of a node's arguments after references are resolved. Defaults to 16MiB.",
+    ),
     setting("limits.frame_bytes", Size("128KiB", "128MiB"), "Maximum size of a frame between queen and forager."),
     setting("limits.connections", Number(64, 65_536), "Maximum number of concurrent client and forager connections."),
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, GraphNo, Incarnation, NodeNo, WallTime};
+use antfarm_model::{Epoch, FeatureLevel, GraphNo, Incarnation, NodeNo, WallTime};
 use antfarm_protocol::{Assign, JsonText, Work};
-use antfarm_scheduler::{AttemptId, GraphRecord, State};
+use antfarm_scheduler::{AttemptId, GraphRecord, Settings, State};
 
 use super::convert;
 
@@ -65,7 +65,10 @@ fn render(state: &State, graph: &GraphRecord, no: NodeNo) -> Result<Option<Work>
     let shape = graph.shape();
     let (tool, node) = (shape.tool(no), shape.node(no));
     let (Some(name), Some(node)) = (state.tool_name(tool.tool), node) else { return Ok(None) };
-    let args = graph.arguments(no).map_err(|error| Arc::from(error.to_string()))?;
+    // `apply` checked the setting when the node became ready, and it may have been lowered since.
+    let is_level_1 = state.feature_level() == FeatureLevel::V1;
+    let limit = if is_level_1 { GraphRecord::MAX_ARGS_BYTES } else { Settings::MAX_ARGS_BYTES as usize };
+    let args = graph.arguments_within(no, limit).map_err(|error| Arc::from(error.to_string()))?;
     Ok(Some(Work {
         graph_id: shape.graph().id.clone(),
         node_id: node.name(),

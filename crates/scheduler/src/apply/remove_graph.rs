@@ -28,6 +28,7 @@ impl Step<'_> {
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
         self.state.core.leases.graph_graces.remove(&graph);
+        self.state.core.leases.large_arguments.remove(&graph);
         self.state.core.access.submitters.remove(&graph);
         self.state.index.graphs.remove(&id);
         self.state.index.finished.remove(&(finished, graph));

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use antfarm_model::pointer::PointerIndex;
-use antfarm_model::{GraphNo, NodeNo, Reference, Referent, RenderError, Results};
+use antfarm_model::{FeatureLevel, GraphNo, NodeNo, Reference, Referent, RenderError, Results};
 
 use super::step::Step;
 use super::work::cost;
@@ -29,8 +29,10 @@ impl Step<'_> {
         }
         let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
         let Some(spec) = shape.node(node).filter(is_due) else { return };
+        // Level 1 finds oversized literal arguments only at dispatch.
+        let is_large = self.state.feature_level() > FeatureLevel::V1 && spec.json().len() > GraphRecord::MAX_ARGS_BYTES;
         let task = match spec.references().len() {
-            0 => Task::Sweep { node, next: 0, change: Change::Ready },
+            0 if !is_large => Task::Sweep { node, next: 0, change: Change::Ready },
             _ => Task::CheckArguments { node, next: 0, bytes: 0 },
         };
         self.spawn(graph, [Some(task)]);
@@ -40,7 +42,7 @@ impl Step<'_> {
     pub(super) fn check_arguments(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, bytes: u32) {
         let (Some(record), Some(spec)) = (self.state.graph(graph), shape.node(node)) else { return };
         let results = Metered { record, scanned: Cell::new(0) };
-        let measured = results.measure(&spec, next as usize, bytes as usize);
+        let measured = results.measure(&spec, next as usize, bytes as usize, self.state.args_limit());
         let scanned = results.scanned.get();
         self.charge(scanned / cost::BULK);
         match measured {
@@ -48,8 +50,22 @@ impl Step<'_> {
                 let bytes = bytes.saturating_add(u32::try_from(len).unwrap_or(u32::MAX));
                 self.run_next(Task::CheckArguments { node, next: next + 1, bytes });
             }
-            Ok(None) => self.sweep(graph, shape, node, 0, Change::Ready),
-            Err(error) => self.sweep(graph, shape, node, 0, Change::Fail(describe(shape, error))),
+            Ok(None) => {
+                let literal = spec.json().len().saturating_sub(next as usize * Reference::PLACEHOLDER.len());
+                self.note_arguments_size(graph, node, literal + bytes as usize);
+                self.sweep(graph, shape, node, 0, Change::Ready);
+            }
+            Err(error) => {
+                let why = describe(shape, error, self.state.feature_level());
+                self.sweep(graph, shape, node, 0, Change::Fail(why));
+            }
+        }
+    }
+
+    /// Keeps a node with large arguments away from foragers that could not receive them.
+    fn note_arguments_size(&mut self, graph: GraphNo, node: NodeNo, bytes: usize) {
+        if bytes > GraphRecord::MAX_ARGS_BYTES {
+            self.state.core.leases.large_arguments.entry(graph).or_default().insert(node);
         }
     }
 }
@@ -63,8 +79,13 @@ struct Metered<'a> {
 impl Metered<'_> {
     /// Returns the length of the value of reference `number`, or `None` after the last one. `bytes` is the length of the
     /// values before it.
-    fn measure(&self, spec: &NodeSpec<'_>, number: usize, bytes: usize) -> Result<Option<usize>, RenderError> {
-        let limit = GraphRecord::MAX_ARGS_BYTES;
+    fn measure(
+        &self,
+        spec: &NodeSpec<'_>,
+        number: usize,
+        bytes: usize,
+        limit: usize,
+    ) -> Result<Option<usize>, RenderError> {
         let reference = spec.reference(number);
         let position = reference.as_ref().map_or(spec.json().len(), |reference| reference.at as usize);
         if bytes.saturating_add(position.saturating_sub(number * Reference::PLACEHOLDER.len())) > limit {
@@ -107,7 +128,7 @@ impl Results for Metered<'_> {
 }
 
 /// The message is stored in the instance, so its wording is a replicated rule.
-fn describe(shape: &Shape, error: RenderError) -> Arc<str> {
+fn describe(shape: &Shape, error: RenderError, level: FeatureLevel) -> Arc<str> {
     let name = |node| shape.node(node).map_or("?", |node| node.id);
     let why = match error {
         RenderError::MissingPointer { node, pointer, .. } => format!(
@@ -117,6 +138,10 @@ fn describe(shape: &Shape, error: RenderError) -> Arc<str> {
         RenderError::MissingResult { node, index, .. } => {
             format!("{}[{index}] has no result, which the arguments refer to", name(node))
         }
+        RenderError::TooLarge { limit } if level > FeatureLevel::V1 => format!(
+            "the arguments exceed limits.args_bytes ({limit} bytes) once references are resolved: pass large data by \
+             path or URL, refer to smaller parts of the results, or raise the setting"
+        ),
         RenderError::TooLarge { limit } => {
             format!(
                 "with the results that they refer to, the arguments have more than {limit} bytes: refer to smaller parts of them"

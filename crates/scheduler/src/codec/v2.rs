@@ -22,7 +22,7 @@ use crate::snapshot::Record;
 use crate::tombstone::GraphSummary;
 
 frozen! { struct EntryV2 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV2> } }
-frozen! { struct SettingsV2 for Settings { policy: PolicyV2, limits: LimitsV2, poison_limit: u32 } }
+frozen! { struct SettingsV2 for Settings { policy: PolicyV2, limits: LimitsV2, poison_limit: u32, args_bytes: u32 } }
 frozen! {
     struct PolicyV2 for Policy { heartbeat: u64, lease_ttl: u64, drift_percent: u32, retention: u64, dedupe_window: u64 }
 }

@@ -198,7 +198,7 @@ impl fmt::Display for Obstacle {
             Self::LacksTool => f.write_str("does not have the tool"),
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
-            Self::Outdated => f.write_str("is too old for tools with a disconnect_grace"),
+            Self::Outdated => f.write_str("is too old for a disconnect_grace or for arguments over 1 MiB"),
             Self::Suspect => f.write_str("has missed heartbeats"),
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),

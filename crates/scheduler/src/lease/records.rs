@@ -1,12 +1,12 @@
 //! The replicated state behind [`LeaseCommand`](super::LeaseCommand). It is empty at feature level 1.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, Span, ToolNo};
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, NodeNo, Span, ToolNo};
 
 use crate::forager::{Forager, ForagerState};
 use crate::instances::InstanceId;
-use crate::memory::of_map;
+use crate::memory::{allocated, of_map};
 use crate::shape::Shape;
 use crate::state::State;
 
@@ -19,6 +19,8 @@ pub(crate) struct Leases {
     pub(crate) graph_graces: BTreeMap<GraphNo, BTreeMap<ToolNo, Span>>,
     pub(crate) levels: BTreeMap<ForagerNo, FeatureLevel>,
     pub(crate) absences: BTreeMap<ForagerNo, Absence>,
+    /// The nodes whose arguments were found too large for a forager of level 1.
+    pub(crate) large_arguments: BTreeMap<GraphNo, BTreeSet<NodeNo>>,
 }
 
 /// Why a forager gets no lease.
@@ -41,6 +43,7 @@ pub(crate) enum LeaseRecord {
     GraphGraces { graph: GraphNo, graces: BTreeMap<ToolNo, Span> },
     Level { forager: ForagerNo, level: FeatureLevel },
     Absence { forager: ForagerNo, absence: Absence },
+    LargeArguments { graph: GraphNo, nodes: Vec<NodeNo> },
 }
 
 impl Leases {
@@ -64,7 +67,9 @@ impl Leases {
             self.graph_graces.iter().map(|(&graph, graces)| LeaseRecord::GraphGraces { graph, graces: graces.clone() });
         let levels = self.levels.iter().map(|(&forager, &level)| LeaseRecord::Level { forager, level });
         let absences = self.absences.iter().map(|(&forager, &absence)| LeaseRecord::Absence { forager, absence });
-        tools.chain(graphs).chain(levels).chain(absences)
+        let large = (self.large_arguments.iter())
+            .map(|(&graph, nodes)| LeaseRecord::LargeArguments { graph, nodes: nodes.iter().copied().collect() });
+        tools.chain(graphs).chain(levels).chain(absences).chain(large)
     }
 
     pub(crate) fn load(&mut self, record: LeaseRecord) {
@@ -73,12 +78,17 @@ impl Leases {
             LeaseRecord::GraphGraces { graph, graces } => drop(self.graph_graces.insert(graph, graces)),
             LeaseRecord::Level { forager, level } => drop(self.levels.insert(forager, level)),
             LeaseRecord::Absence { forager, absence } => drop(self.absences.insert(forager, absence)),
+            LeaseRecord::LargeArguments { graph, nodes } => {
+                self.large_arguments.entry(graph).or_default().extend(nodes);
+            }
         }
     }
 
     pub(crate) fn bytes(&self) -> usize {
         let graphs = of_map(&self.graph_graces) + self.graph_graces.values().map(of_map).sum::<usize>();
-        graphs + of_map(&self.tool_graces) + of_map(&self.levels) + of_map(&self.absences)
+        let nodes = self.large_arguments.values().map(|nodes| allocated(2 * nodes.len() * size_of::<NodeNo>()));
+        let large = of_map(&self.large_arguments) + nodes.sum::<usize>();
+        graphs + large + of_map(&self.tool_graces) + of_map(&self.levels) + of_map(&self.absences)
     }
 }
 
@@ -101,7 +111,14 @@ impl State {
 
     /// Whether an instance needs a higher protocol level than the forager has.
     pub(crate) fn is_too_old_for(&self, forager: ForagerNo, id: InstanceId) -> bool {
-        self.disconnect_grace(id).is_some() && self.forager_level(forager) < FeatureLevel::V2
+        (self.disconnect_grace(id).is_some() || self.has_large_arguments(id))
+            && self.forager_level(forager) < FeatureLevel::V2
+    }
+
+    /// Whether the arguments of an instance exceeded [`MAX_ARGS_BYTES`](crate::GraphRecord::MAX_ARGS_BYTES) when it
+    /// became ready.
+    pub fn has_large_arguments(&self, id: InstanceId) -> bool {
+        self.core.leases.large_arguments.get(&id.graph).is_some_and(|nodes| nodes.contains(&id.node))
     }
 
     /// Since when a forager is marked silent. It must get no lease while it is.
@@ -126,7 +143,8 @@ impl State {
     }
 
     pub(crate) fn check_leases(&self) {
-        let Leases { tool_graces, graph_graces, levels, absences } = &self.core.leases;
+        let Leases { tool_graces, graph_graces, levels, absences, large_arguments } = &self.core.leases;
+        assert!(large_arguments.keys().all(|graph| self.graph(*graph).is_some()), "arguments of an unknown graph");
         assert!(tool_graces.keys().all(|tool| self.core.tools.contains_key(tool)), "a grace of an unknown tool");
         assert!(graph_graces.keys().all(|graph| self.graph(*graph).is_some()), "a grace of an unknown graph");
         assert!(

@@ -149,6 +149,7 @@ fn replicas_agree_after_an_upgrade_whatever_they_had_fired_before() {
 #[test]
 fn the_size_check_agrees_with_rendering_to_the_byte() {
     let mut farm = farm(Some(100));
+    farm.one(crate::fan_in::limit_arguments(1 << 20)).expect("accepted");
     let args = |pad| format!("args: [{{$ref: a}}, {{$ref: 'a#/1/0'}}, '{}']", "x".repeat(pad as usize));
     start(&mut farm, &graph("on_failure: continue,", "array: {count: 2}", 2, args));
     let filler = format!("\"{}\"", "x".repeat(GraphRecord::MAX_ARGS_BYTES - r#"[["",[1]],1,""]"#.len()));

@@ -15,6 +15,7 @@ mod drills;
 mod effects;
 mod events;
 mod explain;
+mod fan_in;
 mod feature_levels;
 mod foresight;
 mod forgetting;

@@ -25,6 +25,7 @@ frozen! {
         GraphGraces { graph: u64, graces: Vec<(u32, u64)> },
         Level { forager: u32, level: u16 },
         Absence { forager: u32, absence: AbsenceV2 },
+        LargeArguments { graph: u64, nodes: Vec<u32> },
     }
 }
 

@@ -197,10 +197,7 @@ fn a_yaml_bomb_does_not_go_off() {
         let _ = writeln!(text, "      a{level}: &a{level} [{of}]"); // a String takes all
     }
     let faults = faults(&cluster, YAML, text.as_bytes());
-    told(&faults, &["nodes.a.args.a0", "anchors (&name) are not accepted"]);
-    told(&faults, &["nodes.a.args.a1[0]", "aliases (*name) are not accepted"]);
-    let merged = "id: g\nnodes:\n  a: &a {tool: noop}\n  b: {<<: *a}\n";
-    told(&self::faults(&cluster, YAML, merged.as_bytes()), &["merge keys"]);
+    told(&faults, &["expand to more than 500000 values"]);
 }
 
 #[test]

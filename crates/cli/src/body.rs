@@ -1,38 +1,31 @@
 //! A document's tree as the body of a request: JSON, or one node per line.
 
-use antfarm_model::Name;
 use antfarm_model::document::{Key, Tree, Value};
 
-/// A tree as JSON; maps and numbers stay as they stand. With `id`, the graph gets this id.
-pub(crate) fn json(tree: &Tree<'_>, id: Option<&Name>) -> String {
+/// A tree as JSON; maps and numbers stay as they stand.
+pub(crate) fn json(tree: &Tree<'_>) -> String {
     let mut text = String::new();
-    match &tree.value {
-        Value::Map(entries) => write_map(&mut text, id, entries.iter().filter(|entry| !is_replaced(entry, id))),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::List(_) => {
-            write(&mut text, tree);
-        }
-    }
+    tree.write_json(&mut text);
     text
 }
 
 /// A graph's tree as NDJSON: the graph without `nodes` on the first line, then one node with its `id` per line.
-pub(crate) fn ndjson(tree: &Tree<'_>, id: Option<&Name>) -> String {
-    let mut text = String::new();
-    let Value::Map(entries) = &tree.value else { return json(tree, id) };
-    let is_head = |entry: &&Entry<'_>| entry.0.text != "nodes" && !is_replaced(entry, id);
-    write_map(&mut text, id, entries.iter().filter(is_head));
+pub(crate) fn ndjson(tree: &Tree<'_>) -> String {
+    let Value::Map(entries) = &tree.value else { return json(tree) };
+    let head = entries.iter().filter(|(key, _)| key.text != "nodes").cloned().collect();
+    let mut text = json(&Tree { value: Value::Map(head), position: tree.position });
     let nodes = entries.iter().find(|(key, _)| key.text == "nodes").map(|(_, nodes)| &nodes.value);
     match nodes {
         Some(Value::Map(nodes)) => {
             for (key, node) in nodes {
                 text.push('\n');
-                write_named(&mut text, &key.text, node);
+                with_id(key, node).write_json(&mut text);
             }
         }
         Some(Value::List(nodes)) => {
             for node in nodes {
                 text.push('\n');
-                write(&mut text, node);
+                node.write_json(&mut text);
             }
         }
         Some(Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) | None => {}
@@ -41,73 +34,14 @@ pub(crate) fn ndjson(tree: &Tree<'_>, id: Option<&Name>) -> String {
     text
 }
 
-type Entry<'a> = (Key<'a>, Tree<'a>);
-
-fn is_replaced(entry: &Entry<'_>, id: Option<&Name>) -> bool {
-    id.is_some() && entry.0.text == "id"
-}
-
-fn write_named(text: &mut String, name: &str, node: &Tree<'_>) {
-    match &node.value {
-        Value::Map(entries) => {
-            text.push_str("{\"id\":");
-            write_text(text, name);
-            for entry in entries {
-                text.push(',');
-                write_entry(text, entry);
-            }
-            text.push('}');
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::List(_) => write(text, node),
+/// A node of a map as a node of a list.
+fn with_id<'a>(name: &Key<'a>, node: &Tree<'a>) -> Tree<'a> {
+    let (mut node, position) = (node.clone(), name.position);
+    if let Value::Map(entries) = &mut node.value {
+        let id = Tree { value: Value::String(name.text.clone()), position };
+        entries.insert(0, (Key { text: "id".into(), position }, id));
     }
-}
-
-fn write_map<'t>(text: &mut String, id: Option<&Name>, entries: impl Iterator<Item = &'t Entry<'t>>) {
-    text.push('{');
-    let mut is_first = true;
-    if let Some(id) = id {
-        text.push_str("\"id\":");
-        write_text(text, id.as_str());
-        is_first = false;
-    }
-    for entry in entries {
-        if !std::mem::take(&mut is_first) {
-            text.push(',');
-        }
-        write_entry(text, entry);
-    }
-    text.push('}');
-}
-
-fn write_entry(text: &mut String, (key, value): &Entry<'_>) {
-    write_text(text, &key.text);
-    text.push(':');
-    write(text, value);
-}
-
-/// The depth of a tree is bounded, so this may call itself.
-fn write(text: &mut String, tree: &Tree<'_>) {
-    match &tree.value {
-        Value::Null => text.push_str("null"),
-        Value::Bool(value) => text.push_str(if *value { "true" } else { "false" }),
-        Value::Number(number) => text.push_str(number),
-        Value::String(string) => write_text(text, string),
-        Value::List(items) => {
-            text.push('[');
-            for (number, item) in items.iter().enumerate() {
-                if number > 0 {
-                    text.push(',');
-                }
-                write(text, item);
-            }
-            text.push(']');
-        }
-        Value::Map(entries) => write_map(text, None, entries.iter()),
-    }
-}
-
-fn write_text(text: &mut String, string: &str) {
-    text.push_str(&serde_json::Value::from(string).to_string());
+    node
 }
 
 #[cfg(test)]
@@ -136,7 +70,7 @@ id: nightly
 
     #[test]
     fn yaml_becomes_the_same_graph_in_json() {
-        let text = json(&tree(GRAPH), None);
+        let text = json(&tree(GRAPH));
         let expected = expect![[
             r#"{"on_failure":"continue","nodes":{"fetch":{"tool":"echo","args":{"big":12345678901234567890,"text":"a\nb"},"retries":0},"fan":{"tool":"noop","array":{"count":3},"after":["fetch"]}},"id":"nightly"}"#
         ]];
@@ -146,7 +80,7 @@ id: nightly
 
     #[test]
     fn a_large_graph_has_a_line_for_each_node() {
-        let text = ndjson(&tree(GRAPH), None);
+        let text = ndjson(&tree(GRAPH));
         let expected = expect![[r#"
             {"on_failure":"continue","id":"nightly"}
             {"id":"fetch","tool":"echo","args":{"big":12345678901234567890,"text":"a\nb"},"retries":0}
@@ -156,15 +90,6 @@ id: nightly
         let parsed = document::parse_ndjson_graph(text.as_bytes(), &Limits::default());
         assert_eq!(parsed.as_ref(), Ok(&graph(GRAPH)));
         let listed = r#"{"id": "nightly", "nodes": [{"id": "a", "tool": "noop"}]}"#;
-        assert_eq!(ndjson(&tree(listed), None), "{\"id\":\"nightly\"}\n{\"id\":\"a\",\"tool\":\"noop\"}\n");
-    }
-
-    #[test]
-    fn another_id_takes_the_place_of_the_one_that_stands_there() {
-        let id = Name::new("other").expect("a valid name");
-        assert_eq!(graph(&json(&tree(GRAPH), Some(&id))), Graph { id: id.clone(), ..graph(GRAPH) });
-        assert!(ndjson(&tree(GRAPH), Some(&id)).starts_with(r#"{"id":"other","on_failure":"continue"}"#));
-        let without = "nodes: {a: {tool: noop}}";
-        assert_eq!(json(&tree(without), Some(&id)), r#"{"id":"other","nodes":{"a":{"tool":"noop"}}}"#);
+        assert_eq!(ndjson(&tree(listed)), "{\"id\":\"nightly\"}\n{\"id\":\"a\",\"tool\":\"noop\"}\n");
     }
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use antfarm_client::{Client, Submitted};
-use antfarm_model::document;
+use antfarm_model::document::{self, ReadOptions};
 use antfarm_model::{Fault, Graph, Limits, Name};
 use clap::ValueEnum;
 
@@ -43,6 +43,8 @@ pub(crate) struct Submission {
     pub(crate) file: String,
     /// What stood in the file; nothing if it was converted, since then its lines are not those of the graph.
     text: Option<Vec<u8>>,
+    /// How the text was read.
+    options: ReadOptions,
     /// What the cluster is sent.
     body: String,
     /// Whether the body has one node per line.
@@ -51,16 +53,23 @@ pub(crate) struct Submission {
 
 impl Submission {
     /// Reads and checks a file. `conversion` says how a workflow becomes a graph, and which id a graph gets.
-    pub(crate) fn read(path: &Path, format: Format, conversion: &Conversion) -> anyhow::Result<Self> {
+    pub(crate) fn read(
+        path: &Path,
+        format: Format,
+        conversion: &Conversion,
+        mut options: ReadOptions,
+    ) -> anyhow::Result<Self> {
         let source = Source::read(path)?;
         let Source { name, bytes } = &source;
         if format == Format::Wfformat || (format == Format::Auto && wfformat::is_wfformat(bytes)) {
             let id = conversion.id.clone().or_else(|| stem(path));
             let converted = Conversion { id, ..conversion.clone() }.convert(bytes);
             let json = converted.map_err(|faults| faulty(name, &faults))?;
-            return Self::checked(name, json.as_bytes(), None);
+            options.format = document::Format::Json;
+            return Self::checked(name, json.as_bytes(), options);
         }
-        let checked = Self::checked(name, bytes, conversion.id.as_ref())?;
+        options.id.clone_from(&conversion.id);
+        let checked = Self::checked(name, bytes, options)?;
         Ok(Self { text: Some(source.bytes), ..checked })
     }
 
@@ -68,7 +77,7 @@ impl Submission {
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<Submitted> {
         let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
         client.submit(self.body.clone(), kind).await.map_err(|error| {
-            let tree = self.text.as_ref().and_then(|text| document::parse(text, &LOCAL_LIMITS).ok());
+            let tree = self.text.as_ref().and_then(|text| document::expand(text, &LOCAL_LIMITS, &self.options).ok());
             faults::told(&self.file, tree.as_ref(), error)
         })
     }
@@ -97,21 +106,15 @@ impl Submission {
         )
     }
 
-    fn checked(name: &str, bytes: &[u8], id: Option<&Name>) -> anyhow::Result<Self> {
-        let graph = compile(bytes, &LOCAL_LIMITS, id).map_err(|faults| faulty(name, &lines(&faults)))?;
-        let tree = document::parse(bytes, &LOCAL_LIMITS).map_err(|faults| faulty(name, &lines(&faults)))?;
-        let json = body::json(&tree, id);
+    /// The body is the expanded graph, so the cluster needs neither the options nor support for parameters and aliases.
+    fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
+        let invalid = |faults: Vec<Fault>| faulty(name, &lines(&faults));
+        let graph = document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;
-        let body = if is_ndjson { body::ndjson(&tree, id) } else { json };
-        Ok(Self { graph, file: name.to_owned(), text: None, body, is_ndjson })
-    }
-}
-
-/// Compiles a graph, with another id if there is one.
-pub(crate) fn compile(bytes: &[u8], limits: &Limits, id: Option<&Name>) -> Result<Graph, Vec<Fault>> {
-    match id {
-        Some(id) => document::graph_with_id(bytes, limits, id),
-        None => document::graph(bytes, limits),
+        let body = if is_ndjson { body::ndjson(&tree) } else { json };
+        Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson })
     }
 }
 

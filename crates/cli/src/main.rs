@@ -22,6 +22,7 @@ mod log_fields;
 mod pki;
 mod process_fault;
 mod programs;
+mod run_args;
 mod source;
 mod tools_file;
 mod watch;

@@ -203,7 +203,7 @@ mod tests {
         "#;
         let expected = expect![[r#"
             tools.a.command: is empty; its first word is the program
-            tools.a.timeout: invalid duration "soon": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
+            tools.a.timeout: invalid duration "soon": expected a number with a unit (ms, s, m, h, d or w), such as 250ms, 10m or 1h30m
             tools.b c.name: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             tools.b c.retries: must be at most 1000, not 5000"#]];
         expected.assert_eq(&parse(text).expect_err("faults").join("\n"));

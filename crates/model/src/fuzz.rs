@@ -28,6 +28,8 @@ const GRAPH: &str = r#"{"id": "g", "on_failure": "continue", "on_deadline": "ski
 
 const YAML: &str = "# a graph\nid: g\non_failure: continue\nnodes:\n  - id: fetch\n    tool: 'http'\n    args: {url: \"x\\u00e4\", n: [1, -2.5e3, true, ~]}\n    deadline: 2026-12-01T06:00:00Z\n  - id: fan\n    tool: cpu\n    array:\n      count: 4\n    args: |\n      some\n      text\n  - {id: end, tool: cpu, after: ['fan[3]', fetch]}\n";
 
+const SHARED: &str = "%YAML 1.2\n---\nid: g-{{ d }}\nparams: {d: 'a b', n: 2, m: [{$ref: x}]}\nx-t: &a {tool: !!str t, args: [{$param: m}, {$ref: {$literal: {$ref: y}}}]}\nnodes:\n  a: *a\n  b: {<<: [*a], after: a, array: {count: {$param: n}}}\n---\n";
+
 const NDJSON: &str = "{\"id\": \"g\", \"defaults\": {\"retries\": 1}}\n\n{\"id\": \"a\", \"tool\": \"t\", \"array\": {\"count\": 3}}\r\n{\"id\": \"b\", \"tool\": \"t\", \"args\": {\"$ref\": \"a[2]#/x\"}, \"after\": [\"a\"]}\n";
 
 const TOKENS: &[&str] = &[
@@ -87,7 +89,13 @@ const TOKENS: &[&str] = &[
 ];
 
 fn graph(bytes: &[u8]) -> Option<Graph> {
-    told(document::graph(bytes, &Limits::default()))
+    told(document::graph(bytes, &limits(bytes)))
+}
+
+/// Aliases and parameters get a small budget, so that the bound on memory still says something about the rest.
+fn limits(bytes: &[u8]) -> Limits {
+    let small = Limits { nodes: 100, graph_bytes: 64 << 10, ..Limits::default() };
+    if document::may_expand(bytes) { small } else { Limits::default() }
 }
 
 /// The value; or nothing, after its faults were written out, one after the other.
@@ -99,10 +107,11 @@ fn told<T>(read: Result<T, Vec<Fault>>) -> Option<T> {
 fn is_sound(bytes: &[u8], graph: &Graph) {
     assert_eq!(graph.check_sound(), Ok(()));
     let json = graph.to_json();
-    assert_eq!(self::graph(json.as_bytes()).as_ref(), Some(graph), "{json}");
+    let again = |text: &str| document::graph(text.as_bytes(), &Limits::default());
+    assert_eq!(again(&json).as_ref(), Ok(graph), "{json}");
     if let Ok(tree) = document::parse(bytes, &Limits::default()) {
         let yaml = as_yaml::written(&tree);
-        assert_eq!(self::graph(yaml.as_bytes()).as_ref(), Some(graph), "{yaml}");
+        assert_eq!(again(&yaml).as_ref(), Ok(graph), "{yaml}");
     }
 }
 
@@ -133,6 +142,7 @@ fn graphs_in_json() {
 fn graphs_in_yaml() {
     Target::new(FOLDER, "graphs_in_yaml")
         .sample(YAML)
+        .sample(SHARED)
         .sample(as_yaml::written(&document::parse(GRAPH.as_bytes(), &Limits::default()).expect("it is JSON")))
         .tokens(TOKENS)
         .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
@@ -168,7 +178,7 @@ fn json_as_both_readers_read_it() {
         .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
         .dense(|elements| many("[", "0,", "0]", elements))
         .run(
-            |bytes| told(document::parse(bytes, &Limits::default())).map(|tree| as_yaml::written(&tree)),
+            |bytes| told(document::parse(bytes, &limits(bytes))).map(|tree| as_yaml::written(&tree)),
             |bytes, yaml| {
                 let tree = document::parse(bytes, &Limits::default()).expect("it was read");
                 let again = document::parse(yaml.as_bytes(), &Limits::default()).expect(&yaml);
@@ -258,6 +268,7 @@ fn names_times_and_spans() {
     }
     Target::new(FOLDER, "names_times_and_spans")
         .samples(["fan[3]", "a.b-c_D", "2026-12-01T06:00:00.123456789+01:00", "1970-01-01T00:00:00Z", "250ms", "3650d"])
+        .samples(["1h 30m", "1.5d", "PT90M", "1.5 GiB", "2026-12-01 06:00 UTC", "Tue, 01 Dec 2026 06:00:00 +0100"])
         .tokens(&[
             "drill-00000000000000ab",
             "0123456789abcdefABCDEF0123456789abcdef0123456789abcdef0123456789",
@@ -283,6 +294,7 @@ fn names_times_and_spans() {
                     again::<WallTime>(text),
                     again::<crate::TokenHash>(text),
                     again::<Span>(text),
+                    again::<crate::Size>(text),
                     again::<crate::DrillId>(text),
                 ];
                 all.iter().any(Option::is_some).then_some(all)

@@ -6,6 +6,7 @@
 mod digest;
 pub mod document;
 mod drill_id;
+mod duration;
 mod fault;
 mod feature_level;
 #[cfg(test)]
@@ -18,12 +19,14 @@ mod manifest;
 pub mod pointer;
 mod render;
 mod rfc3339;
+mod size;
 mod soundness;
 mod time;
 mod token;
 mod warnings;
 
 pub use drill_id::{DrillId, InvalidDrillId};
+pub use duration::InvalidSpan;
 pub use fault::Fault;
 pub use feature_level::FeatureLevel;
 pub use graph::{Args, Dependency, Graph, Node, OnDeadline, OnFailure, Reference};
@@ -33,6 +36,7 @@ pub use limits::Limits;
 pub use manifest::{Backoff, CostClass, EffectClass, Manifest};
 pub use render::{Referent, RenderError, Results, render};
 pub use rfc3339::InvalidTime;
+pub use size::{InvalidSize, Size};
 pub use soundness::Unsound;
-pub use time::{Elapsed, InvalidSpan, Span, WallTime};
+pub use time::{Elapsed, Span, WallTime};
 pub use token::{InvalidTokenHash, TokenHash, TokenRole, TokenSecret};

@@ -14,18 +14,10 @@ pub struct WallTime(pub u64);
 #[serde(transparent)]
 pub struct Elapsed(pub u64);
 
-/// A length of time in milliseconds. Written `250ms`, `5s`, `10m`, `24h`, `7d`.
+/// A length of time in milliseconds. Written `250ms`, `10m`, `7d`; also read as `1h30m`, `1.5h`, `5 min` or `PT90M`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Span(pub u64);
-
-/// Why a text is no [`Span`].
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "invalid duration {0:?}: expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at \
-     most 3650d"
-)]
-pub struct InvalidSpan(pub String);
 
 impl WallTime {
     /// The moment `span` later; the last representable one if that is too far.
@@ -53,10 +45,8 @@ impl Elapsed {
     }
 }
 
-/// Characters of a wrong text that its error repeats.
-const LONGEST_QUOTE: usize = 64;
-
-const UNITS: [(&str, u64); 5] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
+pub(crate) const UNITS: [(&str, u64); 5] =
+    [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
 impl Span {
     /// The longest length of time that a document may state: ten years.
@@ -70,20 +60,6 @@ impl Span {
     /// The same as the standard library's type.
     pub const fn to_std(self) -> std::time::Duration {
         std::time::Duration::from_millis(self.0)
-    }
-}
-
-impl std::str::FromStr for Span {
-    type Err = InvalidSpan;
-
-    fn from_str(text: &str) -> Result<Self, InvalidSpan> {
-        let invalid = || InvalidSpan(text.chars().take(LONGEST_QUOTE).collect());
-        let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len();
-        let (number, unit) = text.split_at(digits);
-        let number: u64 = number.parse().map_err(|_| invalid())?;
-        let (_, factor) = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(invalid)?;
-        let span = number.checked_mul(*factor).map(Self).ok_or_else(invalid)?;
-        if span > Self::MAX { Err(invalid()) } else { Ok(span) }
     }
 }
 

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use antfarm_model::document::{self, Key, Tree, Value};
+use antfarm_model::document::{self, Key, ReadOptions, Tree, Value};
 use antfarm_model::{Fault, Limits, Manifest, WallTime};
 use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::graph_file::compile;
+use crate::run_args::ParamArgs;
 use crate::source::Source;
 use crate::table;
 use crate::tools_file;
@@ -30,6 +30,8 @@ pub(crate) struct Check {
     /// Tools file (TOML); each node's tool must be declared in it or be built in
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
+    #[command(flatten)]
+    params: ParamArgs,
 }
 
 impl Check {
@@ -44,7 +46,7 @@ impl Check {
         let mut text = String::new();
         for file in &self.files {
             let source = Source::read(file)?;
-            let (report, lines) = match check(&source.bytes, known.as_ref(), now()) {
+            let (report, lines) = match check(&source.bytes, &self.params.options(file)?, known.as_ref(), now()) {
                 Ok(sound) => {
                     for warning in &sound.warnings {
                         console.tell(&format!("antfarm: warning: {}: {warning}", source.name));
@@ -76,15 +78,20 @@ struct Sound {
     warnings: Vec<Fault>,
 }
 
-fn now() -> WallTime {
+pub(crate) fn now() -> WallTime {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // a clock before 1970 warns of nothing
     WallTime(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 
-fn check(bytes: &[u8], known_tools: Option<&BTreeSet<String>>, now: WallTime) -> Result<Sound, Vec<Fault>> {
+fn check(
+    bytes: &[u8],
+    options: &ReadOptions,
+    known_tools: Option<&BTreeSet<String>>,
+    now: WallTime,
+) -> Result<Sound, Vec<Fault>> {
     let limits = Limits::default();
-    let compiled = compile(bytes, &limits, None);
-    let unknown = match (known_tools, document::parse(bytes, &limits)) {
+    let compiled = document::graph_with(bytes, &limits, options);
+    let unknown = match (known_tools, document::expand(bytes, &limits, options)) {
         (Some(known), Ok(tree)) => unknown_tools(&tree, known),
         _ => Vec::new(),
     };
@@ -164,20 +171,20 @@ mod tests {
     fn faults_and_unknown_tools_are_told_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
-        let faults = check(text.as_bytes(), Some(&known), WallTime(0)).expect_err("faults");
+        let faults = check(text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0)).expect_err("faults");
         let (_, lines) = invalid("g.yaml", &faults);
         let expected = expect![[r#"
             g.yaml:3:13: nodes.x.tool: no tool is named "nop"; known tools: echo, noop; did you mean "noop"?
             g.yaml:3:26: nodes.x.after[0]: no node is named "y"
         "#]];
         expected.assert_eq(&lines);
-        assert!(check(b"id: a\nnodes: {x: {tool: nop}}", None, WallTime(0)).is_ok());
+        assert!(check(b"id: a\nnodes: {x: {tool: nop}}", &ReadOptions::default(), None, WallTime(0)).is_ok());
     }
 
     #[test]
     fn instances_are_counted() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
         let sound = Sound { nodes: 2, instances: 8, warnings: Vec::new() };
-        assert_eq!(check(text.as_bytes(), None, WallTime(0)), Ok(sound));
+        assert_eq!(check(text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(sound));
     }
 }

@@ -16,6 +16,7 @@ use crate::fate;
 use crate::graph_file::Submission;
 use crate::hints;
 use crate::interrupts::unless_interrupted;
+use crate::run_args::RunArgs;
 use crate::watch;
 
 /// Submit graphs
@@ -31,6 +32,8 @@ pub(crate) struct Submit {
     /// Override the graph's id; requires a single file
     #[arg(long)]
     id: Option<Name>,
+    #[command(flatten)]
+    run: RunArgs,
     /// Wait for the graphs to finish; the exit status reports the outcome
     #[arg(long)]
     wait: bool,
@@ -90,7 +93,7 @@ impl Submit {
 
     async fn submit(&self, file: &PathBuf, client: &Client, console: &Console) -> anyhow::Result<(Submitted, Value)> {
         let conversion = self.conversion.conversion(self.id.as_ref())?;
-        let submission = Submission::read(file, self.conversion.format, &conversion)?;
+        let submission = Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?)?;
         let answer = submission.send(client).await?;
         for warning in &answer.graph.warnings {
             console.tell(&format!("antfarm: warning: {}: {}: {}", file.display(), warning.path, warning.message));

@@ -29,6 +29,7 @@ use crate::exit::{Exit, Stop};
 use crate::graph_file::Submission;
 use crate::interrupts::Interrupts;
 use crate::programs;
+use crate::run_args::RunArgs;
 use crate::tools_file::{self, Tool};
 
 use announcement::Cluster;
@@ -80,6 +81,8 @@ pub(crate) struct Dev {
     #[arg(long, value_name = "FILE", num_args = 1..)]
     exec: Vec<PathBuf>,
     #[command(flatten)]
+    run: RunArgs,
+    #[command(flatten)]
     conversion: ConversionArgs,
 }
 
@@ -90,8 +93,12 @@ impl Dev {
         if let Some(file) = &self.tools {
             programs::can_be_run(&file.display().to_string(), &tools)?;
         }
+        if self.exec.is_empty() && self.run.is_set() {
+            return Err(Stop::usage("--param and --unique require --exec"));
+        }
         let conversion = self.conversion.conversion(None)?;
-        let read = |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion);
+        let read =
+            |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?);
         let submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
         let folder = Folder::open(self.dir.as_deref())?;

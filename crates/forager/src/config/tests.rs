@@ -34,7 +34,7 @@ fn unknown_keys_and_broken_relations_are_named() {
         ("slots = 4\n[class_slots]\nmodel = 5", "`class_slots.model` is 5 and `slots` is 4"),
         ("slots = 4\nprefetch = 16381", "`prefetch` is 16381 and `slots` is 4: their sum must be at most 16384"),
         ("[class_slots]\ngpu = 5", "unknown variant `gpu`"),
-        ("kill_grace = \"2\"", "expected a whole number with a unit"),
+        ("kill_grace = \"2\"", "needs a unit"),
         ("kill_grace = \"11m\"", "`kill_grace` is 11m, but must be from 1ms to 10m"),
         ("[tools.t]\ncommand = []", "`tools.t.command` is empty"),
         ("[tools.noop]\ncommand = [\"/bin/true\"]", "`tools.noop` has the name of a built-in tool"),

@@ -1,8 +1,8 @@
-//! How much of a document is read: bytes, values and depth.
+//! How much of a document is read: bytes, values, depth, and what aliases and parameters add.
 
 use crate::{Fault, Limits};
 
-use super::{Position, faults};
+use super::{Position, Tree, Value, faults};
 
 /// Levels of lists and maps inside each other.
 pub const MAX_DEPTH: usize = 64;
@@ -10,15 +10,85 @@ pub const MAX_DEPTH: usize = 64;
 /// Values (keys apart) of a document for each node that a graph may have.
 pub const VALUES_PER_NODE: u64 = 8;
 
+/// Values that aliases may add to a document. Parameters may add as many again.
+const MAX_COPIED_VALUES: u64 = 500_000;
+
+/// Bytes of keys and scalars that they may add.
+const MAX_COPIED_BYTES: u64 = 32 << 20;
+
+/// Whether a document may use aliases or parameters, so that its size does not predict the cost of reading it.
+pub fn may_expand(bytes: &[u8]) -> bool {
+    let has = |word: &[u8]| bytes.windows(word.len()).any(|window| window == word);
+    (bytes.contains(&b'&') && bytes.contains(&b'*')) || has(b"$param")
+}
+
 /// Counts the values of a document against its bounds.
+#[derive(Clone)]
 pub(super) struct Bounds {
     values: u64,
     max_values: u64,
+    copied_values: u64,
+    copied_bytes: u64,
+    max_copied_bytes: u64,
+}
+
+/// The size of a tree.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Extent {
+    /// Values inside it, at any depth.
+    values: u64,
+    /// Bytes of its keys and scalars.
+    bytes: u64,
+    /// Levels of values inside it.
+    levels: usize,
+}
+
+impl Extent {
+    pub(super) fn of(tree: &Tree<'_>) -> Self {
+        let add = |sum: Self, (key, child): (&str, &Tree<'_>)| {
+            let child = Self::of(child);
+            Self {
+                values: sum.values + 1 + child.values,
+                bytes: sum.bytes + key.len() as u64 + child.bytes,
+                levels: sum.levels.max(1 + child.levels),
+            }
+        };
+        match &tree.value {
+            Value::Null | Value::Bool(_) => Self::default(),
+            Value::Number(text) | Value::String(text) => Self { bytes: text.len() as u64, ..Self::default() },
+            Value::List(items) => items.iter().map(|item| ("", item)).fold(Self::default(), add),
+            Value::Map(entries) => entries.iter().map(|(key, value)| (&*key.text, value)).fold(Self::default(), add),
+        }
+    }
 }
 
 impl Bounds {
     pub(super) fn new(limits: &Limits) -> Self {
-        Self { values: 0, max_values: u64::from(limits.nodes) * VALUES_PER_NODE }
+        Self {
+            values: 0,
+            max_values: u64::from(limits.nodes) * VALUES_PER_NODE,
+            copied_values: 0,
+            copied_bytes: 0,
+            max_copied_bytes: limits.graph_bytes.min(MAX_COPIED_BYTES),
+        }
+    }
+
+    /// Counts a copy that replaces one value at `depth`. Call it before making the copy.
+    pub(super) fn count_copy(&mut self, extent: Extent, depth: usize, position: Position) -> Result<(), Fault> {
+        if depth + extent.levels > MAX_DEPTH {
+            return Err(too_deep(position));
+        }
+        self.copied_values += extent.values;
+        self.copied_bytes += extent.bytes;
+        let (values, bytes) = (self.max_values.min(MAX_COPIED_VALUES), self.max_copied_bytes);
+        let limit = if self.copied_values > values {
+            format!("{values} values")
+        } else if self.copied_bytes > bytes {
+            format!("{bytes} bytes")
+        } else {
+            return Ok(());
+        };
+        Err(at(position, format!("aliases or parameters expand to more than {limit}; use fewer or smaller ones")))
     }
 
     /// Counts one value that has `depth` lists and maps around it.
@@ -48,6 +118,9 @@ pub(super) fn text<'a>(bytes: &'a [u8], limits: &Limits) -> Result<&'a str, Faul
     }
     match std::str::from_utf8(bytes) {
         Ok(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text)),
+        Err(_) if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") => {
+            Err(at((1, 1), "the document is not UTF-8 but UTF-16; save it as UTF-8".to_owned()))
+        }
         Err(fault) => {
             let before = String::from_utf8_lossy(&bytes[..fault.valid_up_to()]);
             let line = before.matches('\n').count() + 1;

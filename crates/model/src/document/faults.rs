@@ -30,6 +30,10 @@ impl Faults {
         self.kept.is_empty()
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.kept.len() + self.more
+    }
+
     /// Whether further faults are only counted.
     pub(super) fn is_full(&self) -> bool {
         self.kept.len() == MAX_FAULTS

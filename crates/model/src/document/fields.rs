@@ -21,6 +21,9 @@ impl<'t, 'p> Fields<'t, 'p> {
         };
         for (key, _) in entries.iter().filter(|(key, _)| !known.contains(&&*key.text)) {
             faults.add(&Path::Key(place.path, &key.text), key.position, || {
+                if let Some((field, _)) = key.text.split_once(':').filter(|(field, _)| known.contains(field)) {
+                    return format!("a space is missing after \"{field}:\"");
+                }
                 let suggestion = suggestion::ending(&key.text, known.iter().copied());
                 let ending =
                     if suggestion.is_empty() { format!("; known fields: {}", known.join(", ")) } else { suggestion };

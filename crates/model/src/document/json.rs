@@ -8,10 +8,21 @@ use super::path::Path;
 use super::read::{Reading, Stop};
 use super::{Key, Position, Tree, Value, duplicates, json_string};
 
+/// What is accepted besides RFC 8259.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Dialect {
+    /// Nothing.
+    Strict,
+    /// Trailing commas and `#` comments: the parts of YAML that cannot turn a typing error into a value.
+    Tolerant,
+}
+
 /// Reads a text that is one JSON value.
-pub(super) fn read(text: &str, mut bounds: Bounds) -> Result<Reading<'_>, Stop> {
+pub(super) fn read(text: &str, mut bounds: Bounds, dialect: Dialect) -> Result<Reading<'_>, Stop> {
     let mut faults = Faults::default();
-    let tree = read_value(text, &Path::Root, 0, 1, &mut bounds, &mut faults)?;
+    let reader =
+        Reader { text, at: 0, line: 1, line_start: 0, wide: 0, dialect, bounds: &mut bounds, faults: &mut faults };
+    let tree = reader.whole(&Path::Root, 0)?;
     Ok(Reading { tree, faults, is_sound: true })
 }
 
@@ -24,10 +35,7 @@ pub(super) fn read_value<'a>(
     bounds: &mut Bounds,
     faults: &mut Faults,
 ) -> Result<Tree<'a>, Stop> {
-    let mut reader = Reader { text, at: 0, line, line_start: 0, wide: 0, bounds, faults };
-    let tree = reader.value(path, depth)?;
-    reader.skip_space();
-    if reader.at < text.len() { Err(reader.unexpected("the end of the document")) } else { Ok(tree) }
+    Reader { text, at: 0, line, line_start: 0, wide: 0, dialect: Dialect::Strict, bounds, faults }.whole(path, depth)
 }
 
 struct Reader<'a, 'r> {
@@ -37,11 +45,18 @@ struct Reader<'a, 'r> {
     line_start: usize,
     /// Bytes of this line that only continue a character.
     wide: usize,
+    dialect: Dialect,
     bounds: &'r mut Bounds,
     faults: &'r mut Faults,
 }
 
 impl<'a> Reader<'a, '_> {
+    fn whole(mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, Stop> {
+        let tree = self.value(path, depth)?;
+        self.skip_space();
+        if self.at < self.text.len() { Err(self.unexpected("the end of the document")) } else { Ok(tree) }
+    }
+
     fn value(&mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, Stop> {
         self.skip_space();
         let position = self.position();
@@ -86,6 +101,9 @@ impl<'a> Reader<'a, '_> {
             if !self.take(b',') {
                 return Err(self.unexpected("',' or '}'"));
             }
+            if self.closes_after_comma(b'}') {
+                break;
+            }
         }
         duplicates::remove(&mut entries, path, self.faults);
         Ok(Value::Map(entries))
@@ -107,7 +125,15 @@ impl<'a> Reader<'a, '_> {
             if !self.take(b',') {
                 return Err(self.unexpected("',' or ']'"));
             }
+            if self.closes_after_comma(b']') {
+                return Ok(Value::List(items));
+            }
         }
+    }
+
+    fn closes_after_comma(&mut self, bracket: u8) -> bool {
+        self.skip_space();
+        self.dialect == Dialect::Tolerant && self.take(bracket)
     }
 
     fn string(&mut self) -> Result<Cow<'a, str>, Stop> {
@@ -157,6 +183,10 @@ impl<'a> Reader<'a, '_> {
                     self.line_start = self.at;
                     self.wide = 0;
                 }
+                b'#' if self.dialect == Dialect::Tolerant && self.text[..self.at].ends_with([' ', '\t', '\n']) => {
+                    let length = self.text[self.at..].find(['\n', '\r']).unwrap_or(self.text.len() - self.at);
+                    self.advance(self.at + length);
+                }
                 _ => break,
             }
         }
@@ -175,6 +205,9 @@ impl<'a> Reader<'a, '_> {
 
     fn unexpected(&self, expected: &str) -> Stop {
         match self.text[self.at..].chars().next() {
+            Some(found @ ('/' | '#')) => {
+                self.syntax(&format!("expected {expected}, found {found:?}; JSON has no comments"))
+            }
             Some(found) => self.syntax(&format!("expected {expected}, found {found:?}")),
             None => self.syntax(&format!("expected {expected}, but the document ends here")),
         }

@@ -18,7 +18,7 @@ pub struct ManifestDocument {
     #[serde(default)]
     pub effects: EffectClass,
     /// The longest run of an attempt, such as `10m`.
-    #[serde(default = "default_timeout")]
+    #[serde(default = "default_timeout", deserialize_with = "Span::deserialize_text")]
     pub timeout: String,
     /// Further tries after the first.
     #[serde(default = "default_retries")]
@@ -33,10 +33,12 @@ pub struct ManifestDocument {
 #[serde(deny_unknown_fields, default)]
 pub struct BackoffDocument {
     /// The wait after the first failure, such as `1s`.
+    #[serde(deserialize_with = "Span::deserialize_text")]
     pub initial: String,
     /// By how much each further wait is longer, in percent.
     pub factor_percent: u32,
     /// The longest wait, such as `1m`.
+    #[serde(deserialize_with = "Span::deserialize_text")]
     pub max: String,
 }
 

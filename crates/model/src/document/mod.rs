@@ -1,9 +1,9 @@
 //! Documents from outside: text becomes a bounded [`Tree`] with positions, and the tree becomes checked values.
 //!
 //! ```text
-//!  bytes ── json / yaml / ndjson ──► Tree ── graph/ ──► Graph
-//!                │                             │
-//!                └───────── Fault, Fault, … ◄──┘      all of them, by path
+//!  bytes ── json / yaml / ndjson ──► Tree ── expansion ──► Tree ── graph/ ──► Graph
+//!                │                               │                   │
+//!                └───────── Fault, Fault, … ◄────┴───────────────────┘      all of them, by path
 //! ```
 //!
 //! Typed deserialisation stops at the first fault; this does not. Every reader is bounded in bytes, values and depth
@@ -11,13 +11,17 @@
 
 mod bounds;
 mod duplicates;
+mod expansion;
 mod faults;
 mod fields;
 mod graph;
 mod json;
 mod json_string;
+mod literal;
 mod manifest;
 mod ndjson;
+mod options;
+mod params;
 mod path;
 mod place;
 mod quote;
@@ -26,12 +30,14 @@ mod suggestion;
 mod tree;
 mod write;
 mod yaml;
+mod yaml_merge;
 mod yaml_scalar;
 
-pub use bounds::{MAX_DEPTH, VALUES_PER_NODE};
+pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
 pub use faults::MAX_FAULTS;
-pub use graph::{MAX_RETRIES, graph, graph_from_tree, graph_with_id, parse_ndjson_graph};
+pub use graph::{MAX_RETRIES, expand, graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
+pub use options::{Format, ReadOptions};
 pub use read::parse;
 pub use suggestion::ending as did_you_mean;
 pub use tree::{Key, Position, Tree, Value};

@@ -71,6 +71,13 @@ const LONGEST_TEXT: usize = 256;
 
 /// Reads a string that has a form of its own.
 pub(super) fn parsed<T: FromStr<Err: Display>>(place: Place<'_, '_>, faults: &mut Faults) -> Option<T> {
+    // Quotes would not help a number that is no valid text either, such as a duration without a unit.
+    if let Value::Number(text) = &place.tree.value
+        && let Err(why) = text.parse::<T>()
+    {
+        place.fault(faults, || why.to_string());
+        return None;
+    }
     let text = place.text(faults)?;
     if text.len() > LONGEST_TEXT {
         place.fault(faults, || format!("must have at most {LONGEST_TEXT} bytes, not {}", text.len()));

@@ -4,7 +4,8 @@ use crate::{Fault, Limits};
 
 use super::bounds::{self, Bounds};
 use super::faults::Faults;
-use super::{Tree, json, yaml};
+use super::json::Dialect;
+use super::{Format, Tree, json, ndjson, yaml};
 
 /// A document that was read to its end.
 pub(super) struct Reading<'a> {
@@ -32,32 +33,48 @@ impl Stop {
     }
 }
 
-/// Reads a JSON or YAML document.
+/// Reads a JSON or YAML document, as [`Format::Detect`] does.
 ///
-/// JSON is RFC 8259; YAML is 1.2 with its core schema: one document, without anchors, aliases, tags and directives, and
-/// only with numbers that JSON has too. The faults are those of the text: syntax, duplicate keys, bounds.
+/// JSON is RFC 8259. YAML is 1.2 with its core schema and merge keys: one document, and only numbers that JSON has too.
+/// The faults are those of the text: syntax, duplicate keys, bounds.
 pub fn parse<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Tree<'a>, Vec<Fault>> {
-    let reading = read(bytes, limits).map_err(|fault| vec![fault])?;
+    let reading = read(bytes, limits, Format::Detect).map_err(|fault| vec![fault])?;
     if reading.faults.is_empty() { Ok(reading.tree) } else { Err(reading.faults.finish()) }
 }
 
-pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Reading<'a>, Fault> {
+pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Reading<'a>, Fault> {
+    if format == Format::Ndjson {
+        return ndjson::read(bytes, limits);
+    }
     let text = bounds::text(bytes, limits)?;
-    if !text.trim_ascii_start().starts_with(['{', '[']) {
-        return yaml::read(text, Bounds::new(limits)).map_err(Stop::into_fault);
-    }
-    match json::read(text, Bounds::new(limits)) {
-        Ok(reading) => Ok(reading),
-        Err(Stop::Bound(fault)) => Err(fault),
-        // A flow mapping of YAML begins like a JSON object; what is no JSON may be that.
-        Err(Stop::Syntax(fault)) => yaml::read(text, Bounds::new(limits)).map_err(|stop| match stop {
-            Stop::Syntax(_) if means_json(text) => fault,
-            Stop::Syntax(fault) | Stop::Bound(fault) => fault,
-        }),
-    }
+    let as_json = |dialect| json::read(text, Bounds::new(limits), dialect);
+    let as_yaml = || yaml::read(text, Bounds::new(limits));
+    let read = match format {
+        Format::Json => as_json(Dialect::Strict),
+        Format::Detect if means_json(text) => as_json(Dialect::Tolerant),
+        // The JSON reader is faster, and accepts some JSON that the YAML parser does not, such as tabs and long keys.
+        Format::Yaml | Format::Detect | Format::Ndjson if text.trim_ascii_start().starts_with(['{', '[']) => {
+            return match as_json(Dialect::Strict) {
+                Err(Stop::Syntax(fault)) => as_yaml().map_err(|stop| match stop {
+                    Stop::Syntax(_) if means_json(text) => fault,
+                    Stop::Syntax(fault) | Stop::Bound(fault) => fault,
+                }),
+                read => read.map_err(Stop::into_fault),
+            };
+        }
+        Format::Yaml | Format::Detect | Format::Ndjson => return as_yaml().map_err(Stop::into_fault),
+    };
+    read.map_err(|stop| match stop {
+        Stop::Syntax(mut fault) if !means_json(text) && !text.trim_ascii().is_empty() => {
+            fault.message.push_str("; if this is YAML, name the file .yaml or send it as application/yaml");
+            fault
+        }
+        Stop::Syntax(fault) | Stop::Bound(fault) => fault,
+    })
 }
 
-/// Whether a text that begins with a bracket goes on as JSON does: a quoted key or another bracket.
+/// Whether a text starts as JSON does: a bracket, then a quoted key, a number, another bracket or a `//` comment.
 fn means_json(text: &str) -> bool {
-    text.trim_ascii_start()[1..].trim_ascii_start().starts_with(['"', '{', '}', '[', ']'])
+    let inside = text.trim_ascii_start().strip_prefix(['{', '[']).map(str::trim_ascii_start);
+    inside.is_some_and(|inside| inside.starts_with(|c: char| c.is_ascii_digit() || "\"{}[]/".contains(c)))
 }

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use super::json_string;
+
 /// Line and column of a place in a text, both from 1; columns count characters.
 pub type Position = (u32, u32);
 
@@ -38,6 +40,36 @@ pub struct Key<'a> {
     pub text: Cow<'a, str>,
     /// Where it begins.
     pub position: Position,
+}
+
+impl Tree<'_> {
+    /// Appends the tree as JSON without spaces. Maps keep their order and numbers their digits.
+    pub fn write_json(&self, json: &mut String) {
+        match &self.value {
+            Value::Null => json.push_str("null"),
+            Value::Bool(value) => json.push_str(if *value { "true" } else { "false" }),
+            Value::Number(text) => json.push_str(text),
+            Value::String(text) => json_string::write(json, text),
+            Value::List(items) => {
+                json.push('[');
+                for (index, item) in items.iter().enumerate() {
+                    json.push_str(if index > 0 { "," } else { "" });
+                    item.write_json(json);
+                }
+                json.push(']');
+            }
+            Value::Map(entries) => {
+                json.push('{');
+                for (index, (key, value)) in entries.iter().enumerate() {
+                    json.push_str(if index > 0 { "," } else { "" });
+                    json_string::write(json, &key.text);
+                    json.push(':');
+                    value.write_json(json);
+                }
+                json.push('}');
+            }
+        }
+    }
 }
 
 impl Value<'_> {

@@ -4,7 +4,7 @@ use std::fmt::{Display, Write as _};
 
 use crate::{Args, Dependency, Graph, InstanceName, Node, OnDeadline, OnFailure, Reference};
 
-use super::json_string;
+use super::{json_string, literal};
 
 impl Graph {
     /// The graph as a JSON document, from which [`graph`](super::graph()) makes an equal one.
@@ -73,16 +73,24 @@ impl Graph {
 
     fn write_args(&self, json: &mut String, args: &Args) {
         let mut done = 0;
+        let mut escapes = literal::insertions(&args.json).into_iter().peekable();
+        let mut copy = |json: &mut String, mut from: usize, to: usize| {
+            while let Some((at, text)) = escapes.next_if(|(at, _)| *at <= to) {
+                json.extend([&args.json[from..at], text]);
+                from = at;
+            }
+            json.push_str(&args.json[from..to]);
+        };
         for reference in &args.references {
             let at = reference.at as usize;
-            json.push_str(&args.json[done..at]);
+            copy(json, done, at);
             let pointer = reference.pointer.as_ref().map_or(String::new(), |pointer| format!("#{pointer}"));
             json.push_str("{\"$ref\":");
             json_string::write(json, &format!("{}{pointer}", self.instance_name(reference.of)));
             json.push('}');
             done = at + Reference::PLACEHOLDER.len();
         }
-        json.push_str(&args.json[done..]);
+        copy(json, done, args.json.len());
     }
 
     /// What people call a dependency.

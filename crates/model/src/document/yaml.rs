@@ -1,42 +1,66 @@
-//! YAML 1.2 into a [`Tree`]: the part of it that says what JSON can say, so nothing that expands.
+//! YAML 1.2 into a [`Tree`]: the values that JSON has too, with aliases and merge keys expanded within a budget.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Span, StrInput};
 
-use super::bounds::{self, Bounds, MAX_DEPTH};
+use crate::Fault;
+
+use super::bounds::{self, Bounds, Extent, MAX_DEPTH};
 use super::faults::Faults;
 use super::path::Path;
 use super::quote::quote;
 use super::read::{Reading, Stop};
-use super::{Key, Position, Tree, Value, duplicates, yaml_scalar};
+use super::{Key, Position, Tree, Value, duplicates, yaml_merge, yaml_scalar};
 
 /// Characters of a key that is not marked with `?`, as YAML has it.
 const LONGEST_SIMPLE_KEY: usize = 1024;
 
-/// Reads a text that is one YAML document.
+/// What `!!` stands for in a tag.
+const TAG_NAMESPACE: &str = "tag:yaml.org,2002:";
+
+/// Reads a text that is one YAML document. Empty documents before and after it are ignored.
 pub(super) fn read(text: &str, bounds: Bounds) -> Result<Reading<'_>, Stop> {
-    let parser = Parser::new_from_str_with_options(text, options());
-    let mut reader = Reader { parser, bounds, faults: Faults::default(), is_sound: true };
-    let (event, span) = reader.next_beyond(&[Event::StreamStart])?;
-    if event == Event::StreamEnd {
-        return Err(Stop::Syntax(bounds::at(start(&span), "the document is empty".to_owned())));
+    match read_with(text, bounds.clone(), options(true)) {
+        // People close a bracket at the indentation of its key, which most parsers accept and the specification does
+        // not. The strict parser goes first, because it finds an unclosed bracket or quote on the next line.
+        Err(Stop::Syntax(fault)) if is_at_closing_bracket(text, &fault) => read_with(text, bounds, options(false)),
+        read => read,
     }
-    let (event, span) = reader.next()?;
-    let tree = reader.node(event, &span, &Path::Root, 0)?;
-    let (event, span) = reader.next_beyond(&[Event::DocumentEnd])?;
-    if event != Event::StreamEnd {
-        let message = "a second YAML document begins here; only one is accepted";
-        return Err(Stop::Syntax(bounds::at(start(&span), message.to_owned())));
+}
+
+fn is_at_closing_bracket(text: &str, fault: &Fault) -> bool {
+    let line = fault.position.and_then(|(line, _)| text.lines().nth(line.checked_sub(1)? as usize));
+    line.is_some_and(|line| line.trim_start().starts_with([']', '}']))
+}
+
+fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Reading<'_>, Stop> {
+    let parser = Parser::new_from_str_with_options(text, options);
+    let mut reader =
+        Reader { parser, bounds, faults: Faults::default(), is_sound: true, anchors: BTreeMap::new(), is_1_1: false };
+    let mut found: Option<Tree<'_>> = None;
+    loop {
+        let (event, document) = reader.next_beyond(&[Event::StreamStart, Event::DocumentEnd])?;
+        let Event::DocumentStart(_, version) = event else {
+            let empty = || Stop::Syntax(bounds::at(start(&document), "the document is empty".to_owned()));
+            return Ok(Reading { tree: found.ok_or_else(empty)?, faults: reader.faults, is_sound: reader.is_sound });
+        };
+        reader.is_1_1 = version.is_some_and(|version| (version.major, version.minor) < (1, 2));
+        let (event, span) = reader.next()?;
+        if found.as_ref().is_none_or(|tree| tree.value == Value::Null) {
+            found = Some(reader.node(event, &span, &Path::Root, 0)?);
+        } else if !matches!(&event, Event::Scalar(text, ScalarStyle::Plain, ..) if yaml_scalar::is_null(text)) {
+            let message = "a second YAML document begins here; only one is accepted";
+            return Err(Stop::Syntax(bounds::at(start(&document), message.to_owned())));
+        }
     }
-    Ok(Reading { tree, faults: reader.faults, is_sound: reader.is_sound })
 }
 
 /// The scanner's own bounds; one level deeper than ours, so that ours speak first.
-fn options() -> Options {
+fn options(is_strict: bool) -> Options {
     granit_parser::options! {
-        strict_indentation: true,
-        disallow_directives: true,
+        strict_indentation: is_strict,
         emit_unresolved_aliases: true,
         simple_key_max_lookahead: LONGEST_SIMPLE_KEY,
         flow_nesting_limit: MAX_DEPTH + 2,
@@ -49,6 +73,10 @@ struct Reader<'a> {
     bounds: Bounds,
     faults: Faults,
     is_sound: bool,
+    /// The complete values that have an anchor, by the parser's id for it.
+    anchors: BTreeMap<usize, (Value<'a>, Extent)>,
+    /// Whether the document declares `%YAML 1.1`.
+    is_1_1: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -56,25 +84,78 @@ impl<'a> Reader<'a> {
     fn node(&mut self, event: Event<'a>, span: &Span, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, Stop> {
         let position = start(span);
         self.bounds.count(depth, position).map_err(Stop::Bound)?;
-        self.refuse_properties(&event, path, position);
+        let anchor = event.anchor_id().filter(|id| *id > 0 && !event.is_alias());
+        let tag = self.tag(&event, path, position);
         let value = match event {
-            Event::Scalar(text, ScalarStyle::Plain, ..) => {
+            Event::Scalar(text, style, ..) => {
                 let shown = text.clone();
-                yaml_scalar::resolve(text).unwrap_or_else(|why| {
+                self.scalar(text, style, tag).unwrap_or_else(|why| {
                     self.refuse(path, position, || format!("{}: {why}", quote(&shown)));
                     Value::Null
                 })
             }
-            Event::Scalar(text, ..) => Value::String(text),
             Event::SequenceStart(..) => self.list(path, depth)?,
             Event::MappingStart(..) => self.map(path, depth)?,
-            Event::Alias(_) | Event::UnresolvedAlias(_) => {
-                self.refuse(path, position, || "aliases (*name) are not accepted; write the value itself".to_owned());
+            Event::Alias(id) => self.alias(id, path, depth, position)?,
+            Event::UnresolvedAlias(name) => {
+                self.refuse(path, position, || {
+                    format!("no anchor named {} is defined above; quote a string that starts with *", quote(&name))
+                });
                 Value::Null
             }
             other => return Err(unexpected(&other, position)),
         };
-        Ok(Tree { value, position })
+        let tree = Tree { value, position };
+        if let Some(id) = anchor {
+            let extent = Extent::of(&tree);
+            self.bounds.count_copy(extent, 0, position).map_err(Stop::Bound)?;
+            self.anchors.insert(id, (tree.value.clone(), extent));
+        }
+        Ok(tree)
+    }
+
+    fn scalar(&self, text: Cow<'a, str>, style: ScalarStyle, tag: Option<&str>) -> Result<Value<'a>, &'static str> {
+        match tag {
+            Some(tag) => yaml_scalar::resolve_tagged(text, tag),
+            None if style != ScalarStyle::Plain => Ok(Value::String(text)),
+            None if self.is_1_1 && yaml_scalar::differs_in_1_1(&text) => {
+                Err("YAML 1.1 and 1.2 read this differently; quote it, or write true, false or a plain number")
+            }
+            None => yaml_scalar::resolve(text),
+        }
+    }
+
+    fn alias(&mut self, id: usize, path: &Path<'_>, depth: usize, position: Position) -> Result<Value<'a>, Stop> {
+        let Some((value, extent)) = self.anchors.get(&id) else {
+            self.refuse(path, position, || "an alias cannot be used inside the value that it names".to_owned());
+            return Ok(Value::Null);
+        };
+        self.bounds.count_copy(*extent, depth, position).map_err(Stop::Bound)?;
+        Ok(value.clone())
+    }
+
+    /// The name of the event's tag, if it has one that is supported for its kind of value.
+    fn tag(&mut self, event: &Event<'a>, path: &Path<'_>, position: Position) -> Option<&'static str> {
+        let tag = event.tag()?;
+        let supported: &[&'static str] = if matches!(event, Event::Scalar(..)) {
+            &["str", "int", "float", "bool", "null", "timestamp", "merge"]
+        } else if matches!(event, Event::SequenceStart(..)) {
+            &["seq"]
+        } else {
+            &["map"]
+        };
+        let name = tag.suffix_in_namespace(TAG_NAMESPACE);
+        // A bare `!` only turns off the resolution of plain scalars.
+        let found = supported.iter().find(|known| name.as_deref() == Some(known) || tag.original() == "!");
+        if found.is_none() {
+            self.refuse(path, position, || {
+                format!(
+                    "the tag {} is not supported here; remove it, or quote a string that starts with !",
+                    quote(&tag.original())
+                )
+            });
+        }
+        found.copied()
     }
 
     fn list(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, Stop> {
@@ -90,45 +171,63 @@ impl<'a> Reader<'a> {
 
     fn map(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, Stop> {
         let mut entries = Vec::new();
+        let mut merge = None;
         loop {
             let (event, span) = self.next()?;
             if event == Event::MappingEnd {
                 break;
             }
-            let key = Key { position: start(&span), text: self.key(event, &span, path, depth + 1)? };
+            let position = start(&span);
+            let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, _, None));
+            let is_merge = event.scalar().is_some_and(|(text, _)| text == "<<")
+                && event
+                    .tag()
+                    .map_or(is_plain, |tag| tag.suffix_in_namespace(TAG_NAMESPACE).as_deref() == Some("merge"));
+            let key = Key { position, text: self.key(event, &span, path, depth + 1)? };
             let (event, span) = self.next()?;
             let value = self.node(event, &span, &Path::Key(path, &key.text), depth + 1)?;
-            entries.push((key, value));
+            if is_plain && key.text.starts_with("$ref:") && value.value == Value::Null {
+                self.refuse(path, position, || {
+                    format!("a space is missing after \"$ref:\"; write {{$ref: {:.64}}}", &key.text["$ref:".len()..])
+                });
+            }
+            if !is_merge {
+                entries.push((key, value));
+            } else if merge.replace((entries.len(), value)).is_some() {
+                self.refuse(path, position, || "duplicate merge key; write <<: [*first, *second]".to_owned());
+            }
         }
         duplicates::remove(&mut entries, path, &mut self.faults);
+        if let Some((index, source)) = merge {
+            let (index, position) = (index.min(entries.len()), source.position);
+            if yaml_merge::merge(&mut entries, index, source).is_none() && self.is_sound {
+                self.refuse(path, position, || {
+                    "a merge key (<<) needs a map or a list of maps; quote \"<<\" to use it as a key".to_owned()
+                });
+            }
+        }
         Ok(Value::Map(entries))
     }
 
     /// Reads a key, which must be a string; a faulty one gets a text that says what it is.
     fn key(&mut self, event: Event<'a>, span: &Span, path: &Path<'_>, depth: usize) -> Result<Cow<'a, str>, Stop> {
         let position = start(span);
-        let Event::Scalar(text, style, ..) = &event else {
-            self.refuse(path, position, || "a key must be a string".to_owned());
-            self.node(event, span, path, depth)?;
-            return Ok(Cow::Owned(format!("key at {}:{}", position.0, position.1)));
-        };
-        self.refuse_properties(&event, path, position);
-        let is_plain = *style == ScalarStyle::Plain;
-        if is_plain && text == "<<" {
-            self.refuse(path, position, || "merge keys (<<) are not accepted; write the entries themselves".to_owned());
-        } else if is_plain && !matches!(yaml_scalar::resolve(Cow::Borrowed(&**text)), Ok(Value::String(_))) {
-            self.refuse(path, position, || format!("a key must be a string; put it in quotes: {}", quote(text)));
+        if let Event::Scalar(text, style, 0, None) = &event {
+            let is_plain = *style == ScalarStyle::Plain;
+            if is_plain && !matches!(yaml_scalar::resolve(Cow::Borrowed(&**text)), Ok(Value::String(_))) {
+                self.refuse(path, position, || format!("a key must be a string; put it in quotes: {}", quote(text)));
+            }
+            return Ok(text.clone());
         }
-        Ok(text.clone())
-    }
-
-    fn refuse_properties(&mut self, event: &Event<'a>, path: &Path<'_>, position: Position) {
-        if !event.is_alias() && event.anchor_id().is_some_and(|id| id > 0) {
-            self.refuse(path, position, || "anchors (&name) are not accepted; leave it out".to_owned());
+        let value = self.node(event, span, path, depth)?.value;
+        if let Value::String(text) = value {
+            return Ok(text);
         }
-        if let Some(tag) = event.tag() {
-            self.refuse(path, position, || format!("tags ({}) are not accepted; leave it out", quote(&tag.original())));
-        }
+        let is_template =
+            matches!(&value, Value::Map(entries) if entries.len() == 1 && entries[0].1.value == Value::Null);
+        let hint = if is_template { "; quote a string that starts with {{" } else { "" };
+        self.refuse(path, position, || format!("a key must be a string{hint}"));
+        Ok(Cow::Owned(format!("key at {}:{}", position.0, position.1)))
     }
 
     /// A fault after which the tree no longer says what was meant.

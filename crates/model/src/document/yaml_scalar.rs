@@ -7,7 +7,7 @@ use super::Value;
 /// The meaning of a plain scalar, or why JSON has no such value.
 pub(super) fn resolve(text: Cow<'_, str>) -> Result<Value<'_>, &'static str> {
     match &*text {
-        "" | "~" | "null" | "Null" | "NULL" => return Ok(Value::Null),
+        text if is_null(text) => return Ok(Value::Null),
         "true" | "True" | "TRUE" => return Ok(Value::Bool(true)),
         "false" | "False" | "FALSE" => return Ok(Value::Bool(false)),
         _ => {}
@@ -17,6 +17,35 @@ pub(super) fn resolve(text: Cow<'_, str>) -> Result<Value<'_>, &'static str> {
         Some(number) => Ok(Value::Number(Cow::Owned(number))),
         None => Ok(Value::String(text)),
     }
+}
+
+pub(super) fn is_null(text: &str) -> bool {
+    matches!(text, "" | "~" | "null" | "Null" | "NULL")
+}
+
+/// The meaning of a scalar with a tag such as `!!int`, which is given without its `!!`.
+pub(super) fn resolve_tagged<'a>(text: Cow<'a, str>, tag: &str) -> Result<Value<'a>, &'static str> {
+    if matches!(tag, "str" | "timestamp" | "merge") {
+        return Ok(Value::String(text));
+    }
+    let is_whole = |number: &str| !number.contains(['.', 'e', 'E']);
+    match (tag, resolve(text)?) {
+        ("float", Value::Number(number)) if is_whole(&number) => Ok(Value::Number(format!("{number}.0").into())),
+        ("int", Value::Number(number)) if is_whole(&number) => Ok(Value::Number(number)),
+        ("float", value @ Value::Number(_)) | ("bool", value @ Value::Bool(_)) | ("null", value @ Value::Null) => {
+            Ok(value)
+        }
+        _ => Err("the value does not have the type that its tag names"),
+    }
+}
+
+/// Whether a plain scalar is a string in YAML 1.2, but a boolean or a number in 1.1: `no`, `1_000`, `1:30`.
+pub(super) fn differs_in_1_1(text: &str) -> bool {
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let is_number = unsigned.starts_with(|c: char| c.is_ascii_digit())
+        && unsigned.contains(['_', ':'])
+        && unsigned.chars().all(|c| c.is_ascii_digit() || "_:.".contains(c));
+    is_number || ["yes", "no", "on", "off"].iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
 /// The scalar as a JSON number, if it is a number; why it cannot be one, if JSON has no such number.

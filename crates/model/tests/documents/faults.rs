@@ -23,9 +23,9 @@ nodes:
             1:5: id: a name begins with a letter or a digit (A-Z, a-z, 0-9), not with '-'
             2:13: on_failure: must be one of fail_graph, continue, not "explode"
             3:14: on_deadline: must be one of fail_graph, skip_successors, continue, not "skip_sucessors"; did you mean "skip_successors"?
-            4:21: defaults.timeout: must be a string; put it in quotes: "10"
+            4:21: defaults.timeout: invalid duration "10": needs a unit, such as 10s or 10m
             4:25: defaults.retires: unknown field "retires"; did you mean "retries"?
-            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, nodes
+            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, params, nodes
             7:17: nodes.fetch.tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             7:44: nodes.fetch.args.x.$ref: no node is named "fecth"; did you mean "fetch"?
             7:62: nodes.fetch.args.y.$ref: "fan[9]" is not an instance: the array's last index is 8
@@ -39,16 +39,19 @@ nodes:
             9:61: nodes.fan.after[1]: must be a string; put it in quotes: "3"
             9:64: nodes.fan.after[2]: no node is named "nobody"
             9:72: nodes.fan.after[3]: "fan" is the node itself, which cannot wait for itself
-            10:29: nodes.late.deadline: invalid time "2026-12-01": expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z
-            10:53: nodes.late.not_before: invalid time "tomorrow": expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z
+            10:29: nodes.late.deadline: invalid time "2026-12-01": has no time of day and no time zone; write 2026-12-01T00:00:00Z for midnight UTC
+            10:53: nodes.late.not_before: invalid time "tomorrow": expected a date, a time and a time zone, such as 2026-12-01T06:00:00Z
             10:68: nodes.late.pin: must be a string, not a list"#]],
     );
 }
 
 #[test]
 fn a_graph_is_a_map_with_id_and_nodes() {
-    check("[]", &expect!["1:1: must be a map with id, on_failure, on_deadline, defaults, nodes, not a list"]);
-    check("just text", &expect!["1:1: must be a map with id, on_failure, on_deadline, defaults, nodes, not a string"]);
+    check("[]", &expect!["1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, not a list"]);
+    check(
+        "just text",
+        &expect!["1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, not a string"],
+    );
     check(
         "{}",
         &expect![[r#"
@@ -127,9 +130,8 @@ nodes:
             1:5: id: must be a string; put it in quotes: "3"
             3:13: nodes.a.tool: must be a string, not null; omit an optional field instead
             3:32: nodes.a.args.$ref: must be a string; put it in quotes: "3"
-            3:43: nodes.a.after: must be a list of names of nodes, such as [fetch], not a string
-            3:56: nodes.a.deadline: must be a string; put it in quotes: "3"
-            3:68: nodes.a.timeout: must be a string; put it in quotes: "3"
+            3:56: nodes.a.deadline: invalid time "3": a number has no unit; write a time such as 2026-12-01T06:00:00Z
+            3:68: nodes.a.timeout: invalid duration "3": needs a unit, such as 3s or 3m
             3:80: nodes.a.retries: must be a whole number, not a string
             3:90: nodes.a.pin: must be a string, not a boolean
             3:103: nodes.a.array: must be a map with count, not a number
@@ -175,7 +177,7 @@ nodes:
             14:16: nodes.b.args[5].$ref: "a#x": a JSON pointer begins with '/', as in /rows/0
             15:16: nodes.b.args[6].$ref: "a#/~x": in a JSON pointer '~' is allowed only in '~0' (for '~') and '~1' (for '/')
             16:16: nodes.b.args[7].$ref: "b" is the node itself, which cannot wait for itself
-            17:9: nodes.b.args[8]: a reference must have no key other than $ref; move the others out of it
+            17:9: nodes.b.args[8]: a reference must have no key other than $ref; move the others out of it; to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}
             18:14: nodes.b.args[9].$ref: must be a string, not null; omit an optional field instead
             19:16: nodes.b.args[10].$ref: "" is not a valid node name: a name must not be empty
             20:16: nodes.b.args[11].$ref: "a b" is not a valid node name: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
@@ -195,9 +197,8 @@ nodes:
         &expect![[r#"
             3:28: nodes.a.not_before: is not before the deadline, 2026-12-01T06:00:00Z, so the node could never run
             4:26: nodes.b.deadline: invalid time "1969-12-01T06:00:00Z": must not be before 1970
-            4:57: nodes.b.timeout: invalid duration "4000d": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
-            5:26: nodes.c.deadline: invalid time "2026-13-01T06:00:00Z": expected RFC 3339 with an offset, such as 2026-12-01T06:00:00Z
-            5:57: nodes.c.timeout: invalid duration "1.5h": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d"#]],
+            4:57: nodes.b.timeout: invalid duration "4000d": must be at most 3650d
+            5:26: nodes.c.deadline: invalid time "2026-13-01T06:00:00Z": there is no month 13"#]],
     );
 }
 

@@ -4,11 +4,14 @@
 
 mod arbitrary;
 mod faults;
+mod formats;
 mod graphs;
 mod json;
 mod large;
+mod literals;
 mod manifests;
 mod ndjson;
+mod params;
 mod warnings;
 mod yaml;
 

@@ -46,9 +46,9 @@ fn all_wrong_values_are_told_at_once() {
     check(
         r#"{"name": "a", "cost_class": "cpu", "timeout": "ten", "backoff": {"initial": "0s", "factor_percent": 1001, "max": "10y"}}"#,
         &expect![[r#"
-            timeout: invalid duration "ten": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
+            timeout: invalid duration "ten": expected a number with a unit (ms, s, m, h, d or w), such as 250ms, 10m or 1h30m
             backoff.initial: must be greater than zero
-            backoff.max: invalid duration "10y": expected a whole number with a unit (ms, s, m, h or d), such as 250ms or 10m, and at most 3650d
+            backoff.max: invalid duration "10y": months and years vary in length; use days, such as 30d
             backoff.factor_percent: must be from 100 to 1000, not 1001"#]],
     );
 }

@@ -33,22 +33,108 @@ fn a_byte_order_mark_comments_and_any_line_end_are_accepted() {
 }
 
 #[test]
-fn what_could_expand_is_refused() {
+fn aliases_repeat_the_latest_anchor() {
     check(
-        "a: &a [x]\nb: *a\nc: *unknown\nd: {<<: *a, e: 1}\nf: !!str 1\ng: !mine {}\n",
-        &expect![[r#"
-            1:7: a: anchors (&name) are not accepted; leave it out
-            2:4: b: aliases (*name) are not accepted; write the value itself
-            3:4: c: aliases (*name) are not accepted; write the value itself
-            4:5: d: merge keys (<<) are not accepted; write the entries themselves
-            4:9: d["<<"]: aliases (*name) are not accepted; write the value itself
-            5:10: f: tags ("!!str") are not accepted; leave it out
-            6:10: g: tags ("!mine") are not accepted; leave it out"#]],
+        "a: &a [x, &b {y: 1}]\nb: *a\nc: *b\nd: &a name\n*a : *a\n",
+        &expect![[r#"{"a":["x",{"y":1}],"b":["x",{"y":1}],"c":{"y":1},"d":"name","name":"name"}"#]],
     );
-    let lines: Vec<String> = (1..100).map(|n| format!("a{n}: &a{n} [*a{}, *a{}]\n", n - 1, n - 1)).collect();
-    let bomb = lines.concat();
-    let faults = document::parse(bomb.as_bytes(), &Limits::default());
-    assert_eq!(faults.map_err(|faults| faults.len()).map(|_| ()), Err(101));
+    check(
+        "a: *unknown\nb: &b [*b]\nc: *.csv\n",
+        &expect![[r#"
+        1:4: a: no anchor named "unknown" is defined above; quote a string that starts with *
+        2:8: b[0]: an alias cannot be used inside the value that it names
+        3:4: c: no anchor named ".csv" is defined above; quote a string that starts with *"#]],
+    );
+}
+
+#[test]
+fn a_maps_own_keys_win_over_merged_ones_and_earlier_merges_over_later_ones() {
+    check(
+        "a: &a {x: 1, y: 1}\nb: &b {y: 2, z: 2}\nc: {w: 3, <<: [*a, *b], x: 3}\nd: {!!merge <<: *a}\n",
+        &expect![[r#"{"a":{"x":1,"y":1},"b":{"y":2,"z":2},"c":{"w":3,"y":1,"z":2,"x":3},"d":{"x":1,"y":1}}"#]],
+    );
+    check(
+        "a: {<<: 1}\nb: {<<: {}, <<: {}}\n",
+        &expect![[r#"
+        1:9: a: a merge key (<<) needs a map or a list of maps; quote "<<" to use it as a key
+        2:13: b: duplicate merge key; write <<: [*first, *second]"#]],
+    );
+}
+
+#[test]
+fn a_quoted_merge_key_is_data() {
+    check("a: {'<<': {x: 1}}\nb: {!!str <<: 1}\nc: <<\n", &expect![[r#"{"a":{"<<":{"x":1}},"b":{"<<":1},"c":"<<"}"#]]);
+}
+
+#[test]
+fn core_tags_set_the_type() {
+    check(
+        "a: [!!str 007, ! 1, !!int '2', !!float 3, !!bool 'true', !!null '', !!timestamp 2026-12-01]\n!!str 1: !!map {b: !!seq []}\n",
+        &expect![[r#"{"a":["007","1",2,3.0,true,null,"2026-12-01"],"1":{"b":[]}}"#]],
+    );
+    check("%TAG !y! tag:yaml.org,2002:\n---\na: !y!str 1\n", &expect![[r#"{"a":"1"}"#]]);
+    check(
+        "a: !mine {}\nb: !!int 1.5\nc: !!seq {}\nd: !!binary aGk=\n",
+        &expect![[r#"
+        1:10: a: the tag "!mine" is not supported here; remove it, or quote a string that starts with !
+        2:10: b: "1.5": the value does not have the type that its tag names
+        3:10: c: the tag "!!seq" is not supported here; remove it, or quote a string that starts with !
+        4:13: d: the tag "!!binary" is not supported here; remove it, or quote a string that starts with !"#]],
+    );
+}
+
+#[test]
+fn what_yaml_1_1_reads_differently_is_refused_where_it_is_declared() {
+    check("%YAML 1.1\n---\na: ['no', true, 10, 2026-12-01]\n", &expect![[r#"{"a":["no",true,10,"2026-12-01"]}"#]]);
+    check(
+        "%YAML 1.1\n---\na: [no, 1_000]\n",
+        &expect![[r#"
+        3:5: a[0]: "no": YAML 1.1 and 1.2 read this differently; quote it, or write true, false or a plain number
+        3:9: a[1]: "1_000": YAML 1.1 and 1.2 read this differently; quote it, or write true, false or a plain number"#]],
+    );
+}
+
+#[test]
+fn expansion_has_a_budget_of_values_and_bytes() {
+    let laughs = |first: &str, levels| {
+        let levels: Vec<String> = (1..levels).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)).collect();
+        format!("a0: &a0 {first}\n{}", levels.concat())
+    };
+    check(
+        &laughs("lol", 100),
+        &expect!["17:11: aliases or parameters expand to more than 500000 values; use fewer or smaller ones"],
+    );
+    check(
+        &laughs(&"x".repeat(100_000), 10),
+        &expect!["8:15: aliases or parameters expand to more than 33554432 bytes; use fewer or smaller ones"],
+    );
+    let merges: Vec<String> = (1..100).map(|n| format!("a{n}: &a{n} {{<<: *a{0}, k{n}: *a{0}}}\n", n - 1)).collect();
+    check(
+        &format!("a0: &a0 {{}}\n{}", merges.concat()),
+        &expect!["18:11: aliases or parameters expand to more than 500000 values; use fewer or smaller ones"],
+    );
+}
+
+#[test]
+fn depth_is_counted_after_expansion() {
+    let nested = |levels: usize, inner: &str| format!("{}{inner}{}", "[".repeat(levels), "]".repeat(levels));
+    let text = |levels| format!("a: &a {}\nb: {}\n", nested(40, "x"), nested(levels, "*a"));
+    assert!(document::parse(text(23).as_bytes(), &Limits::default()).is_ok());
+    check(&text(24), &expect!["2:28: lists and maps are nested more than 64 deep; flatten the document"]);
+}
+
+#[test]
+fn a_reference_without_a_space_is_an_error_unless_it_is_quoted() {
+    check("a: {$ref:b#/x}\n", &expect![[r#"1:5: a: a space is missing after "$ref:"; write {$ref: b#/x}"#]]);
+    check("a: {'$ref:b': null}\n", &expect![[r#"{"a":{"$ref:b":null}}"#]]);
+}
+
+#[test]
+fn a_bracket_may_close_at_the_indentation_of_its_key() {
+    check(
+        "a:\n  b: {\n    c: [\n      1,\n    ],\n  }\nd: [\n  2\n]\n",
+        &expect![[r#"{"a":{"b":{"c":[1]}},"d":[2]}"#]],
+    );
 }
 
 #[test]
@@ -90,7 +176,8 @@ fn there_is_one_document() {
     check("", &expect!["1:1: the document is empty"]);
     check("# nothing\n", &expect!["2:1: the document is empty"]);
     check("a: 1\n---\nb: 2\n", &expect!["2:1: a second YAML document begins here; only one is accepted"]);
-    check("%YAML 1.2\n---\na: 1\n", &expect!["1:1: invalid YAML: YAML directives are disallowed"]);
+    check("%YAML 1.2\n---\na: 1\n", &expect![[r#"{"a":1}"#]]);
+    check("---\n---\na: 1\n---\n# nothing\n---\n", &expect![[r#"{"a":1}"#]]);
 }
 
 #[test]

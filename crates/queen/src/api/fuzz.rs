@@ -52,8 +52,10 @@ const TOKENS: &[&str] = &[
 
 fn submitted(is_ndjson: bool) -> impl Fn(&[u8]) -> Option<()> + Sync {
     let known = ["echo".to_owned(), "sleep".to_owned()];
+    let options =
+        document::ReadOptions::new(if is_ndjson { document::Format::Ndjson } else { document::Format::Detect });
     move |bytes| {
-        let read = submit::read(bytes, is_ndjson, &Limits::default(), &known, WallTime(0), &|_| false);
+        let read = submit::read(bytes, &options, &Limits::default(), &known, WallTime(0), &|_| false);
         read.map(drop).inspect_err(|faults| faults.iter().for_each(|fault| drop(fault.to_string()))).ok()
     }
 }

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{CountsView, WarningView};
-use antfarm_model::document::{self, Tree, Value};
-use antfarm_model::{Fault, Graph, Limits, WallTime};
+use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
+use antfarm_model::{Fault, Graph, Limits, Name, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::GraphSource;
 use axum::extract::State;
@@ -30,13 +29,11 @@ const SHARE_OF_AN_ENTRY: usize = 2;
 pub(super) async fn submit(
     State(api): State<Api>,
     headers: HeaderMap,
-    _: Asked<NoQuery>,
+    Asked(query): Asked<Vec<(String, String)>>,
     body: Bytes,
 ) -> Result<Response, Problem> {
     let limits = api.shared.settings.current().limits;
-    let is_ndjson = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).is_some_and(|kind| {
-        kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/x-ndjson"))
-    });
+    let options = read_options(&headers, query)?;
     if !api.shared.capacity.can_parse(&body) {
         let (member, size) = (api.shared.config.id, rounded(body.len() as u64));
         let detail = format!(
@@ -49,9 +46,10 @@ pub(super) async fn submit(
         api.hearing().map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
     let read = {
         let (body, replica) = (body.clone(), api.shared.replica.clone());
-        move || read(&body, is_ndjson, &limits, &known, now, &|graph| was_removed(&replica, graph))
+        move || read(&body, &options, &limits, &known, now, &|graph| was_removed(&replica, graph))
     };
-    let read = if body.len() <= MAX_INLINE_BYTES { read() } else { api.read_large(read).await? };
+    let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
+    let read = if is_small { read() } else { api.read_large(read).await? };
     let Readable { id, bytes, demand, warnings } = read.map_err(Problem::invalid)?;
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY);
@@ -68,6 +66,28 @@ pub(super) async fn submit(
     let view = api.submitted_view(&id, warnings).await?;
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, format!("/v1/graphs/{id}"))], view).into_response())
+}
+
+/// Takes the format from `Content-Type`, and `id` and `param.NAME` from the query.
+fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<ReadOptions, Problem> {
+    let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
+    for (key, value) in query {
+        let is_repeated = if let Some(name) = key.strip_prefix("param.") {
+            options.params.insert(name.to_owned(), value).is_some()
+        } else if key == "id" {
+            let id = Name::new(&value).map_err(|why| Problem::bad_request(format!("invalid id: {why}")))?;
+            options.id.replace(id).is_some()
+        } else {
+            return Err(Problem::bad_request(format!(
+                "unknown query parameter `{key}`, expected `id` or `param.NAME`"
+            )));
+        };
+        if is_repeated {
+            return Err(Problem::bad_request(format!("the query parameter `{key}` is given twice")));
+        }
+    }
+    Ok(options)
 }
 
 /// The response of [`Bug::AckBeforeCommit`].
@@ -109,21 +129,24 @@ pub(super) struct Readable {
 /// A graph; or everything that is wrong with it, unknown tools among it.
 pub(super) fn read(
     body: &[u8],
-    is_ndjson: bool,
+    options: &ReadOptions,
     limits: &Limits,
     known: &[String],
     now: WallTime,
     was_removed: &dyn Fn(&Graph) -> bool,
 ) -> Result<Readable, Vec<Fault>> {
-    let parsed = if is_ndjson { document::parse_ndjson_graph(body, limits) } else { document::graph(body, limits) };
-    let tree = || if is_ndjson { None } else { document::parse(body, limits).ok() };
+    let parsed = document::graph_with(body, limits, options);
+    let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
     match parsed {
         Ok(graph) if uses_only(&graph, known) || was_removed(&graph) => {
             let bytes = GraphSource::encode(&graph);
             let demand = Demand::of_graph(&graph, bytes.len());
             Ok(Readable { id: graph.id.to_string(), bytes, demand, warnings: graph.warnings(now) })
         }
-        Ok(graph) => Err(tree().map_or_else(|| unknown_in_graph(&graph, known), |tree| unknown_in_tree(&tree, known))),
+        Ok(graph) => {
+            let located = tree().map(|tree| unknown_in_tree(&tree, known)).filter(|faults| !faults.is_empty());
+            Err(located.unwrap_or_else(|| unknown_in_graph(&graph, known)))
+        }
         Err(mut faults) => {
             faults.extend(tree().map(|tree| unknown_in_tree(&tree, known)).unwrap_or_default());
             faults.sort_by_key(|fault| (fault.position.is_none(), fault.position));
@@ -180,7 +203,8 @@ mod tests {
 
     fn faults(body: &str, is_ndjson: bool) -> Vec<String> {
         let known = ["echo".to_owned(), "sleep".to_owned()];
-        match read(body.as_bytes(), is_ndjson, &Limits::default(), &known, WallTime(0), &|_| false) {
+        let options = ReadOptions::new(if is_ndjson { Format::Ndjson } else { Format::Detect });
+        match read(body.as_bytes(), &options, &Limits::default(), &known, WallTime(0), &|_| false) {
             Ok(_) => Vec::new(),
             Err(faults) => faults.iter().map(ToString::to_string).collect(),
         }

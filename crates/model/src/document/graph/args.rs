@@ -3,7 +3,8 @@
 use crate::document::faults::Faults;
 use crate::document::path::Path;
 use crate::document::place::Place;
-use crate::document::{Key, Tree, Value, json_string};
+use crate::document::quote::quote;
+use crate::document::{Key, Tree, Value, json_string, literal};
 use crate::{Args, Reference};
 
 use super::reference::Reader;
@@ -26,6 +27,9 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
     }
 
     fn value(&mut self, place: Place<'_, '_>) {
+        if let Some(content) = literal::content(place.tree) {
+            return content.write_json(&mut self.json);
+        }
         match &place.tree.value {
             Value::Null => self.json.push_str("null"),
             Value::Bool(true) => self.json.push_str("true"),
@@ -70,12 +74,21 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         self.json.push_str(Reference::PLACEHOLDER);
         if keys > 1 {
             place.fault(self.faults, || {
-                format!("a reference must have no key other than {REFERENCE_KEY}; move the others out of it")
+                format!(
+                    "a reference must have no key other than {REFERENCE_KEY}; move the others out of it; {}",
+                    literal::HINT
+                )
             });
         }
         let path = Path::Key(place.path, REFERENCE_KEY);
         let target = Place { tree: target, path: &path };
         let Some(text) = target.text(self.faults) else { return };
+        // JSON Schema and OpenAPI refer to a part of their own document or to a URL.
+        if text.starts_with('#') || text.split('#').next().is_some_and(|name| name.contains(['/', ':'])) {
+            return target.fault(self.faults, || {
+                format!("{} is not a reference such as fetch#/rows; {}", quote(text), literal::HINT)
+            });
+        }
         let Some((of, pointer)) = self.reader.reference(target, text, self.faults) else { return };
         // Arguments of more than 4 GiB are refused as too large for a node, whatever their references are.
         let at = u32::try_from(at).unwrap_or(u32::MAX);

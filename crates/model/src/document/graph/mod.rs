@@ -15,8 +15,7 @@ use super::faults::Faults;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
-use super::read::Reading;
-use super::{Tree, ndjson, read};
+use super::{Format, ReadOptions, Tree, expansion, read};
 
 use declared::Declarations;
 use node::Compiler;
@@ -24,32 +23,57 @@ use node::Compiler;
 /// The most further tries that a node or a manifest may ask for.
 pub const MAX_RETRIES: u32 = 1_000;
 
-/// Reads a graph in JSON or YAML: parses, compiles and checks it. Whether its tools exist, others know.
+/// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
+pub fn graph_with(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<Graph, Vec<Fault>> {
+    let (tree, faults) = expanded(bytes, limits, options)?;
+    compile(&tree, limits, faults)
+}
+
+/// The tree that [`graph_with`] compiles, with aliases, parameters and the id resolved. As JSON, it is the same graph
+/// without any options.
+pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
+    let (tree, faults) = expanded(bytes, limits, options)?;
+    if faults.is_empty() { Ok(tree) } else { Err(faults.finish()) }
+}
+
+/// Reads a graph in JSON or YAML, as [`graph_with`] does by default.
 pub fn graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    check(read::read(bytes, limits), None, limits)
+    graph_with(bytes, limits, &ReadOptions::default())
 }
 
 /// As [`graph`], but the graph gets this id, whether or not the document has one.
 pub fn graph_with_id(bytes: &[u8], limits: &Limits, id: &Name) -> Result<Graph, Vec<Fault>> {
-    check(read::read(bytes, limits), Some(id), limits)
+    graph_with(bytes, limits, &ReadOptions { id: Some(id.clone()), ..ReadOptions::default() })
 }
 
 /// Reads a graph in NDJSON: the graph without `nodes` on the first line, then one node with its `id` per line.
 pub fn parse_ndjson_graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    check(ndjson::read(bytes, limits), None, limits)
+    graph_with(bytes, limits, &ReadOptions::new(Format::Ndjson))
 }
 
-/// Compiles and checks a graph that was parsed.
+/// Compiles and checks a graph that was parsed. Parameters have their defaults.
 pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    compile(tree, None, limits, Faults::default())
+    let options = ReadOptions::default();
+    let (mut tree, mut faults) = (tree.clone(), Faults::default());
+    if !expansion::apply(&mut tree, limits, &options, &mut faults) {
+        return Err(faults.finish());
+    }
+    compile(&tree, limits, faults)
 }
 
-fn check(reading: Result<Reading<'_>, Fault>, id: Option<&Name>, limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    let reading = reading.map_err(|fault| vec![fault])?;
-    if reading.is_sound { compile(&reading.tree, id, limits, reading.faults) } else { Err(reading.faults.finish()) }
+/// The expanded tree, with the faults that do not prevent compiling it.
+fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<(Tree<'a>, Faults), Vec<Fault>> {
+    let read::Reading { mut tree, mut faults, is_sound } =
+        read::read(bytes, limits, options.format).map_err(|fault| vec![fault])?;
+    if is_sound && expansion::apply(&mut tree, limits, options, &mut faults) {
+        Ok((tree, faults))
+    } else {
+        Err(faults.finish())
+    }
 }
 
-const FIELDS: [&str; 5] = ["id", "on_failure", "on_deadline", "defaults", "nodes"];
+/// Expansion removes `params`. It is listed for the messages about unknown fields.
+const FIELDS: [&str; 6] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes"];
 const ON_FAILURE: [(&str, OnFailure); 2] = [("fail_graph", OnFailure::FailGraph), ("continue", OnFailure::Continue)];
 const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("fail_graph", OnDeadline::FailGraph),
@@ -57,13 +81,10 @@ const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("continue", OnDeadline::Continue),
 ];
 
-fn compile(tree: &Tree<'_>, id: Option<&Name>, limits: &Limits, mut faults: Faults) -> Result<Graph, Vec<Fault>> {
+fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Graph, Vec<Fault>> {
     let place = Place { tree, path: &Path::Root };
     let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
-    let id = match id {
-        Some(id) => Some(id.clone()),
-        None => fields.required("id", &mut faults, parsed::<Name>),
-    };
+    let id = fields.required("id", &mut faults, parsed::<Name>);
     let on_failure = fields.optional("on_failure", &mut faults, |place, faults| place.one_of(&ON_FAILURE, faults));
     let on_deadline = fields.optional("on_deadline", &mut faults, |place, faults| place.one_of(&ON_DEADLINE, faults));
     let defaults = fields.optional("defaults", &mut faults, Defaults::read).unwrap_or_default();

@@ -149,8 +149,11 @@ fn name<'t>(place: Place<'t, '_>, names: &mut BTreeMap<&'t str, Name>, faults: &
     Some(name)
 }
 
-/// Reads a list of names of nodes and instances.
+/// Reads the name of a node or instance, or a list of them.
 fn after(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults: &mut Faults) -> Option<Vec<Dependency>> {
+    if let Value::String(name) = &place.tree.value {
+        return Some(vec![reader.dependency(place, name, faults)?]);
+    }
     let Value::List(items) = &place.tree.value else {
         place.wrong_type(faults, "a list of names of nodes, such as [fetch]");
         return None;

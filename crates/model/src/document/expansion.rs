@@ -1,0 +1,194 @@
+//! Turns the tree of a document into that of one run: parameters are filled in, and the id is final.
+//!
+//! The result has no `params` and no `x-` keys. Written as JSON and read again without options, it is the same graph.
+
+use std::borrow::Cow;
+use std::fmt::Write as _;
+
+use sha2::{Digest, Sha256};
+
+use crate::{Limits, Name};
+
+use super::bounds::Bounds;
+use super::faults::Faults;
+use super::params::Params;
+use super::path::Path;
+use super::place::Place;
+use super::quote::quote;
+use super::{Key, Position, ReadOptions, Tree, Value, literal};
+
+const PARAM_KEY: &str = "$param";
+
+/// Fields that decide what runs and where. Whoever supplies a parameter must not control them.
+const FIXED_FIELDS: [&str; 4] = ["id", "tool", "run", "pin"];
+
+/// Expands a graph's tree in place. Returns whether that succeeded; if not, the tree is not worth compiling.
+pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadOptions, faults: &mut Faults) -> bool {
+    let position = tree.position;
+    let Value::Map(entries) = &mut tree.value else { return true };
+    let faults_before = faults.count();
+    entries.retain(|(key, _)| !key.text.starts_with("x-") && key.text != "$schema");
+    if let Some(id) = &options.id {
+        entries.retain(|(key, _)| key.text != "id");
+        let value = Value::String(Cow::Borrowed(id.as_str()));
+        entries.insert(0, (Key { text: Cow::Borrowed("id"), position }, Tree { value, position }));
+    }
+    let declared = entries.iter().position(|(key, _)| key.text == "params").map(|index| entries.remove(index).1);
+    let has_params = declared.is_some();
+    let params = Params::read(declared, &options.params, limits, faults);
+    let mut expander = Expander { params: &params, bounds: Some(Bounds::new(limits)), faults };
+    for (key, value) in entries {
+        let path = Path::Key(&Path::Root, &key.text);
+        match &*key.text {
+            "id" => expander.id(value, &path, options.id_suffix.as_ref(), has_params),
+            "nodes" if has_params => expander.nodes(value, &path),
+            _ if has_params => expander.value(value, &path, 1),
+            _ => {}
+        }
+    }
+    faults.count() == faults_before
+}
+
+struct Expander<'e, 'a> {
+    params: &'e Params<'a>,
+    /// `None` once the budget is exceeded, which is reported only once.
+    bounds: Option<Bounds>,
+    faults: &'e mut Faults,
+}
+
+impl<'a> Expander<'_, 'a> {
+    fn nodes(&mut self, nodes: &mut Tree<'a>, path: &Path<'_>) {
+        if self.refuse_param(nodes, path, "the nodes") {
+            return;
+        }
+        for_each_child(nodes, path, |_, node, path| {
+            if self.refuse_param(node, path, "a whole node") {
+                return;
+            }
+            for_each_child(node, path, |field, value, path| match field {
+                Some(field) if FIXED_FIELDS.contains(&field) => drop(self.refuse_param(value, path, field)),
+                _ => self.value(value, path, 3),
+            });
+        });
+    }
+
+    fn value(&mut self, tree: &mut Tree<'a>, path: &Path<'_>, depth: usize) {
+        if is_param(tree) {
+            return self.substitute(tree, path, depth);
+        }
+        if literal::content(tree).is_some() {
+            return;
+        }
+        for_each_child(tree, path, |key, value, path| match key {
+            Some(key) if literal::SPECIAL_KEYS.contains(&key) && self.refuse_param(value, path, key) => {}
+            Some(key) if key.starts_with("$param:") && value.value == Value::Null => {
+                self.faults.add(path, value.position, || "a space is missing after \"$param:\"".to_owned());
+            }
+            _ => self.value(value, path, depth + 1),
+        });
+    }
+
+    /// Replaces `{$param: NAME}`.
+    fn substitute(&mut self, tree: &mut Tree<'a>, path: &Path<'_>, depth: usize) {
+        let position = tree.position;
+        let Value::Map(entries) = &tree.value else { return };
+        let [(_, name)] = entries.as_slice() else {
+            return self.faults.add(path, position, || format!("{PARAM_KEY} must be the only key in its map"));
+        };
+        let place = Place { tree: name, path: &Path::Key(path, PARAM_KEY) };
+        let name = place.text(self.faults);
+        let param = name.and_then(|name| self.params.find(name, place.path, place.tree.position, self.faults));
+        let (Some(param), Some(bounds)) = (param, &mut self.bounds) else { return };
+        match bounds.count_copy(param.extent, depth, position) {
+            Ok(()) => tree.value = param.tree.value.clone(),
+            Err(fault) => {
+                self.bounds = None;
+                self.faults.add(path, position, || fault.message);
+            }
+        }
+    }
+
+    /// Reports a parameter where none is allowed. Returns whether there is one.
+    fn refuse_param(&mut self, tree: &Tree<'_>, path: &Path<'_>, what: &str) -> bool {
+        let is_param = is_param(tree);
+        if is_param {
+            self.faults.add(path, tree.position, || {
+                format!("a parameter cannot set {what}; parameters are data, so pass it in args")
+            });
+        }
+        is_param
+    }
+
+    fn id(&mut self, tree: &mut Tree<'a>, path: &Path<'_>, suffix: Option<&Name>, has_params: bool) {
+        let position = tree.position;
+        let Value::String(id) = &mut tree.value else {
+            if has_params && is_param(tree) {
+                self.faults.add(path, position, || "write a parameter in an id as in etl-{{ date }}".to_owned());
+            }
+            return;
+        };
+        if id.contains("{{") {
+            *id = Cow::Owned(self.fill(id, path, position));
+        }
+        if let Some(suffix) = suffix {
+            let room = Name::MAX_LENGTH.saturating_sub(suffix.as_str().len() + 1);
+            *id = Cow::Owned(format!("{id:.room$}-{suffix}"));
+        }
+    }
+
+    /// Replaces each `{{ NAME }}`. Stops once the result is too long for a name.
+    fn fill(&mut self, template: &str, path: &Path<'_>, position: Position) -> String {
+        let (mut id, mut rest) = (String::new(), template);
+        while let Some((before, after)) = rest.split_once("{{") {
+            let Some((name, after)) = after.split_once("}}").filter(|_| id.len() <= Name::MAX_LENGTH) else { break };
+            id.push_str(before);
+            rest = after;
+            match self.params.find(name.trim(), path, position, self.faults).map(|param| &param.tree.value) {
+                Some(Value::String(text) | Value::Number(text)) => push_part(&mut id, text),
+                Some(Value::Bool(value)) => push_part(&mut id, &value.to_string()),
+                Some(value @ (Value::Null | Value::List(_) | Value::Map(_))) => self.faults.add(path, position, || {
+                    format!("the parameter {} is {}, which cannot be part of an id", quote(name.trim()), value.kind())
+                }),
+                None => {}
+            }
+        }
+        id + rest
+    }
+}
+
+/// Appends a value to an id. Characters that names lack become `-`, and a hash then keeps different values apart.
+fn push_part(id: &mut String, value: &str) {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    id.extend(value.chars().map(|c| if is_allowed(c) { c } else { '-' }));
+    if !value.chars().all(is_allowed) {
+        id.push('-');
+        for byte in &Sha256::digest(value)[..4] {
+            let _ = write!(id, "{byte:02x}"); // writing to a String cannot fail
+        }
+    }
+}
+
+fn is_param(tree: &Tree<'_>) -> bool {
+    matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == PARAM_KEY))
+}
+
+/// Visits the values of a map with their keys, or the items of a list.
+fn for_each_child<'a>(
+    tree: &mut Tree<'a>,
+    path: &Path<'_>,
+    mut visit: impl FnMut(Option<&str>, &mut Tree<'a>, &Path<'_>),
+) {
+    match &mut tree.value {
+        Value::Map(entries) => {
+            for (key, value) in entries {
+                visit(Some(&key.text), value, &Path::Key(path, &key.text));
+            }
+        }
+        Value::List(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                visit(None, item, &Path::Index(path, index));
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}

@@ -1,0 +1,77 @@
+//! Literals: `{$ref: {$literal: VALUE}}` stands for `VALUE`, in which no key has a special meaning.
+//!
+//! The escape is a form of `$ref` because any other map was valid data before the escape existed. It is part of the tree,
+//! so it survives when a client expands a document and submits it as JSON.
+
+use std::borrow::Cow;
+
+use super::{Key, Tree, Value};
+
+const OUTER_KEY: &str = "$ref";
+const INNER_KEY: &str = "$literal";
+
+/// Keys that make a map in `args` something other than data.
+pub(super) const SPECIAL_KEYS: [&str; 2] = ["$ref", "$item"];
+
+/// The end of a message about a `$ref` that may have been meant as data.
+pub(super) const HINT: &str = "to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}";
+
+/// The value that `tree` escapes, if it is a literal.
+pub(super) fn content<'t, 'a>(tree: &'t Tree<'a>) -> Option<&'t Tree<'a>> {
+    only(only(tree, OUTER_KEY)?, INNER_KEY)
+}
+
+fn only<'t, 'a>(tree: &'t Tree<'a>, name: &str) -> Option<&'t Tree<'a>> {
+    let Value::Map(entries) = &tree.value else { return None };
+    let [(key, value)] = entries.as_slice() else { return None };
+    (key.text == name).then_some(value)
+}
+
+/// Escapes the outermost maps that have a special key, so that the whole tree is read as data.
+pub(super) fn protect(tree: &mut Tree<'_>) {
+    match &mut tree.value {
+        Value::Map(entries) if entries.iter().any(|(key, _)| SPECIAL_KEYS.contains(&&*key.text)) => {
+            for name in [INNER_KEY, OUTER_KEY] {
+                let position = tree.position;
+                let inner = Tree { value: std::mem::replace(&mut tree.value, Value::Null), position };
+                tree.value = Value::Map(vec![(Key { text: Cow::Borrowed(name), position }, inner)]);
+            }
+        }
+        Value::Map(entries) => entries.iter_mut().for_each(|(_, value)| protect(value)),
+        Value::List(items) => items.iter_mut().for_each(protect),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Like [`protect`] for canonical JSON: the texts to insert, by rising byte offset.
+pub(super) fn insertions(json: &str) -> Vec<(usize, &'static str)> {
+    const KEY: &str = "\"$ref\":";
+    let mut insertions = Vec::new();
+    if !json.contains(KEY) {
+        return insertions;
+    }
+    // The start of each open map, and whether it has the key.
+    let mut open: Vec<(usize, bool)> = Vec::new();
+    let (mut in_string, mut is_escaped) = (false, false);
+    for (at, byte) in json.bytes().enumerate() {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => {
+                in_string = !in_string;
+                if let Some((_, has_key)) = open.last_mut() {
+                    *has_key |= in_string && json[at..].starts_with(KEY);
+                }
+            }
+            b'{' if !in_string => open.push((at, false)),
+            b'}' if !in_string => {
+                if let Some((start, true)) = open.pop() {
+                    insertions.truncate(insertions.partition_point(|(at, _)| *at < start));
+                    insertions.extend([(start, "{\"$ref\":{\"$literal\":"), (at + 1, "}}")]);
+                }
+            }
+            _ => {}
+        }
+    }
+    insertions
+}

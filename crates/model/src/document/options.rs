@@ -1,0 +1,60 @@
+//! What a caller can specify about a graph document besides its text.
+
+use std::collections::BTreeMap;
+
+use crate::Name;
+
+/// How to read a graph document. The default detects the format and changes nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReadOptions {
+    /// The language of the text.
+    pub format: Format,
+    /// Replaces the document's id, which may then be absent.
+    pub id: Option<Name>,
+    /// Appended to the id after a `-`. The id is shortened if the result would be too long for a name.
+    pub id_suffix: Option<Name>,
+    /// Values for the document's `params`, as on a command line. Each takes the type of its default.
+    pub params: BTreeMap<String, String>,
+}
+
+/// The language of a document.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Format {
+    /// JSON if the text starts like JSON, as in `{"`, and YAML otherwise.
+    #[default]
+    Detect,
+    /// JSON (RFC 8259).
+    Json,
+    /// YAML 1.2, which includes JSON.
+    Yaml,
+    /// The graph without `nodes` on the first line, then one node with its `id` per line, each in JSON.
+    Ndjson,
+}
+
+impl ReadOptions {
+    /// Options that specify only the format.
+    pub fn new(format: Format) -> Self {
+        Self { format, ..Self::default() }
+    }
+}
+
+impl Format {
+    /// The format of a file with this extension, which has no dot.
+    pub fn of_extension(extension: &str) -> Self {
+        match extension.to_ascii_lowercase().as_str() {
+            "json" => Self::Json,
+            "yaml" | "yml" => Self::Yaml,
+            "ndjson" | "jsonl" => Self::Ndjson,
+            _ => Self::Detect,
+        }
+    }
+
+    /// The format of a body with this `Content-Type`.
+    pub fn of_media_type(content_type: &str) -> Self {
+        let media_type = content_type.split(';').next().unwrap_or_default().trim();
+        // The last word of the subtype covers `application/json`, `text/x-yaml` and `application/graph+json`.
+        media_type.rsplit_once(['/', '+', '-']).map_or(Self::Detect, |(_, word)| Self::of_extension(word))
+    }
+}

@@ -1,0 +1,203 @@
+//! Parameters: their declarations in `params`, and the values that a submission gives them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use crate::Limits;
+
+use super::bounds::{Bounds, Extent};
+use super::faults::Faults;
+use super::path::Path;
+use super::place::Place;
+use super::quote::quote;
+use super::read::Stop;
+use super::{Position, Tree, Value, json, literal, suggestion};
+
+const PATH: Path<'static> = Path::Key(&Path::Root, "params");
+
+/// Declares a parameter that has a type but no default: `{$required: number}`.
+const REQUIRED_KEY: &str = "$required";
+
+/// Names that a message lists.
+const MAX_LISTED: usize = 20;
+
+/// The parameters of one submission. One whose declaration or value is invalid has `None`, and an error was reported.
+#[derive(Default)]
+pub(super) struct Params<'a>(BTreeMap<Cow<'a, str>, Option<Param<'a>>>);
+
+/// The value of a parameter, escaped so that it is read as data.
+pub(super) struct Param<'a> {
+    pub(super) tree: Tree<'a>,
+    pub(super) extent: Extent,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Type {
+    String,
+    Number,
+    Boolean,
+    List,
+    Map,
+}
+
+const TYPES: [(&str, Type); 5] = [
+    ("string", Type::String),
+    ("number", Type::Number),
+    ("boolean", Type::Boolean),
+    ("list", Type::List),
+    ("map", Type::Map),
+];
+
+impl<'a> Params<'a> {
+    /// Combines the value of `params`, if the graph has one, with the given values.
+    pub(super) fn read(
+        declared: Option<Tree<'a>>,
+        given: &'a BTreeMap<String, String>,
+        limits: &Limits,
+        faults: &mut Faults,
+    ) -> Self {
+        let mut params = Self::default();
+        let position = declared.as_ref().map_or((1, 1), |tree| tree.position);
+        match declared {
+            Some(Tree { value: Value::Map(entries), .. }) => {
+                for (key, tree) in entries {
+                    let path = Path::Key(&PATH, &key.text);
+                    if !is_name(&key.text) {
+                        faults.add(&path, key.position, || {
+                            "a parameter's name consists of A-Z, a-z, 0-9, '_' and '-'".to_owned()
+                        });
+                    }
+                    let tree = Tree { position: key.position, ..tree };
+                    let param = value(&key.text, tree, given.get(&*key.text), limits, faults).map(Param::new);
+                    params.0.insert(key.text, param);
+                }
+            }
+            Some(tree) => Place { tree: &tree, path: &PATH }.wrong_type(faults, "a map from name to default value"),
+            None => {}
+        }
+        for name in given.keys().filter(|name| !params.0.contains_key(name.as_str())) {
+            faults.add(&PATH, position, || format!("a value was given, but {}", params.unknown(name)));
+        }
+        params
+    }
+
+    /// Looks up a name that is used at `position`.
+    pub(super) fn find(
+        &self,
+        name: &str,
+        path: &Path<'_>,
+        position: Position,
+        faults: &mut Faults,
+    ) -> Option<&Param<'a>> {
+        let param = self.0.get(name);
+        if param.is_none() {
+            faults.add(path, position, || self.unknown(name));
+        }
+        param?.as_ref()
+    }
+
+    fn unknown(&self, name: &str) -> String {
+        let names: Vec<&str> = self.0.keys().take(MAX_LISTED).map(|name| &**name).collect();
+        let ending = match suggestion::ending(name, names.iter().copied()) {
+            _ if names.is_empty() => "; the graph declares none under params".to_owned(),
+            meant if meant.is_empty() => format!("; declared: {:.512}", names.join(", ")),
+            meant => meant,
+        };
+        format!("no parameter is named {}{ending}", quote(name))
+    }
+}
+
+impl<'a> Param<'a> {
+    fn new(mut tree: Tree<'a>) -> Self {
+        literal::protect(&mut tree);
+        Self { extent: Extent::of(&tree), tree }
+    }
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-'))
+}
+
+/// The given value in the declared type, or else the default.
+fn value<'a>(
+    name: &str,
+    declaration: Tree<'a>,
+    given: Option<&'a String>,
+    limits: &Limits,
+    faults: &mut Faults,
+) -> Option<Tree<'a>> {
+    let (path, position) = (Path::Key(&PATH, name), declaration.position);
+    let (kind, is_required) = match &declaration.value {
+        Value::Map(entries) if entries.len() == 1 && entries[0].0.text == REQUIRED_KEY => {
+            (Place { tree: &entries[0].1, path: &Path::Key(&path, REQUIRED_KEY) }.one_of(&TYPES, faults)?, true)
+        }
+        default @ (Value::Null
+        | Value::Bool(_)
+        | Value::Number(_)
+        | Value::String(_)
+        | Value::List(_)
+        | Value::Map(_)) => Type::of(default).map_or((Type::String, true), |kind| (kind, false)),
+    };
+    match given {
+        Some(text) => {
+            let read = kind.read(text, position, limits);
+            read.map_err(|why| faults.add(&path, position, || why)).ok()
+        }
+        None if is_required => {
+            faults.add(&path, position, || {
+                format!("is required and has no value; give one with --param {name:.64}=VALUE (HTTP: ?param.{name:.64}=VALUE)")
+            });
+            None
+        }
+        None => Some(declaration),
+    }
+}
+
+impl Type {
+    fn of(value: &Value<'_>) -> Option<Self> {
+        match value {
+            Value::Null => None,
+            Value::Bool(_) => Some(Self::Boolean),
+            Value::Number(_) => Some(Self::Number),
+            Value::String(_) => Some(Self::String),
+            Value::List(_) => Some(Self::List),
+            Value::Map(_) => Some(Self::Map),
+        }
+    }
+
+    /// Reads a given value. It has no place in the document, so all its parts get `position`.
+    fn read<'a>(self, text: &'a str, position: Position, limits: &Limits) -> Result<Tree<'a>, String> {
+        let expected = match self {
+            Self::String => return Ok(Tree { value: Value::String(Cow::Borrowed(text)), position }),
+            Self::Number => "a number",
+            Self::Boolean => "true or false",
+            Self::List => r#"a list in JSON, such as ["a", "b"]"#,
+            Self::Map => r#"a map in JSON, such as {"a": 1}"#,
+        };
+        let wrong = format!("the given value must be {expected}, not {}", quote(text));
+        let read = json::read(text, Bounds::new(limits), json::Dialect::Strict).map_err(Stop::into_fault);
+        let read = read.and_then(|reading| reading.faults.finish().into_iter().next().map_or(Ok(reading.tree), Err));
+        match read {
+            Ok(mut tree) if Self::of(&tree.value) == Some(self) => {
+                move_to(&mut tree, position);
+                Ok(tree)
+            }
+            Err(fault) if matches!(self, Self::List | Self::Map) => Err(format!("{wrong} ({fault})")),
+            Ok(_) | Err(_) => Err(wrong),
+        }
+    }
+}
+
+fn move_to(tree: &mut Tree<'_>, position: Position) {
+    tree.position = position;
+    match &mut tree.value {
+        Value::List(items) => items.iter_mut().for_each(|item| move_to(item, position)),
+        Value::Map(entries) => {
+            for (key, value) in entries {
+                key.position = position;
+                move_to(value, position);
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}

@@ -1,0 +1,36 @@
+//! `{$ref: {$literal: …}}` passes a value on as data.
+
+use expect_test::expect;
+
+use super::{accept, check};
+
+#[test]
+fn nothing_inside_a_literal_is_a_reference() {
+    let graph = accept(
+        r##"id: g
+nodes:
+  a: {tool: t}
+  b:
+    tool: t
+    args:
+      - {$ref: {$literal: {items: {$ref: "#/$defs/A", of: {$ref: a}}, text: '"$ref":}'}}}
+      - {$ref: a}
+      - {$ref: {$literal: {$ref: {$literal: 1}}}}
+      - {$literal: 2}
+"##,
+    );
+    let args = &graph.nodes[1].args;
+    let expected = r##"[{"items":{"$ref":"#/$defs/A","of":{"$ref":"a"}},"text":"\"$ref\":}"},null,{"$ref":{"$literal":1}},{"$literal":2}]"##;
+    assert_eq!((&*args.json, args.references.len()), (expected, 1));
+    assert_eq!(accept(&graph.to_json()), graph);
+}
+
+#[test]
+fn a_reference_of_json_schema_gets_a_message_that_names_the_escape() {
+    check(
+        "id: g\nnodes:\n  a: {tool: t, args: [{$ref: '#/$defs/A'}, {$ref: 'https://example.com/a.json'}]}\n",
+        &expect![[r##"
+            3:30: nodes.a.args[0].$ref: "#/$defs/A" is not a reference such as fetch#/rows; to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}
+            3:51: nodes.a.args[1].$ref: "https://example.com/a.json" is not a reference such as fetch#/rows; to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}"##]],
+    );
+}

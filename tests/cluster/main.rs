@@ -36,6 +36,7 @@ mod forager_paused;
 mod forager_stopped;
 mod forager_twice;
 mod given;
+mod graph_retry;
 mod harness;
 mod hidden;
 mod keeper_cancel;

@@ -46,6 +46,7 @@ impl Operation {
             | Self::CancelGraph
             | Self::PauseGraph
             | Self::ResumeGraph
+            | Self::RetryGraph
             | Self::DecideNode => Access::Token(TokenRole::Submit),
             Self::PutMember
             | Self::RemoveMember

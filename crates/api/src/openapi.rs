@@ -82,6 +82,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphDetails>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph | O::PauseGraph | O::ResumeGraph => op.json::<views::GraphView>(),
+        O::RetryGraph => op.body::<crate::requests::RetryRequest>().json::<views::RetriedGraph>(),
         O::ListResults => op.page().json::<views::ResultPage>(),
         O::ListNodes => op.page_by_state::<InstanceState>().json::<views::NodePage>(),
         O::ShowNode => op.query::<CommonQuery>().json::<views::NodeView>(),

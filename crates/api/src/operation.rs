@@ -77,6 +77,8 @@ operations! {
     PauseGraph: POST "/v1/graphs/{id}/pause",
     /// Resumes a paused graph.
     ResumeGraph: POST "/v1/graphs/{id}/resume",
+    /// Runs a finished graph again, keeping what succeeded.
+    RetryGraph: POST "/v1/graphs/{id}/retry",
     /// Lists a graph's results in node order.
     ListResults: GET "/v1/graphs/{id}/results",
     /// Lists nodes, or single instances if `state` is given.

@@ -71,6 +71,8 @@ problem_types! {
     NotCaughtUp = "not-caught-up", 409, retry: true, "The member has not caught up";
     QuorumAtRisk = "quorum-at-risk", 409, retry: false, "The cluster would lose its quorum";
     FeatureLevelTooLow = "feature-level-too-low", 409, retry: false, "The cluster must be upgraded first";
+    AttemptsStopping = "attempts-stopping", 409, retry: true, "Cancelled attempts are still stopping";
+    ConfirmationRequired = "confirmation-required", 409, retry: false, "The request could repeat an irrevocable effect";
     Gone = "gone", 410, retry: false, "The requested events are no longer retained";
     TooLarge = "too-large", 413, retry: false, "The body is too large";
     Invalid = "invalid", 422, retry: false, "The document has errors";

@@ -29,6 +29,22 @@ pub struct DecideRequest {
     pub why: String,
 }
 
+/// Runs a finished graph again.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RetryRequest {
+    /// The graph's `run`. Once a later run has begun, the request changes nothing. Required with the other fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run: Option<u32>,
+    /// A node that runs again with everything after it, even if it succeeded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// Allow repeating irrevocable nodes that may have had their effect.
+    #[serde(default)]
+    pub repeat_irrevocable: bool,
+}
+
 /// Adds a learner, or promotes one to voter.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

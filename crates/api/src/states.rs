@@ -145,6 +145,7 @@ string_enum! {
     /// Why an instance is in its current state.
     Reason {
         WaitsFor = "waits_for",
+        WaitsForEnd = "waits_for_end",
         NotBefore = "not_before",
         HeldBack = "held_back",
         PreviousCluster = "previous_cluster",

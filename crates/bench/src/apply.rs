@@ -33,7 +33,7 @@ impl Apply {
         let budget = (self.level > 1).then_some(State::DEFAULT_WORK_BUDGET);
         let mut report: BTreeMap<&str, BTreeMap<u32, Measured>> = BTreeMap::new();
         let mut table = Table::new(&["shape", "nodes", "longest, ms", "total, ms", "entries"]);
-        for (name, shape) in shapes::ALL {
+        for (name, shape) in shapes::ALL.iter().chain(if self.level > 1 { shapes::LEVEL_2 } else { &[] }) {
             for &nodes in &self.nodes {
                 console.progress(&format!("{name}: {nodes}"));
                 let measured = Trial::run(*shape, nodes, budget);
@@ -58,7 +58,7 @@ mod tests {
     #[test]
     fn no_entry_exceeds_its_budget_for_any_shape() {
         const BUDGET: u32 = 1_000;
-        for (name, shape) in shapes::ALL {
+        for (name, shape) in shapes::ALL.iter().chain(shapes::LEVEL_2) {
             let measured = Trial::run(*shape, NODES, Some(BUDGET));
             assert!(measured.most_work <= u64::from(3 * BUDGET), "{name}: {measured:?}");
             // Events also show work that was never charged.

@@ -101,15 +101,18 @@ impl Submission {
         }
         let (state, next) = (&answer.graph.state, hints::next_id(id));
         let file = if self.file == source::STANDARD_INPUT { "-" } else { &self.file };
-        format!(
-            "{id} was submitted before and is {state}: nothing runs again\n  run it again: antfarm submit --id {next} {file}"
-        )
+        let advice = if state == "succeeded" {
+            format!("run it again: antfarm submit --id {next} {file}")
+        } else {
+            format!("retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)")
+        };
+        format!("{id} was submitted before and is {state}: nothing runs again\n  {advice}")
     }
 
     /// The body is the expanded graph, so the cluster needs neither the options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
         let invalid = |faults: Vec<Fault>| faulty(name, &lines(&faults));
-        let graph = document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let graph = document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?.graph;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;

@@ -21,7 +21,7 @@ pub(crate) fn of(graph: &GraphView) -> String {
     match graph.state.as_str() {
         "succeeded" => hints.push(format!("its results:  antfarm graph results {id}")),
         "failed" | "expired" | "cancelled" if graph.finished_at.is_some() => {
-            hints.push(format!("run it again: antfarm submit --id {} FILE", next_id(id)));
+            hints.push(format!("retry it:     antfarm graph retry {id}"));
         }
         "paused" => hints.push(format!("resume it:    antfarm graph resume {id}")),
         "running" if nodes.ready > 0 => {

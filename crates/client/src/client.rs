@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use antfarm_api::Operation;
+use antfarm_api::requests::RetryRequest;
 use antfarm_api::requests::{MemberRequest, Page, TransferRequest};
 use antfarm_env::{Env, Net};
 use antfarm_model::document::ManifestDocument;
@@ -24,8 +25,8 @@ use crate::search::Search;
 use crate::transport::{Ask, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView,
-    GraphPage, GraphView, LeaderView, NodePage, NodeView, ResultPage, ToolDefinition, ToolDefinitionPage, ToolPage,
-    ToolView, Transferred, Upgraded,
+    GraphPage, GraphView, LeaderView, NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition, ToolDefinitionPage,
+    ToolPage, ToolView, Transferred, Upgraded,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -172,6 +173,11 @@ impl Client {
     /// Ends a pause.
     pub async fn resume(&self, id: &str) -> Result<GraphView, ClientError> {
         self.post(path(Operation::ResumeGraph, &[id]), &json!({})).await
+    }
+
+    /// Runs a finished graph again, keeping what succeeded. Set `run`, so that a resent request cannot start two runs.
+    pub async fn retry(&self, id: &str, request: &RetryRequest) -> Result<RetriedGraph, ClientError> {
+        self.post(path(Operation::RetryGraph, &[id]), request).await
     }
 
     /// Removes a graph that has ended.

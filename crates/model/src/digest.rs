@@ -2,7 +2,7 @@
 
 use sha2::{Digest, Sha256};
 
-use crate::{Dependency, Graph, Node, OnDeadline, OnFailure};
+use crate::{Control, Dependency, ForEach, Graph, Node, OnDeadline, OnFailure, Placeholder, Variable, Workflow};
 
 impl Graph {
     /// SHA-256 over the compiled graph. Documents that differ only in language, spaces or defaults have the same.
@@ -26,6 +26,24 @@ impl Graph {
         form.number(nodes.len() as u64);
         for node in nodes {
             form.node(node);
+        }
+        form.0.finalize().into()
+    }
+}
+
+impl Workflow {
+    /// Like [`Graph::digest`], and equal to it if no node has a control.
+    pub fn digest(&self) -> [u8; 32] {
+        let Self { graph, controls } = self;
+        if controls.is_empty() {
+            return graph.digest();
+        }
+        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 2\n"));
+        form.0.update(graph.digest());
+        form.number(controls.len() as u64);
+        for (node, control) in controls {
+            form.number(u64::from(node.0));
+            form.control(control);
         }
         form.0.finalize().into()
     }
@@ -55,6 +73,37 @@ impl Form {
         self.optional(retries.map(u64::from), Self::number);
         self.optional(pin.as_ref().map(crate::Name::as_str), Self::text);
         self.optional(array.map(u64::from), Self::number);
+    }
+
+    fn control(&mut self, control: &Control) {
+        let Control { when, for_each, placeholders, deadline, not_before } = control;
+        self.text(when.as_str());
+        match for_each {
+            None => self.number(0),
+            Some(ForEach::List(items)) => {
+                self.number(1);
+                self.number(items.len() as u64);
+                for item in items {
+                    self.text(item);
+                }
+            }
+            Some(ForEach::Result { of, pointer }) => {
+                self.number(2);
+                self.dependency(*of);
+                self.text(pointer);
+            }
+        }
+        self.number(placeholders.len() as u64);
+        for Placeholder { at, variable, pointer } in placeholders {
+            self.number(u64::from(*at));
+            self.number(match variable {
+                Variable::Item => 0,
+                Variable::Failures => 1,
+            });
+            self.text(pointer);
+        }
+        self.optional(deadline.map(|span| span.0), Self::number);
+        self.optional(not_before.map(|span| span.0), Self::number);
     }
 
     fn dependency(&mut self, dependency: Dependency) {

@@ -24,6 +24,7 @@ mod soundness;
 mod time;
 mod token;
 mod warnings;
+mod workflow;
 
 pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
@@ -40,3 +41,4 @@ pub use size::{InvalidSize, Size};
 pub use soundness::Unsound;
 pub use time::{Elapsed, Span, WallTime};
 pub use token::{InvalidTokenHash, TokenHash, TokenRole, TokenSecret};
+pub use workflow::{Control, ForEach, Placeholder, Variable, When, Workflow};

@@ -52,6 +52,11 @@ pub fn find<'a>(json: &'a str, pointer: &str) -> Option<&'a str> {
     found.map(RawValue::get)
 }
 
+/// The number of items, if `json` is a list. Reads all of it.
+pub fn list_len(json: &str) -> Option<usize> {
+    serde_json::from_str::<Vec<IgnoredAny>>(json).ok().map(|items| items.len())
+}
+
 /// Divides a non-empty pointer into its first step, unescaped, and the pointer of the rest.
 pub(crate) fn split_first(pointer: &str) -> Option<(Cow<'_, str>, &str)> {
     let steps = pointer.strip_prefix('/')?;

@@ -77,7 +77,7 @@ impl Graph {
 }
 
 impl Node {
-    fn dependencies(&self) -> impl Iterator<Item = Dependency> {
+    pub(crate) fn dependencies(&self) -> impl Iterator<Item = Dependency> {
         self.after.iter().copied().chain(self.args.references.iter().map(|reference| reference.of))
     }
 }

@@ -37,6 +37,7 @@ mod refusal;
 mod rejection;
 mod resubmit;
 mod results;
+mod retry;
 mod routes;
 mod server;
 mod submit;

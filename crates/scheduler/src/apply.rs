@@ -3,12 +3,14 @@
 mod access;
 mod assign;
 mod cancel_graph;
+mod conditions;
 mod configure;
 mod decide;
 mod delete_tool;
 mod drain;
 mod drill;
 mod end;
+mod expand;
 mod forget;
 mod graphs;
 mod hand_back;
@@ -23,6 +25,7 @@ mod remove_forager;
 mod remove_graph;
 mod resolve;
 mod restore;
+mod retry;
 mod rewind_wall;
 mod schedule;
 mod set_cluster_uid;
@@ -132,6 +135,7 @@ impl Step<'_> {
             Command::CancelGraph { graph } => self.cancel_graph(*graph),
             Command::PauseGraph { graph } => self.pause_graph(*graph),
             Command::ResumeGraph { graph } => self.resume_graph(*graph),
+            Command::RetryGraph(retry) => self.retry_graph(retry),
             Command::RemoveGraph { graph, dedupe_window } => self.remove_graph(*graph, *dedupe_window),
             Command::Decide(decision) => self.decide(decision),
             Command::Register(registration) => self.register(registration),

@@ -44,6 +44,12 @@ pub(crate) enum Task {
     SkipDependents { node: NodeNo, index: u32, only_results: bool },
     /// Skips these successors and theirs, depth first. `next` counts from the end of the list.
     Skip { node: NodeNo, edges: Edges, only_results: bool, next: u32 },
+    /// Checks the arguments of each instance of a `for_each` node. `bytes` is their length without the items.
+    CheckItems { node: NodeNo, next: u32, bytes: u32 },
+    /// Passes the opening of a node's gate on to its successors.
+    OpenGate { node: NodeNo, next: u32 },
+    /// Skips the nodes of a halted graph that are not handlers.
+    Halt { next: u32 },
 }
 
 /// An instance that no longer holds back its successors.
@@ -62,6 +68,8 @@ pub(crate) enum Change {
     Fail(Arc<str>),
     Skip,
     Expire,
+    /// Skips ready instances too.
+    Halt,
 }
 
 /// A selection of a node's successors, by what they wait for.

@@ -7,11 +7,12 @@ mod frozen;
 mod v1;
 mod v2;
 
-use antfarm_model::{FeatureLevel, Graph};
+use antfarm_model::{FeatureLevel, Graph, Workflow};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::entry::Entry;
+use crate::gate::Gate;
 use crate::graph_record::NodeProgress;
 use crate::instance::Instance;
 use crate::snapshot::Record;
@@ -19,6 +20,7 @@ use frozen::{Frozen, FrozenSlice};
 use v1::entry::EntryV1;
 use v1::graph::GraphV1;
 use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
+use v2::workflow::{GateV2, WorkflowV2};
 use v2::{EntryV2, RecordV2};
 
 /// What a blob is. Variants are appended, never renumbered.
@@ -62,7 +64,7 @@ pub enum CodecError {
 }
 
 /// The newest version of a graph.
-const GRAPH_VERSION: u16 = 1;
+const GRAPH_VERSION: u16 = 2;
 
 pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
     if entry.feature_level() == FeatureLevel::V1 {
@@ -85,10 +87,19 @@ pub(crate) fn encode_graph(graph: &Graph) -> Vec<u8> {
     encode(Kind::Graph, 1, &GraphV1::borrowed(graph))
 }
 
-pub(crate) fn decode_graph(bytes: &[u8]) -> Result<Graph, CodecError> {
+pub(crate) fn encode_workflow(workflow: &Workflow) -> Vec<u8> {
+    if workflow.controls.is_empty() {
+        encode_graph(&workflow.graph)
+    } else {
+        encode(Kind::Graph, 2, &WorkflowV2::borrowed(workflow))
+    }
+}
+
+pub(crate) fn decode_graph(bytes: &[u8]) -> Result<Workflow, CodecError> {
     let blob = Blob::parse(Kind::Graph, bytes)?;
     match blob.version {
-        1 => blob.decode().map(GraphV1::thaw),
+        1 => blob.decode().map(GraphV1::thaw).map(Workflow::from),
+        2 => blob.decode().map(WorkflowV2::thaw),
         found => Err(CodecError::UnknownVersion { found, known: GRAPH_VERSION }),
     }
 }
@@ -131,6 +142,11 @@ pub(crate) fn instance_bytes(instances: &[Instance]) -> Vec<u8> {
 /// The bytes that the state digest covers for a chunk of node progress.
 pub(crate) fn progress_bytes(progress: &[NodeProgress]) -> Vec<u8> {
     antfarm_binary::encode(&FrozenSlice::<_, NodeProgressV1>::new(progress))
+}
+
+/// The bytes that the state digest covers for a chunk of gates.
+pub(crate) fn gate_bytes(gates: &[Gate]) -> Vec<u8> {
+    antfarm_binary::encode(&FrozenSlice::<_, GateV2>::new(gates))
 }
 
 fn encode(kind: Kind, version: u16, payload: &impl Serialize) -> Vec<u8> {

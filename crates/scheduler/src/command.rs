@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, FeatureLevel, Fence, ForagerNo, Graph, GraphNo, Incarnation, Manifest, Name, Span};
+use antfarm_model::{
+    CostClass, FeatureLevel, Fence, ForagerNo, Graph, GraphNo, Incarnation, Manifest, Name, Span, Workflow,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessCommand;
@@ -165,6 +167,8 @@ pub enum Command {
     Drill(DrillCommand),
     /// A command about tokens, revoked foragers or authorship. Needs feature level 2.
     Access(AccessCommand),
+    /// Runs a finished graph again, keeping what succeeded. Needs feature level 2.
+    RetryGraph(crate::Retry),
 }
 
 impl Command {
@@ -210,7 +214,12 @@ impl GraphSource {
         codec::encode_graph(graph)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Graph, CodecError> {
+    /// Like [`encode`](Self::encode). If a node has a control, the bytes need feature level 2.
+    pub fn encode_workflow(workflow: &Workflow) -> Vec<u8> {
+        codec::encode_workflow(workflow)
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Workflow, CodecError> {
         codec::decode_graph(bytes)
     }
 }

@@ -6,11 +6,12 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use antfarm_model::{Graph, NodeNo};
+use antfarm_model::{NodeNo, Workflow};
 
 use crate::chunked::Chunked;
 use crate::command::GraphSource;
 use crate::garbage::Garbage;
+use crate::gate::Gate;
 use crate::graph_record::{Counts, NodeProgress};
 use crate::index::Roots;
 use crate::instance::{Instance, InstanceState};
@@ -39,8 +40,9 @@ pub(crate) struct Content {
     pub(crate) ready: Vec<NodeNo>,
     /// The same, in the order in which they are given out.
     pub(crate) roots: Roots,
-    /// Nodes that wait for nothing but a moment.
+    /// Nodes without dependencies that have a `not_before` time or a control.
     pub(crate) later: Vec<NodeNo>,
+    pub(crate) gates: Chunked<Gate>,
 }
 
 /// Graphs that were read for the submissions of an entry.
@@ -89,7 +91,7 @@ impl Content {
         Ok(Self::of(graph))
     }
 
-    fn of(graph: Graph) -> Self {
+    fn of(graph: Workflow) -> Self {
         let digest = graph.digest();
         let outline = Outline::new(graph);
         let shape = outline.shape();
@@ -98,7 +100,7 @@ impl Content {
         for (no, node) in shape.nodes() {
             let (unresolved, unsettled) = (shape.dependency_count(no), node.instances());
             let state = match (unresolved, node.not_before) {
-                (0, None) => InstanceState::Ready,
+                (0, None) if shape.control(no).is_none() => InstanceState::Ready,
                 (_, _) => InstanceState::Waiting,
             };
             if unresolved == 0 {
@@ -109,7 +111,8 @@ impl Content {
             instances.push_copies(&Instance::new(state), unsettled as usize);
         }
         let roots = Roots::of(&outline, &ready);
-        Self { digest, outline, counts, progress, instances, ready, roots, later }
+        let gates = Gate::all(shape);
+        Self { digest, outline, counts, progress, instances, ready, roots, later, gates }
     }
 
     /// Makes all instances waiting, for a graph whose roots are too many for one entry. O(chunks).

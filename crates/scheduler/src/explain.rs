@@ -6,7 +6,7 @@ mod reason;
 mod text;
 mod words;
 
-use antfarm_model::{Elapsed, Span, WallTime};
+use antfarm_model::{Elapsed, Span, WallTime, When};
 
 pub use reason::{Cause, Obstacle, Reason};
 
@@ -87,7 +87,11 @@ impl View<'_> {
         let unresolved = self.unresolved();
         if !unresolved.is_empty() {
             let count = unresolved.len();
-            return Reason::WaitsFor { first: unresolved.into_iter().take(MAX_LISTED).collect(), count };
+            let first = unresolved.into_iter().take(MAX_LISTED).collect();
+            return match self.graph.shape().when(self.id.node) {
+                When::Success => Reason::WaitsFor { first, count },
+                when @ (When::Failure | When::Always) => Reason::WaitsForEnd { first, count, when },
+            };
         }
         if self.graph.phase == GraphPhase::Paused {
             return Reason::Paused;
@@ -112,7 +116,9 @@ impl View<'_> {
             let states = [InstanceState::Succeeded, InstanceState::Expired]; // it expired, and the graph continues
             self.graph.instance(node, index).is_some_and(|one| states.contains(&one.state))
         };
+        let is_conditional = self.graph.shape().when(self.id.node) != When::Success;
         let wanted = node.dependencies().into_keys().filter(|of| match of.index {
+            _ if is_conditional => self.graph.gates.get(of.node.0 as usize).is_some_and(|gate| gate.pending > 0),
             Some(index) => !settled(of.node, index),
             None => self.graph.progress(of.node).is_none_or(|progress| progress.unsettled > 0),
         });
@@ -193,6 +199,6 @@ impl View<'_> {
     /// What people call an instance within its graph.
     fn name(&self, id: InstanceId) -> String {
         let Some(node) = self.graph.shape().node(id.node) else { return String::new() };
-        if node.array.is_some() { format!("{}[{}]", node.id, id.index) } else { node.id.to_string() }
+        if self.graph.array_len(id.node).is_some() { format!("{}[{}]", node.id, id.index) } else { node.id.to_string() }
     }
 }

@@ -19,6 +19,7 @@ impl Command {
             | Self::Activate(_)
             | Self::Drill(_)
             | Self::Access(_)
+            | Self::RetryGraph(_)
             | Self::Lease(_)
             | Self::SetWorkBudget { .. }
             | Self::Configure(_) => FeatureLevel::V2,

@@ -1,17 +1,20 @@
 //! What is known of one submitted graph.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use antfarm_model::pointer::PointerIndex;
-use antfarm_model::{Elapsed, GraphNo, NodeNo, RenderError, Results, WallTime, render};
+use antfarm_model::{Elapsed, GraphNo, NodeNo, Results, WallTime};
 use serde::{Deserialize, Serialize};
 
 use crate::backlog::Checkpoint;
 use crate::chunked::Chunked;
+use crate::gate::Gate;
 use crate::instance::{Instance, InstanceState};
 use crate::instances::{InstanceId, Instances};
 use crate::result_index::ResultIndex;
 use crate::shape::Shape;
+use crate::shared_map::SharedMap;
 
 /// The state of a graph, as people see it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -81,6 +84,10 @@ impl Counts {
         self.0[state as usize] += number;
     }
 
+    pub(crate) fn remove(&mut self, state: InstanceState, number: u32) {
+        self.0[state as usize] -= number;
+    }
+
     pub(crate) fn shift(&mut self, from: InstanceState, to: InstanceState, number: u32) {
         self.0[from as usize] -= number;
         self.0[to as usize] += number;
@@ -115,7 +122,8 @@ pub struct GraphRecord {
     pub digest: [u8; 32],
     /// How far it is.
     pub phase: GraphPhase,
-    /// The instance that sealed its fate, if one did before all had ended.
+    /// The instance that sealed its fate, if one did before all had ended. If the graph is not stopped, it is *halted*:
+    /// only its [handlers](Shape::is_handler) still run.
     pub stopped_by: Option<InstanceId>,
     pub(crate) shape: Arc<Shape>,
     pub(crate) counts: Counts,
@@ -123,11 +131,17 @@ pub struct GraphRecord {
     pub(crate) instances: Chunked<Instance>,
     pub(crate) checkpoint: Checkpoint,
     pub(crate) results: ResultIndex,
+    /// The instances of each `for_each` node whose list came from a result and was not empty. They replace the node's one
+    /// entry in `instances`.
+    pub(crate) expanded: SharedMap<NodeNo, Chunked<Instance>>,
+    pub(crate) gates: Chunked<Gate>,
+    /// 1, plus the number of retries.
+    pub(crate) run: u32,
 }
 
 impl Results for GraphRecord {
     fn array(&self, node: NodeNo) -> Option<u32> {
-        self.shape.node(node)?.array
+        self.array_len(node)
     }
 
     fn result(&self, node: NodeNo, index: u32) -> Option<&str> {
@@ -172,15 +186,65 @@ impl GraphRecord {
 
     /// An instance; `None` if there is no such index.
     pub fn instance(&self, node: NodeNo, index: u32) -> Option<&Instance> {
-        self.instances.get(self.shape.position(node, index)?)
+        match self.expanded.get(&node) {
+            Some(instances) => instances.get(index as usize),
+            None => self.instances.get(self.shape.position(node, index)?),
+        }
+    }
+
+    /// The number of instances of a node, or 0 if there is no such node. A `for_each` node has one while its list is
+    /// unknown or empty.
+    pub fn instance_count(&self, node: NodeNo) -> u32 {
+        self.expanded_len(node).unwrap_or_else(|| self.shape.instances(node))
+    }
+
+    /// The number of instances, if the node is an array or a `for_each` node with items.
+    pub fn array_len(&self, node: NodeNo) -> Option<u32> {
+        self.expanded_len(node).or_else(|| self.shape.node(node)?.array)
+    }
+
+    fn expanded_len(&self, node: NodeNo) -> Option<u32> {
+        self.expanded.get(&node).and_then(|instances| u32::try_from(instances.len()).ok())
+    }
+
+    /// 1 for the first run, and one more for each retry of the graph.
+    pub fn run(&self) -> u32 {
+        self.run
+    }
+
+    /// Whether a failure or a cancellation keeps the node from starting.
+    pub(crate) fn bars(&self, node: NodeNo) -> bool {
+        matches!(self.phase, GraphPhase::Stopped(_)) || (self.stopped_by.is_some() && !self.shape.is_handler(node))
+    }
+
+    /// All instances of a node.
+    pub(crate) fn all_of(&self, node: NodeNo) -> Instances {
+        Instances { graph: self.no, node, start: 0, len: self.instance_count(node) }
+    }
+
+    /// Whether a run names only instances that exist.
+    pub(crate) fn contains(&self, instances: &Instances) -> bool {
+        self.locate(instances).is_some()
+    }
+
+    /// The vector that holds a run of existing instances, and their positions in it.
+    pub(crate) fn locate(&self, instances: &Instances) -> Option<(&Chunked<Instance>, Range<usize>)> {
+        let Some(expanded) = self.expanded.get(&instances.node) else {
+            return Some((&self.instances, self.shape.positions(instances)?));
+        };
+        let positions = instances.start as usize..instances.start as usize + instances.len as usize;
+        (!positions.is_empty() && positions.end <= expanded.len()).then_some((expanded, positions))
+    }
+
+    pub(crate) fn locate_mut(&mut self, instances: &Instances) -> Option<(&mut Chunked<Instance>, Range<usize>)> {
+        let (_, positions) = self.locate(instances)?;
+        Some((self.expanded.get_mut(&instances.node).unwrap_or(&mut self.instances), positions))
     }
 
     /// Every instance, in order. O(n).
     pub(crate) fn each_instance(&self) -> impl Iterator<Item = (InstanceId, &Instance)> {
-        let graph = self.no;
-        let of = move |node, count| (0..count).map(move |index| InstanceId { graph, node, index });
-        let ids = self.shape.nodes().flat_map(move |(node, spec)| of(node, spec.instances()));
-        ids.zip(self.instances.iter())
+        let ids = (0..).map(NodeNo).take(self.shape.node_count()).flat_map(|node| self.all_of(node).iter());
+        ids.filter_map(|id| Some((id, self.instance(id.node, id.index)?)))
     }
 
     /// The state of an instance, as people see it: what a stopped graph never started is cancelled or skipped, and
@@ -199,22 +263,6 @@ impl GraphRecord {
         }
     }
 
-    /// The arguments of a node as JSON, with results in the places of the references.
-    ///
-    /// # Errors
-    /// A result is missing, has no such part, or makes the arguments longer than [`GraphRecord::MAX_ARGS_BYTES`].
-    pub fn arguments(&self, node: NodeNo) -> Result<String, RenderError> {
-        self.arguments_within(node, Self::MAX_ARGS_BYTES)
-    }
-
-    /// Like [`arguments`](Self::arguments), with a size limit of `max_bytes`.
-    pub fn arguments_within(&self, node: NodeNo, max_bytes: usize) -> Result<String, RenderError> {
-        match self.shape.node(node) {
-            Some(spec) => render(spec.json(), spec.references(), self, max_bytes),
-            None => Ok("null".into()),
-        }
-    }
-
     /// How far a node is.
     pub fn progress(&self, node: NodeNo) -> Option<&NodeProgress> {
         self.progress.get(node.0 as usize)
@@ -230,23 +278,25 @@ impl GraphRecord {
     }
 
     /// Splits a run in runs of instances that are alike: they have the same state and the same story.
-    pub(crate) fn alike(&self, instances: &Instances) -> impl Iterator<Item = Instances> {
+    pub(crate) fn alike<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
         let mut left = *instances;
         std::iter::from_fn(move || {
-            let equal = self.instances.equal(self.shape.positions(&left)?).count();
+            let (all, positions) = self.locate(&left)?;
+            let equal = all.equal(positions).count();
             Some(left.take_first(u32::try_from(equal.max(1)).unwrap_or(left.len)))
         })
     }
 
     /// Changes instances that are alike. They stay so, and share their story.
     pub(crate) fn change_alike(&mut self, instances: &Instances, change: impl FnOnce(&mut Instance)) {
-        if let Some(positions) = self.shape.positions(instances) {
-            self.instances.change_equal(positions, change);
+        if let Some((all, positions)) = self.locate_mut(instances) {
+            all.change_equal(positions, change);
         }
     }
 
     pub(crate) fn instance_mut(&mut self, id: InstanceId) -> Option<&mut Instance> {
-        self.instances.get_mut(self.shape.position(id.node, id.index)?)
+        let (all, positions) = self.locate_mut(&Instances::one(id))?;
+        all.get_mut(positions.start)
     }
 
     pub(crate) fn progress_mut(&mut self, node: NodeNo) -> Option<&mut NodeProgress> {

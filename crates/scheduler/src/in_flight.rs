@@ -84,6 +84,7 @@ impl InFlight {
                 | Command::CancelGraph { .. }
                 | Command::PauseGraph { .. }
                 | Command::ResumeGraph { .. }
+                | Command::RetryGraph(_)
                 | Command::Decide(_)
                 | Command::Drain { .. }
                 | Command::Undrain { .. }

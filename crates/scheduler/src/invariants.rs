@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{EffectClass, ForagerNo, ToolNo};
+use antfarm_model::{Dependency, EffectClass, ForagerNo, ToolNo};
 
 use crate::garbage::Garbage;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord};
 use crate::index::{Index, Timers};
 use crate::instance::{Instance, InstanceState};
-use crate::instances::AttemptId;
+use crate::instances::{AttemptId, InstanceId};
 use crate::result_index::ResultIndex;
 use crate::state::{Core, State};
 
@@ -33,6 +33,7 @@ impl State {
             open_attempts_have_open_states(graph);
             only_some_effects_overlap(graph);
             progress_is_true(graph);
+            gates_wait_for_everything_before(graph);
             results_are_indexed(graph);
             finished_graphs_are_finished(graph);
         }
@@ -48,7 +49,7 @@ impl State {
 
     #[cfg(checked_state)]
     pub(crate) fn check_after_apply(&self) {
-        let instances: usize = self.core.graphs.values().map(|graph| graph.instances.len()).sum();
+        let instances: usize = self.core.graphs.values().map(|graph| graph.counts.total() as usize).sum();
         if instances + self.index.holding.total() < SMALL || self.core.applied.index.0.is_multiple_of(EVERY) {
             self.check();
         }
@@ -84,7 +85,7 @@ impl State {
 
 fn counts_are_true(graph: &GraphRecord) {
     let mut counts = Counts::default();
-    graph.instances.iter().for_each(|instance| counts.add(instance.state, 1));
+    graph.each_instance().for_each(|(_, instance)| counts.add(instance.state, 1));
     assert_eq!(counts, graph.counts, "graph {}: the counts of its instances are true", graph.no);
 }
 
@@ -113,19 +114,32 @@ fn only_some_effects_overlap(graph: &GraphRecord) {
 }
 
 fn progress_is_true(graph: &GraphRecord) {
-    for (node, spec) in graph.shape.nodes() {
+    for (node, _) in graph.shape.nodes() {
         let progress = graph.progress(node).expect("every node has its progress");
-        let succeeded = (0..spec.instances())
+        let succeeded = (0..graph.instance_count(node))
             .filter_map(|index| graph.instance(node, index))
             .filter(|instance| instance.state == InstanceState::Succeeded)
             .count();
-        let settled = spec.instances() - progress.unsettled;
+        let settled = graph.instance_count(node) - progress.unsettled;
         assert!(settled as usize >= succeeded, "graph {}, node {node}: a result counts as settled", graph.no);
         assert!(
             progress.unresolved <= graph.shape.dependency_count(node),
             "graph {}, node {node}: dependencies",
             graph.no
         );
+    }
+}
+
+/// A count may lag behind the opening of an earlier gate, but never runs ahead.
+fn gates_wait_for_everything_before(graph: &GraphRecord) {
+    for ((node, spec), gate) in graph.shape.nodes().zip(graph.gates.iter()) {
+        let has_ended = |id: &InstanceId| graph.instance(node, id.index).is_some_and(Instance::has_ended);
+        let running = graph.all_of(node).iter().filter(|id| !has_ended(id)).count();
+        let is_closed = |of: &Dependency| graph.gates.get(of.node.0 as usize).is_some_and(|gate| gate.pending > 0);
+        let dependencies = spec.dependencies();
+        let least = running + dependencies.keys().filter(|of| is_closed(of)).count();
+        let range = least..=running + dependencies.len();
+        assert!(range.contains(&(gate.pending as usize)), "graph {}, node {node}: {gate:?}, not {range:?}", graph.no);
     }
 }
 
@@ -173,7 +187,7 @@ fn tool_users_are_counted(core: &Core) {
 }
 
 fn results_are_indexed(graph: &GraphRecord) {
-    assert!(graph.results == ResultIndex::of(&graph.shape, &graph.instances), "graph {}: result index", graph.no);
+    assert!(graph.results == ResultIndex::of(graph), "graph {}: result index", graph.no);
 }
 
 fn only_active_graphs_have_tasks(core: &Core) {

@@ -6,6 +6,7 @@ use std::mem::size_of;
 use antfarm_model::ToolNo;
 
 use crate::forager::{Attempt, Forager};
+use crate::gate::Gate;
 use crate::graph_record::GraphRecord;
 use crate::instance::Instance;
 use crate::instances::AttemptId;
@@ -76,7 +77,11 @@ fn of_forager(forager: &Forager) -> usize {
 impl GraphRecord {
     /// The bytes that it takes. O(chunks) and what has changed since it was asked last.
     fn bytes(&self) -> usize {
-        let instances = self.instances.bytes(Instance::stories_bytes) + self.results.bytes();
+        let all = self.expanded.iter().map(|(_, instances)| instances).chain([&self.instances]);
+        let instances = all.map(|instances| instances.bytes(Instance::stories_bytes)).sum::<usize>()
+            + self.expanded.bytes()
+            + self.gates.bytes(Gate::heap_bytes)
+            + self.results.bytes();
         of_shared::<Self>() + of_shared::<Shape>() + self.shape.bytes() + self.progress.bytes(|_| 0) + instances
     }
 }

@@ -43,6 +43,11 @@ pub enum Reply {
         /// Whether this command brought it about; otherwise the same was decided before, and nothing has changed.
         new: bool,
     },
+    /// The graph has been retried, or has nothing to retry.
+    Retried {
+        /// Whether this command started a run.
+        new: bool,
+    },
 }
 
 /// The answer «no». Nothing has changed, but what the text says.
@@ -199,6 +204,35 @@ pub enum Refusal {
     /// The limit on revoked foragers is reached.
     #[error("at most {0} forager names can be revoked: rotate the CA to exclude more")]
     TooManyRevokedForagers(usize),
+    /// Only a finished graph can be retried.
+    #[error("the graph has not finished: wait for it or cancel it, and decide any node that needs a decision")]
+    GraphUnfinished,
+    /// Cancelled attempts of the graph may still be running.
+    #[error("cancelled attempts of the graph are still stopping: try again when they have ended")]
+    AttemptsStopping,
+    /// The request names a run that has not begun.
+    #[error("there is no such run: the graph is in run {current}")]
+    UnknownRun {
+        /// The graph's run.
+        current: u32,
+    },
+    /// A retry would repeat irrevocable nodes.
+    #[error(
+        "a retry can repeat irrevocable nodes that may already have had their effect: {}; check them, then confirm \
+         with --repeat-irrevocable",
+        some_of(.first, *.count)
+    )]
+    RepeatsIrrevocable {
+        /// The first of them.
+        first: Vec<Name>,
+        /// Their number.
+        count: usize,
+    },
+}
+
+fn some_of(first: &[Name], count: usize) -> String {
+    let names = first.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
+    if count > first.len() { format!("{names} and {} more", count - first.len()) } else { names }
 }
 
 fn tools(names: &[Name]) -> String {

@@ -35,7 +35,7 @@ impl State {
         for graph in core.graphs.values() {
             line(format_args!("graph {} {}", graph.shape().graph().id, graph.state()));
             for (no, node) in graph.shape().nodes() {
-                for index in 0..node.instances() {
+                for index in 0..graph.instance_count(no) {
                     let Some(instance) = graph.instance(no, index) else { continue };
                     let state = graph.state_of(instance);
                     let text = instance.text.as_deref().map(|text| format!(" {text}")).unwrap_or_default();

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use antfarm_model::NodeNo;
 use antfarm_model::pointer::PointerIndex;
 
-use crate::chunked::Chunked;
+use crate::graph_record::GraphRecord;
 use crate::instance::Instance;
 use crate::memory::{COUNTERS, allocated};
 use crate::shape::Shape;
@@ -27,11 +27,11 @@ pub(crate) struct ResultIndex {
 
 impl ResultIndex {
     /// Indexes all results of a graph.
-    pub(crate) fn of(shape: &Shape, instances: &Chunked<Instance>) -> Self {
-        let mut index = Self::default();
-        for (node, spec) in shape.nodes().filter(|(node, _)| shape.is_listed(*node) || shape.is_pointed_into(*node)) {
-            for at in 0..spec.instances() {
-                if let Some(result) = shape.position(node, at).and_then(|position| instances.get(position)?.result()) {
+    pub(crate) fn of(graph: &GraphRecord) -> Self {
+        let (mut index, shape) = (Self::default(), graph.shape());
+        for (node, _) in shape.nodes().filter(|(node, _)| shape.is_listed(*node) || shape.is_pointed_into(*node)) {
+            for at in 0..graph.instance_count(node) {
+                if let Some(result) = graph.instance(node, at).and_then(Instance::result) {
                     index.add(shape, node, at..at + 1, result);
                 }
             }

@@ -7,14 +7,17 @@ mod outline;
 mod packed;
 mod spec;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Backoff, CostClass, EffectClass, Graph, Manifest, Name, NodeNo, OnDeadline, OnFailure, Span, ToolNo, WallTime,
+    Backoff, Control, CostClass, EffectClass, Manifest, Name, NodeNo, OnDeadline, OnFailure, Span, ToolNo, WallTime,
+    When, Workflow,
 };
 use serde::{Deserialize, Serialize};
 
+pub(crate) use kind::Anchor;
 pub(crate) use lookups::Scheduled;
 pub(crate) use outline::{Outline, QueueKey};
 pub(crate) use packed::Successor;
@@ -89,6 +92,8 @@ pub struct Shape {
     successors: Rows<Successor>,
     dependencies: Vec<u32>,
     by_name: Vec<NodeNo>,
+    controls: BTreeMap<NodeNo, Control>,
+    anchor: Anchor,
     lookups: Lookups,
     digest: Memo<[u8; 32]>,
 }
@@ -98,8 +103,8 @@ impl Shape {
     ///
     /// # Errors
     /// The names of the tools for which `tool` has no answer, in order.
-    pub(crate) fn new(graph: Graph, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Self, Vec<Name>> {
-        Outline::new(graph).using(tool)
+    pub(crate) fn new(graph: impl Into<Workflow>, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Self, Vec<Name>> {
+        Outline::new(graph.into()).using(tool)
     }
 
     /// What the graph is, beside its nodes.
@@ -146,17 +151,45 @@ impl Shape {
     /// The only forager that may run a node, and when it expires.
     pub(crate) fn pin_and_deadline(&self, node: NodeNo) -> (Option<&Name>, Option<WallTime>) {
         let kind = self.kind(node);
-        (kind.pin.as_ref(), kind.deadline)
+        (kind.pin.as_ref(), kind.deadline_from(self.anchor))
     }
 
     /// The kinds of nodes that have a deadline, and that.
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, WallTime)> {
-        (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline?)))
+        (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline_from(self.anchor)?)))
     }
 
     /// The nodes of a kind that has a deadline.
     pub(crate) fn with_deadline(&self, kind: u32) -> &[NodeNo] {
         self.with_deadline.get(kind as usize)
+    }
+
+    /// A node's `for_each`, `when` and relative times, if it has any.
+    pub fn control(&self, node: NodeNo) -> Option<&Control> {
+        self.controls.get(&node)
+    }
+
+    pub(crate) fn controls(&self) -> &BTreeMap<NodeNo, Control> {
+        &self.controls
+    }
+
+    /// The condition under which a node runs.
+    pub fn when(&self, node: NodeNo) -> When {
+        self.kind(node).when
+    }
+
+    /// Whether a node's number of instances depends on a result.
+    pub fn expands(&self, node: NodeNo) -> bool {
+        self.kind(node).expands
+    }
+
+    pub(crate) fn anchor(&self) -> Anchor {
+        self.anchor
+    }
+
+    /// Whether a time of the graph counts from its submission. O(kinds).
+    pub(crate) fn has_relative_times(&self) -> bool {
+        self.kinds.iter().any(|kind| kind.relative_deadline.is_some() || kind.relative_not_before.is_some())
     }
 
     /// Every tool of the graph, once.
@@ -174,12 +207,13 @@ impl Shape {
         self.kind(node).retries.unwrap_or(self.tool(node).retries)
     }
 
-    /// The number of instances of all nodes.
+    /// The number of instances of all nodes, counting one for a node that [expands](Self::expands).
     pub fn instance_count(&self) -> u32 {
         self.first_instance.last().copied().unwrap_or(0)
     }
 
-    /// The number of instances of a node; none, if there is no such node.
+    /// The number of instances of a node as submitted; none, if there is no such node. See
+    /// [`GraphRecord::instance_count`](crate::GraphRecord::instance_count) for the current number.
     pub fn instances(&self, node: NodeNo) -> u32 {
         let at = node.0 as usize;
         self.first_instance.get(at + 1).map_or(0, |end| end - self.first_instance[at])
@@ -198,7 +232,7 @@ impl Shape {
     }
 
     /// Whether a run names only instances that exist.
-    pub(crate) fn contains(&self, instances: &Instances) -> bool {
+    fn contains(&self, instances: &Instances) -> bool {
         let end = instances.start.checked_add(instances.len);
         instances.len > 0 && end.is_some_and(|end| end <= self.instances(instances.node))
     }
@@ -253,6 +287,7 @@ impl Shape {
             + lists
             + self.lookups.bytes()
             + pointers
+            + self.controls.values().map(Control::bytes).sum::<usize>()
             + columns * size_of::<u32>()
             + self.kinds.capacity() * size_of::<Kind>()
             + self.tools.capacity() * size_of::<ToolUse>()

@@ -27,6 +27,12 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         Some(&self.blocks[block][at].1)
     }
 
+    /// The value of a key, to be changed.
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        let (block, at) = self.place(key).ok()?;
+        Some(&mut Arc::make_mut(&mut self.blocks[block])[at].1)
+    }
+
     /// Whether there is a value of a key.
     pub(crate) fn contains_key(&self, key: &K) -> bool {
         self.place(key).is_ok()

@@ -1,41 +1,35 @@
 //! The state as a sequence of records, each small enough to be written, sent and checked by itself.
 
 mod digest;
+mod graph;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{
-    Elapsed, FeatureLevel, ForagerNo, Graph, GraphNo, Manifest, MemberId, Name, Node, OnDeadline, OnFailure, ToolNo,
-    WallTime,
-};
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, Manifest, MemberId, Name, Node, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use crate::access::AccessRecord;
-use crate::backlog::{BacklogRecord, Checkpoint};
-use crate::chunked::Chunked;
+use crate::backlog::BacklogRecord;
 use crate::cluster_uid::ClusterUid;
 use crate::codec::{self, CodecError};
 use crate::drill::Drill;
 use crate::entry::Position;
 use crate::forager::Forager;
-use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
+use crate::graph_record::NodeProgress;
 use crate::instance::Instance;
-use crate::instances::{AttemptId, InstanceId};
+use crate::instances::AttemptId;
 use crate::lease::LeaseRecord;
 use crate::memory;
 use crate::restore::Restore;
-use crate::result_index::ResultIndex;
 use crate::settings::Settings;
-use crate::shape::{Shape, ToolUse};
 use crate::state::{Core, State, ToolRecord, Upload};
 use crate::tombstone::{GraphSummary, Tombstone};
 use crate::turns::Turns;
-
-/// A record is closed when it has about so many bytes; one element may have more.
-const RECORD_BYTES: usize = 1 << 20;
+pub(crate) use graph::{GraphHead, WorkflowRecord};
+use graph::{Partial, graph_records};
 
 /// A copy of the state that later entries do not change; it shares everything with the state until that changes.
 #[derive(Debug, Clone)]
@@ -109,27 +103,14 @@ pub(crate) enum Record {
     ClusterUid(ClusterUid),
     Drill(Drill),
     Access(AccessRecord),
+    /// Precedes `GraphEnd`.
+    Workflow(WorkflowRecord),
     /// A tombstone with a summary.
     RemovedGraph {
         name: Name,
         until: Elapsed,
         summary: Arc<GraphSummary>,
     },
-}
-
-#[derive(Debug)]
-pub(crate) struct GraphHead {
-    pub(crate) no: GraphNo,
-    pub(crate) submitted_at: WallTime,
-    pub(crate) finished_at: Option<(WallTime, Elapsed)>,
-    pub(crate) digest: [u8; 32],
-    pub(crate) phase: GraphPhase,
-    pub(crate) stopped_by: Option<InstanceId>,
-    pub(crate) counts: Counts,
-    pub(crate) id: Name,
-    pub(crate) on_failure: OnFailure,
-    pub(crate) on_deadline: OnDeadline,
-    pub(crate) tools: Vec<ToolUse>,
 }
 
 impl Snapshot {
@@ -208,70 +189,6 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .chain(core.access.records().map(Record::Access))
 }
 
-fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
-    std::iter::once(Record::Graph(GraphHead::of(graph)))
-        .chain(node_records(&graph.shape))
-        .chain(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress))
-        .chain(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances))
-        .chain(std::iter::once(Record::GraphEnd))
-}
-
-fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {
-    pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node).map(Record::Nodes)
-}
-
-impl GraphHead {
-    fn of(graph: &GraphRecord) -> Self {
-        let spec = graph.shape.graph();
-        Self {
-            no: graph.no,
-            submitted_at: graph.submitted_at,
-            finished_at: graph.finished_at,
-            digest: graph.digest,
-            phase: graph.phase,
-            stopped_by: graph.stopped_by,
-            counts: graph.counts,
-            id: spec.id.clone(),
-            on_failure: spec.on_failure,
-            on_deadline: spec.on_deadline,
-            tools: graph.shape.tools().to_vec(),
-        }
-    }
-}
-
-/// Gathers elements in pieces of about [`RECORD_BYTES`], each of at least one element.
-fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
-    let mut all = all.peekable();
-    std::iter::from_fn(move || {
-        let first = all.next()?;
-        let mut bytes = size(&first);
-        let mut piece = vec![first];
-        while let Some(element) = all.next_if(|next| bytes + size(next) <= RECORD_BYTES) {
-            bytes += size(&element);
-            piece.push(element);
-        }
-        Some(piece)
-    })
-}
-
-/// About how many bytes a node takes in a record.
-fn size_of_node(node: &Node) -> usize {
-    512 + node.args.json.len() + 32 * (node.args.references.len() + node.after.len())
-}
-
-/// About how many bytes an instance takes in a record.
-fn size_of_instance(instance: &Instance) -> usize {
-    16 + instance.story_bytes()
-}
-
-/// A graph whose records are being read.
-struct Partial {
-    head: GraphHead,
-    nodes: Vec<Node>,
-    progress: Chunked<NodeProgress>,
-    instances: Chunked<Instance>,
-}
-
 impl State {
     /// Builds the state that [`Snapshot::records`] wrote.
     ///
@@ -339,9 +256,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         }
         Record::FeatureLevel(level) => core.feature_level = core.feature_level.max(level),
         Record::Graph(head) => {
-            let begun =
-                Partial { head, nodes: Vec::new(), progress: Chunked::default(), instances: Chunked::default() };
-            if partial.replace(begun).is_some() {
+            if partial.replace(Partial::new(head)).is_some() {
                 return None;
             }
         }
@@ -361,44 +276,16 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
                 partial.instances.push(one);
             }
         }
+        Record::Workflow(record) if core.feature_level > FeatureLevel::V1 => partial.as_mut()?.add(record),
+        Record::Workflow(_) => return None,
         Record::GraphEnd => {
-            let graph = complete_graph(core, partial.take()?)?;
+            let graph = partial.take()?.complete(core)?;
             core.graphs.insert(graph.no, Arc::new(graph));
         }
         Record::Backlog(record) => record.load(core)?,
         Record::End => {}
     }
     Some(())
-}
-
-fn complete_graph(core: &Core, partial: Partial) -> Option<GraphRecord> {
-    let Partial { head, nodes, progress, instances } = partial;
-    let graph = Graph { id: head.id, on_failure: head.on_failure, on_deadline: head.on_deadline, nodes };
-    let mut uses = BTreeMap::new();
-    for tool in head.tools {
-        uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);
-    }
-    graph.check_sound().ok()?;
-    let shape = Shape::new(graph, |name| uses.get(name).cloned()).ok()?;
-    let mut counts = Counts::default();
-    instances.iter().for_each(|instance| counts.add(instance.state, 1));
-    let fits = counts == head.counts
-        && progress.len() == shape.node_count()
-        && instances.len() == shape.instance_count() as usize;
-    fits.then(|| GraphRecord {
-        no: head.no,
-        submitted_at: head.submitted_at,
-        finished_at: head.finished_at,
-        digest: head.digest,
-        phase: head.phase,
-        stopped_by: head.stopped_by,
-        checkpoint: Checkpoint::default(),
-        results: ResultIndex::of(&shape, &instances),
-        shape: Arc::new(shape),
-        counts: head.counts,
-        progress,
-        instances,
-    })
 }
 
 /// Whether the parts of a state that was read fit together, so that nothing can be looked up in vain.

@@ -64,6 +64,26 @@ pub struct GraphDetails {
     /// The token that submitted it, if one did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submitted_by: Option<String>,
+    /// 1 for the first run, and one more for each retry.
+    #[serde(default = "first_run")]
+    pub run: u32,
+}
+
+const fn first_run() -> u32 {
+    1
+}
+
+/// The response to a retry.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct RetriedGraph {
+    /// The graph.
+    #[serde(flatten)]
+    pub graph: GraphView,
+    /// The graph's current run.
+    pub run: u32,
+    /// Whether this request started that run. If not, an earlier request did, or the graph has succeeded.
+    pub new: bool,
 }
 
 /// One page of graphs.

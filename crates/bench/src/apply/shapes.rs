@@ -5,7 +5,7 @@ use std::iter::once;
 use antfarm_model::OnFailure::{self, Continue, FailGraph};
 use antfarm_model::{Args, Dependency, GraphNo, Node, NodeNo, Reference, Span, WallTime};
 use antfarm_scheduler::InstanceState::{Cancelled, Expired, Failed, Ready, Skipped};
-use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, InstanceId};
+use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, InstanceId, Retry};
 
 use super::trial::{Shape, Trial, name};
 
@@ -30,6 +30,10 @@ pub(super) const ALL: &[(&str, Shape)] = &[
     ("pause, own deadlines", |trial, n| pause(trial, n, |at| due(at, at + 1))),
     ("pause, own pins", |trial, n| pause(trial, n, |at| Node { pin: Some(name(&format!("f{at}"))), ..node(at) })),
 ];
+
+/// Shapes that need feature level 2.
+pub(super) const LEVEL_2: &[(&str, Shape)] =
+    &[("for_each", for_each), ("failure handler", failure_handler), ("graph retry", graph_retry)];
 
 /// Items of the large result, which has 60 KB.
 const ITEMS: u32 = 20_000;
@@ -117,6 +121,33 @@ fn cancel_while_running(trial: &mut Trial, n: u32) {
     for batch in batches {
         trial.report(&batch, |_| AttemptOutcome::Cancelled { started: true });
     }
+}
+
+/// A result holds at most 512 KiB here, so the list is shorter than a very large `n`.
+fn for_each(trial: &mut Trial, n: u32) {
+    let count = n.min(250_000);
+    let map = "{tool: noop, for_each: {$ref: list}, args: {$item: ''}}";
+    trial.submit_text(&format!(
+        "{{id: g, nodes: {{list: {{tool: noop}}, map: {map}, sum: {{tool: noop, args: {{$ref: map}}}}}}}}"
+    ));
+    trial.end([id(0, 0)], |_| list(1, count));
+    trial.expect(Ready, count);
+    trial.end((0..count).map(|index| id(1, index)), |_| list(1, 1));
+    trial.expect(Ready, 1);
+}
+
+fn failure_handler(trial: &mut Trial, n: u32) {
+    let nodes: Vec<_> = (1..n).map(|at| format!("n{at}: {{tool: noop}}")).collect();
+    let first = "n0: {tool: noop, retries: 0}, alert: {tool: noop, when: failure}";
+    trial.submit_text(&format!("{{id: g, nodes: {{{first}, {}}}}}", nodes.join(", ")));
+    trial.end([id(0, 0)], failed);
+    trial.expect(Ready, 1);
+}
+
+fn graph_retry(trial: &mut Trial, n: u32) {
+    failure(trial, Continue, 1, n, |at| after(at, at - 1));
+    trial.apply(vec![Command::RetryGraph(Retry { graph: GRAPH, run: 1, from: None, repeat_irrevocable: false })]);
+    trial.expect(Ready, 1);
 }
 
 fn node(at: u32) -> Node {

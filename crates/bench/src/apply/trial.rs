@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{FeatureLevel, ForagerNo, Graph, GraphNo, LogIndex, Name, Node, OnDeadline, OnFailure, Span};
+use antfarm_model::document::{self, ReadOptions};
+use antfarm_model::{
+    FeatureLevel, ForagerNo, Graph, GraphNo, Limits, LogIndex, Name, Node, OnDeadline, OnFailure, Span,
+};
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Command, Draft, Drafts, Entry, GraphSource, InstanceId, InstanceState, Instances, Now,
     Position, Registration, State,
@@ -78,6 +81,12 @@ impl Trial {
             Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()))
         };
         self.apply((0..copies).map(submit).collect());
+    }
+
+    pub(super) fn submit_text(&mut self, text: &str) {
+        let limits = Limits { graph_bytes: u64::MAX, nodes: u32::MAX, ..Limits::default() };
+        let graph = document::graph_with(text.as_bytes(), &limits, &ReadOptions::default()).expect("it is valid");
+        self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))]);
     }
 
     /// Assigns instances and ends them, in full entries.

@@ -96,10 +96,10 @@ fn check(
         _ => Vec::new(),
     };
     match compiled {
-        Ok(graph) if unknown.is_empty() => Ok(Sound {
-            nodes: graph.nodes.len(),
-            instances: graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
-            warnings: graph.warnings(now),
+        Ok(workflow) if unknown.is_empty() => Ok(Sound {
+            nodes: workflow.graph.nodes.len(),
+            instances: workflow.graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
+            warnings: workflow.warnings(now),
         }),
         compiled => {
             let mut faults: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();

@@ -102,6 +102,13 @@ pub(super) fn number(text: &str, start: usize) -> Result<usize, Wrong> {
     Ok(end)
 }
 
+/// A text as a JSON string.
+pub fn json_string(text: &str) -> String {
+    let mut json = String::new();
+    write(&mut json, text);
+    json
+}
+
 /// Appends a text as a JSON string; only what must be escaped is.
 pub(super) fn write(json: &mut String, text: &str) {
     json.push('"');

@@ -11,7 +11,7 @@ const OUTER_KEY: &str = "$ref";
 const INNER_KEY: &str = "$literal";
 
 /// Keys that make a map in `args` something other than data.
-pub(super) const SPECIAL_KEYS: [&str; 2] = ["$ref", "$item"];
+pub(super) const SPECIAL_KEYS: [&str; 3] = ["$ref", "$item", "$failures"];
 
 /// The end of a message about a `$ref` that may have been meant as data.
 pub(super) const HINT: &str = "to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}";

@@ -36,6 +36,7 @@ mod yaml_scalar;
 pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
 pub use faults::MAX_FAULTS;
 pub use graph::{MAX_RETRIES, expand, graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
+pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};
 pub use read::parse;

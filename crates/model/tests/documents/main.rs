@@ -3,6 +3,7 @@
 #![expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them where it updates a text")]
 
 mod arbitrary;
+mod controls;
 mod faults;
 mod formats;
 mod graphs;

@@ -43,7 +43,7 @@ to_api! {
     antfarm_scheduler::VerdictKind => Verdict { Retry, Succeed, Fail }
     antfarm_scheduler::RejectReason => RejectReason { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch }
     antfarm_scheduler::Reason => Reason {
-        WaitsFor, NotBefore, HeldBack, PreviousCluster, Paused, DeadlinePassed, NoForagerWithTool, PinNotMet, NoForagerAvailable,
+        WaitsFor, WaitsForEnd, NotBefore, HeldBack, PreviousCluster, Paused, DeadlinePassed, NoForagerWithTool, PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
         Failed, Expired, Cancelled, Skipped, DisconnectGrace
     }

@@ -65,9 +65,11 @@ pub(super) async fn show(
     if let Some(wait) = query.wait.filter(|_| picture.graph.finished_at.is_none()) {
         api.wait_for_end(picture.graph.no, wait_time(&wait)?).await;
     }
-    let Dated { at, view: graph } = api.graph_view(&id).await?;
+    let picture = api.picture(&id)?;
+    let (at, run) = (picture.at, picture.graph.run());
+    let graph = api.look(picture, super::picture::Picture::graph_view).await;
     let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
-    Ok(Dated { at, view: GraphDetails { graph, submitted_by } })
+    Ok(Dated { at, view: GraphDetails { graph, submitted_by, run } })
 }
 
 pub(super) async fn cancel(

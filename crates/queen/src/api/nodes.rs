@@ -33,7 +33,7 @@ pub(super) async fn list(
                         .graph
                         .shape()
                         .nodes()
-                        .map(|(node, spec)| Place { node, index: if spec.array.is_some() { None } else { Some(0) } }),
+                        .map(|(node, _)| Place { node, index: picture.graph.array_len(node).is_none().then_some(0) }),
                 ),
             };
             let mut places = places.as_mut().filter(|place| after.is_none_or(|after| key(*place) > after));

@@ -57,7 +57,7 @@ impl Api {
         picture: Picture,
         f: impl FnOnce(&Picture) -> T + Send + 'static,
     ) -> T {
-        if picture.graph.shape().instance_count() <= MAX_INLINE {
+        if picture.graph.counts().total() <= MAX_INLINE {
             f(&picture)
         } else {
             self.shared.env.blocking(move || f(&picture)).await
@@ -78,8 +78,11 @@ impl Picture {
                 name.node
             ))
         })?;
-        match (shape.node(node).and_then(|spec| spec.array), name.index) {
+        match (self.graph.array_len(node), name.index) {
             (None, None) => Ok(Place { node, index: Some(0) }),
+            (None, Some(_)) if shape.control(node).is_some_and(|control| control.for_each.is_some()) => {
+                Err(Problem::not_found(format!("the for_each list of {} is empty or not known yet", name.node)))
+            }
             (None, Some(_)) => Err(Problem::not_found(format!("{} is not an array: leave the index out", name.node))),
             (Some(count), Some(index)) if index >= count => Err(Problem::not_found(format!(
                 "{} has {count} instances, numbered from 0: there is no {text}",
@@ -100,8 +103,8 @@ impl Picture {
 
     /// All instances in order.
     pub(super) fn instances(&self) -> impl Iterator<Item = (Place, &Instance)> {
-        self.graph.shape().nodes().flat_map(move |(node, spec)| {
-            (0..spec.instances())
+        self.graph.shape().nodes().flat_map(move |(node, _)| {
+            (0..self.graph.instance_count(node))
                 .filter_map(move |index| Some((Place { node, index: Some(index) }, self.graph.instance(node, index)?)))
         })
     }
@@ -109,7 +112,7 @@ impl Picture {
     /// What people call it.
     pub(super) fn name(&self, place: Place) -> String {
         let Some(spec) = self.graph.shape().node(place.node) else { return "?".into() };
-        match (spec.array, place.index) {
+        match (self.graph.array_len(place.node), place.index) {
             (Some(_), Some(index)) => format!("{}[{index}]", spec.id),
             (Some(_) | None, _) => spec.id.to_owned(),
         }
@@ -134,7 +137,7 @@ impl Picture {
             graph: shape.graph().id.to_string(),
             id: self.name(place),
             node: spec.id.to_string(),
-            index: spec.array.and(place.index),
+            index: self.graph.array_len(place.node).and(place.index),
             tool: spec.tool.to_string(),
             class: tool.class.to_api().into(),
             effects: tool.effects.to_api().into(),
@@ -167,7 +170,15 @@ impl Picture {
         needs.sort_unstable();
         needs.dedup();
         let names = needs.iter().take(MAX_NEEDS).map(|of| self.name(Place { node: of.node, index: of.index }));
-        let args = self.graph.arguments(place.node).ok().map(Into::into);
+        let args = self
+            .graph
+            .arguments_within(
+                place.node,
+                place.index.filter(|_| self.graph.array_len(place.node).is_some()),
+                GraphRecord::MAX_ARGS_BYTES,
+            )
+            .ok()
+            .map(Into::into);
         let result = place.index.and_then(|index| self.graph.instance(place.node, index)?.result().cloned());
         NodeView {
             needs: Some(names.collect()),
@@ -185,7 +196,7 @@ impl Picture {
             return (state_of(index).unwrap_or_default(), None);
         }
         let mut counts = CountsView::default();
-        let number = self.graph.shape().instances(place.node);
+        let number = self.graph.instance_count(place.node);
         (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
         let least_far = LEAST_FAR_FIRST.into_iter().find(|state| counts.of(state.to_api()) > 0);
         (least_far.unwrap_or_default(), Some(counts))

@@ -24,12 +24,16 @@ impl From<Refusal> for Problem {
             | Refusal::UnknownInstance
             | Refusal::UnknownToken(_) => Self::not_found(detail),
             Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
+            Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
+            Refusal::RepeatsIrrevocable { .. } => Self::new(Kind::ConfirmationRequired, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::UploadIncomplete | Refusal::StaleEpoch { .. } => Self::outcome_unknown(),
             Refusal::GraphConflict(_)
             | Refusal::IdTaken(_)
             | Refusal::GraphEnded
             | Refusal::GraphActive
+            | Refusal::GraphUnfinished
+            | Refusal::UnknownRun { .. }
             | Refusal::ToolInUse(_)
             | Refusal::StaleIncarnation
             | Refusal::NameHeld(_)

@@ -1,7 +1,7 @@
 //! Answers the resubmission of a graph that has ended and been removed.
 
 use antfarm_api::views::{GraphView, WarningView};
-use antfarm_model::{Graph, Name};
+use antfarm_model::{Name, Workflow};
 use antfarm_replication::Replica;
 
 use super::Api;
@@ -10,9 +10,9 @@ use super::picture::summary_view;
 use super::problem::Problem;
 
 /// Whether this very graph has been removed. Its tools need no manifests then, because it does not run again.
-pub(super) fn was_removed(replica: &Replica, graph: &Graph) -> bool {
-    let removed = replica.read(|state| state.removed_graph(&graph.id).map(|summary| summary.digest));
-    removed.is_some_and(|digest| digest == graph.digest())
+pub(super) fn was_removed(replica: &Replica, workflow: &Workflow) -> bool {
+    let removed = replica.read(|state| state.removed_graph(&workflow.graph.id).map(|summary| summary.digest));
+    removed.is_some_and(|digest| digest == workflow.digest())
 }
 
 impl Api {

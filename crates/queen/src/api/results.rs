@@ -41,7 +41,7 @@ fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
     if let Some(index) = place.index {
         return one(index).map(ToString::to_string);
     }
-    let count = picture.graph.shape().instances(place.node);
+    let count = picture.graph.instance_count(place.node);
     let mut list = String::from("[");
     for index in 0..count {
         if index > 0 {

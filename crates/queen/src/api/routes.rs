@@ -81,6 +81,7 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::CancelGraph => (on(method, graphs::cancel), current),
         Operation::PauseGraph => (on(method, graphs::pause), current),
         Operation::ResumeGraph => (on(method, graphs::resume), current),
+        Operation::RetryGraph => (on(method, super::retry::post), current),
         Operation::ListResults => (on(method, results::list), current),
         Operation::ListNodes => (on(method, nodes::list), current),
         Operation::ShowNode => (on(method, nodes::show), current),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
-use antfarm_model::{Fault, Graph, Limits, Name, WallTime};
+use antfarm_model::{Fault, Graph, Limits, Name, WallTime, Workflow};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::GraphSource;
 use axum::extract::State;
@@ -133,17 +133,17 @@ pub(super) fn read(
     limits: &Limits,
     known: &[String],
     now: WallTime,
-    was_removed: &dyn Fn(&Graph) -> bool,
+    was_removed: &dyn Fn(&Workflow) -> bool,
 ) -> Result<Readable, Vec<Fault>> {
     let parsed = document::graph_with(body, limits, options);
     let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
     match parsed {
-        Ok(graph) if uses_only(&graph, known) || was_removed(&graph) => {
-            let bytes = GraphSource::encode(&graph);
-            let demand = Demand::of_graph(&graph, bytes.len());
-            Ok(Readable { id: graph.id.to_string(), bytes, demand, warnings: graph.warnings(now) })
+        Ok(workflow) if uses_only(&workflow.graph, known) || was_removed(&workflow) => {
+            let bytes = GraphSource::encode_workflow(&workflow);
+            let demand = Demand::of_graph(&workflow.graph, bytes.len());
+            Ok(Readable { id: workflow.graph.id.to_string(), bytes, demand, warnings: workflow.warnings(now) })
         }
-        Ok(graph) => {
+        Ok(Workflow { graph, .. }) => {
             let located = tree().map(|tree| unknown_in_tree(&tree, known)).filter(|faults| !faults.is_empty());
             Err(located.unwrap_or_else(|| unknown_in_graph(&graph, known)))
         }

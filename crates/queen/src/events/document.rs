@@ -40,8 +40,11 @@ impl Published {
             Event::Tool { .. } | Event::Drill { .. } | Event::Access(_) => (None, None, None),
             Event::Author(_) => return None,
         };
-        let node = node.and_then(|instances| state.graph(instances.graph)?.shape().node(instances.node));
-        let node = node.map(|node| (node.id.into(), node.array.is_some()));
+        let node = node.and_then(|instances| {
+            let graph = state.graph(instances.graph)?;
+            let is_array = graph.array_len(instances.node).is_some() || instances.range().end > 1;
+            Some((graph.shape().node(instances.node)?.id.into(), is_array))
+        });
         Some(Self { index, graph: graph.cloned(), node, forager, event: event.clone(), by: None })
     }
 

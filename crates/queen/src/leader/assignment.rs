@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, FeatureLevel, GraphNo, Incarnation, NodeNo, WallTime};
+use antfarm_model::{Epoch, FeatureLevel, Incarnation, WallTime};
 use antfarm_protocol::{Assign, JsonText, Work};
-use antfarm_scheduler::{AttemptId, GraphRecord, Settings, State};
+use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Settings, State};
 
 use super::convert;
 
@@ -18,8 +18,8 @@ pub(super) struct AssignmentBuilder<'a> {
     state: &'a State,
     epoch: Epoch,
     now: WallTime,
-    /// The node rendered last. All instances of an array share its arguments.
-    cached: Option<((GraphNo, NodeNo), Arc<Work>)>,
+    /// The node rendered last. Its instances share their arguments, unless those contain an item.
+    cached: Option<(InstanceId, Arc<Work>)>,
     rendered_bytes: usize,
 }
 
@@ -40,11 +40,14 @@ impl<'a> AssignmentBuilder<'a> {
         if node.deadline.is_some_and(|deadline| deadline <= self.now) {
             return Ok(None); // the forager gets a cancellation once the expiry is applied
         }
-        let key = (graph.no, id.instance.node);
+        let key = InstanceId {
+            index: if graph.has_item_arguments(id.instance.node) { id.instance.index } else { 0 },
+            ..id.instance
+        };
         let work = match &self.cached {
             Some((cached, work)) if *cached == key => Arc::clone(work),
             Some(_) | None => {
-                let Some(work) = render(self.state, graph, id.instance.node)? else { return Ok(None) };
+                let Some(work) = render(self.state, graph, id.instance)? else { return Ok(None) };
                 self.rendered_bytes += work.args.as_str().len() + node.references().len() * REFERENCE_BYTES;
                 Arc::clone(&self.cached.insert((key, Arc::new(work))).1)
             }
@@ -61,18 +64,22 @@ impl<'a> AssignmentBuilder<'a> {
     }
 }
 
-fn render(state: &State, graph: &GraphRecord, no: NodeNo) -> Result<Option<Work>, Arc<str>> {
+fn render(
+    state: &State,
+    graph: &GraphRecord,
+    InstanceId { node: no, index, .. }: InstanceId,
+) -> Result<Option<Work>, Arc<str>> {
     let shape = graph.shape();
     let (tool, node) = (shape.tool(no), shape.node(no));
     let (Some(name), Some(node)) = (state.tool_name(tool.tool), node) else { return Ok(None) };
     // `apply` checked the setting when the node became ready, and it may have been lowered since.
     let is_level_1 = state.feature_level() == FeatureLevel::V1;
     let limit = if is_level_1 { GraphRecord::MAX_ARGS_BYTES } else { Settings::MAX_ARGS_BYTES as usize };
-    let args = graph.arguments_within(no, limit).map_err(|error| Arc::from(error.to_string()))?;
+    let args = graph.arguments_within(no, Some(index), limit).map_err(|error| Arc::from(error.to_string()))?;
     Ok(Some(Work {
         graph_id: shape.graph().id.clone(),
         node_id: node.name(),
-        array: node.array.is_some(),
+        array: graph.array_len(no).is_some(),
         tool: name.clone(),
         effects: tool.effects,
         class: tool.class,

@@ -114,7 +114,10 @@ impl Foragers {
                 }
             }
             Some(Err(refusal)) if pending.is_some() => self.outbox.push(id, convert::refused(&refusal)),
-            Some(Err(_) | Ok(Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. })) | None => {}
+            Some(
+                Err(_) | Ok(Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. } | Reply::Retried { .. }),
+            )
+            | None => {}
         }
     }
 

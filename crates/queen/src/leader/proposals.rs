@@ -181,6 +181,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::CancelGraph { .. }
         | Command::PauseGraph { .. }
         | Command::ResumeGraph { .. }
+        | Command::RetryGraph(_)
         | Command::RemoveGraph { .. }
         | Command::Drain { .. }
         | Command::Undrain { .. }

@@ -37,7 +37,7 @@ impl Step<'_> {
         }
         let graph = self.graph(instances.graph)?;
         let shape = graph.shape();
-        if !shape.contains(instances) {
+        if !graph.contains(instances) {
             return Err(Refusal::UnknownInstance);
         }
         let tool = shape.tool(instances.node);
@@ -59,7 +59,8 @@ impl Step<'_> {
             return Err(Refusal::PinnedElsewhere);
         }
         let expired = node.deadline.is_some_and(|deadline| deadline <= self.wall());
-        let running = graph.phase == GraphPhase::Running || planted(Bug::CancelNotChecked);
+        let running =
+            (graph.phase == GraphPhase::Running && !graph.bars(instances.node)) || planted(Bug::CancelNotChecked);
         let fence = self.fence();
         let ready = graph.alike(instances).all(|alike| {
             graph.instance(alike.node, alike.start).is_some_and(|instance| {

@@ -15,10 +15,7 @@ use crate::outcome::{Refusal, Reply};
 
 impl Step<'_> {
     pub(super) fn end(&mut self, forager: ForagerNo, attempts: &Attempts, outcome: &AttemptOutcome) -> Answer {
-        let shape = self.shape(attempts.instances.graph).ok_or(Refusal::UnknownGraph)?;
-        if !shape.contains(&attempts.instances) {
-            return Err(Refusal::UnknownInstance);
-        }
+        let shape = self.shape_with(&attempts.instances)?;
         let outcome = &bounded(outcome);
         let irrevocable = shape.is_irrevocable(attempts.instances.node);
         let succeeded = matches!(outcome, AttemptOutcome::Succeeded { .. });

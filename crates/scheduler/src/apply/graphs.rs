@@ -21,7 +21,16 @@ impl Step<'_> {
         record.phase = GraphPhase::Stopped(fate);
         record.stopped_by = by;
         self.drop_pending_work(graph);
-        let open: Vec<_> = self.state.open_attempts(graph).map(|(id, forager)| (*id, forager)).collect();
+        self.cancel_barred(graph);
+        self.tell(Event::Graph { graph, state: fate, finished: false });
+        self.finish_graph(graph);
+    }
+
+    /// Cancels the attempts of the nodes that may no longer run.
+    pub(super) fn cancel_barred(&mut self, graph: GraphNo) {
+        let Some(record) = self.state.graph(graph) else { return };
+        let open = self.state.open_attempts(graph).filter(|(id, _)| record.bars(id.instance.node));
+        let open: Vec<_> = open.map(|(id, forager)| (*id, forager)).collect();
         for (id, forager) in open {
             self.charge(cost::TRANSITION);
             self.cancel_attempt(id, forager, CancelReason::GraphStopped);
@@ -31,16 +40,12 @@ impl Step<'_> {
                 self.set(id.instance, InstanceState::Cancelled, None);
             }
         }
-        self.tell(Event::Graph { graph, state: fate, finished: false });
-        self.finish_graph(graph);
     }
 
     fn drop_pending_work(&mut self, graph: GraphNo) {
         self.state.index.ready.remove(graph);
         self.state.index.timers.forget_schedule(&self.state.core.graphs[&graph]);
-        if let Some(tasks) = self.state.core.backlog.tasks.remove(&graph) {
-            self.state.garbage.discard(tasks.len(), tasks);
-        }
+        self.drop_tasks(graph);
     }
 
     /// Notes the end of a graph when nothing more happens to any of its instances.
@@ -51,8 +56,12 @@ impl Step<'_> {
             return;
         }
         let any = |state| record.counts.of(state) > 0;
+        let halted_by = record.stopped_by.and_then(|id| record.instance(id.node, id.index)).map(|by| by.state);
         let fate = match record.phase {
             GraphPhase::Stopped(fate) => fate,
+            GraphPhase::Running | GraphPhase::Paused if halted_by == Some(InstanceState::Expired) => {
+                GraphState::Expired
+            }
             GraphPhase::Running | GraphPhase::Paused if any(InstanceState::Failed) => GraphState::Failed,
             GraphPhase::Running | GraphPhase::Paused if any(InstanceState::Expired) => GraphState::Expired,
             GraphPhase::Running | GraphPhase::Paused => GraphState::Succeeded,

@@ -11,10 +11,7 @@ use crate::outcome::{Refusal, Reply};
 
 impl Step<'_> {
     pub(super) fn hand_back(&mut self, forager: ForagerNo, attempts: &Attempts, ending: Ending) -> Answer {
-        let shape = self.shape(attempts.instances.graph).ok_or(Refusal::UnknownGraph)?;
-        if !shape.contains(&attempts.instances) {
-            return Err(Refusal::UnknownInstance);
-        }
+        let shape = self.shape_with(&attempts.instances)?;
         let open: Vec<AttemptId> = attempts.iter().filter(|id| self.state.holder(id) == Some(forager)).collect();
         if open.is_empty() {
             return Err(Refusal::UnknownAttempt);

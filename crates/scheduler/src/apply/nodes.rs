@@ -7,7 +7,7 @@ use antfarm_model::{Elapsed, Fence, ForagerNo, OnDeadline, OnFailure};
 use super::step::Step;
 use crate::backlog::Task;
 use crate::forager::CancelReason;
-use crate::graph_record::{GraphPhase, GraphState};
+use crate::graph_record::GraphState;
 use crate::index::Timer;
 use crate::instance::{Ending, InstanceState};
 use crate::instances::{Attempts, InstanceId, Instances};
@@ -40,7 +40,7 @@ impl Step<'_> {
         self.set_alike(instances, InstanceState::Failed, None, |instance| instance.story_mut().text = Some(why));
         self.cancel_open(instances, CancelReason::Superseded);
         match shape.graph().on_failure {
-            OnFailure::FailGraph => self.stop_graph(id.graph, GraphState::Failed, Some(id)),
+            OnFailure::FailGraph => self.fail_graph(&shape, id, GraphState::Failed),
             OnFailure::Continue => self.spawn(id.graph, [skip_task(&shape, id, false)]),
         }
         self.finish_graph(id.graph);
@@ -61,7 +61,7 @@ impl Step<'_> {
         }
         self.set_alike(instances, InstanceState::Expired, None, |_| {});
         match shape.graph().on_deadline {
-            OnDeadline::FailGraph => self.stop_graph(id.graph, GraphState::Expired, Some(id)),
+            OnDeadline::FailGraph => self.fail_graph(&shape, id, GraphState::Expired),
             OnDeadline::SkipSuccessors => self.spawn(id.graph, [skip_task(&shape, id, false)]),
             OnDeadline::Continue => {
                 let release = self.settle(instances, false);
@@ -69,6 +69,16 @@ impl Step<'_> {
             }
         }
         self.finish_graph(id.graph);
+    }
+
+    /// Applies the `fail_graph` policy. A graph with conditional nodes goes on to run them.
+    fn fail_graph(&mut self, shape: &Shape, by: InstanceId, fate: GraphState) {
+        if shape.has_conditions() {
+            let halt = self.halt_graph(by);
+            self.spawn(by.graph, [skip_task(shape, by, false), halt]);
+        } else {
+            self.stop_graph(by.graph, fate, Some(by));
+        }
     }
 
     /// An attempt failed by itself: another one after a back-off, or none.
@@ -102,7 +112,7 @@ impl Step<'_> {
     pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline);
-        if matches!(graph.phase, GraphPhase::Stopped(_)) {
+        if graph.bars(id.node) {
             self.set(id, InstanceState::Cancelled, None);
             self.finish_graph(id.graph);
             true

@@ -4,10 +4,11 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use antfarm_model::pointer::PointerIndex;
-use antfarm_model::{FeatureLevel, GraphNo, NodeNo, Reference, Referent, RenderError, Results};
+use antfarm_model::{FeatureLevel, GraphNo, NodeNo, Reference, Referent, RenderError, Results, When};
 
 use super::step::Step;
 use super::work::cost;
+use crate::arguments::Template;
 use crate::backlog::{Change, Task};
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::shape::{NodeSpec, Shape};
@@ -24,15 +25,20 @@ impl Step<'_> {
     pub(super) fn resolve_node(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
         let active = self.state.graph(graph).filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
         let progress = active.and_then(|graph| graph.progress(node));
-        if progress.is_none_or(|progress| progress.unresolved > 0 || progress.skipped) {
+        if progress.is_none_or(|progress| progress.unresolved > 0 || progress.skipped || progress.unsettled == 0) {
             return;
+        }
+        let gate = active.and_then(|graph| graph.gates.get(node.0 as usize));
+        if shape.when(node) == When::Failure && gate.is_some_and(|gate| gate.failures.iter().all(|(of, _)| *of == node))
+        {
+            return self.skip_untriggered(graph, node);
         }
         let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
         let Some(spec) = shape.node(node).filter(is_due) else { return };
         // Level 1 finds oversized literal arguments only at dispatch.
         let is_large = self.state.feature_level() > FeatureLevel::V1 && spec.json().len() > GraphRecord::MAX_ARGS_BYTES;
         let task = match spec.references().len() {
-            0 if !is_large => Task::Sweep { node, next: 0, change: Change::Ready },
+            0 if !is_large && !has_template(shape, node) => Task::Sweep { node, next: 0, change: Change::Ready },
             _ => Task::CheckArguments { node, next: 0, bytes: 0 },
         };
         self.spawn(graph, [Some(task)]);
@@ -41,9 +47,12 @@ impl Step<'_> {
     /// Checks one reference. The whole task finds the same error as rendering would, but copies nothing.
     pub(super) fn check_arguments(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, bytes: u32) {
         let (Some(record), Some(spec)) = (self.state.graph(graph), shape.node(node)) else { return };
-        let results = Metered { record, scanned: Cell::new(0) };
+        if shape.when(node) != When::Success {
+            return self.check_conditional(graph, shape, node);
+        }
+        let results = Metered::new(record);
         let measured = results.measure(&spec, next as usize, bytes as usize, self.state.args_limit());
-        let scanned = results.scanned.get();
+        let scanned = results.scanned();
         self.charge(scanned / cost::BULK);
         match measured {
             Ok(Some(len)) => {
@@ -52,31 +61,69 @@ impl Step<'_> {
             }
             Ok(None) => {
                 let literal = spec.json().len().saturating_sub(next as usize * Reference::PLACEHOLDER.len());
-                self.note_arguments_size(graph, node, literal + bytes as usize);
-                self.sweep(graph, shape, node, 0, Change::Ready);
+                self.conclude(graph, shape, node, Ok(literal + bytes as usize));
             }
+            Err(error) => self.conclude(graph, shape, node, Err(error)),
+        }
+    }
+
+    /// Renders the arguments of a conditional node, in which results may be missing.
+    fn check_conditional(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
+        let Some(results) = self.state.graph(graph).map(Metered::new) else { return };
+        let Some(template) = results.template(node) else { return };
+        let size = template.render(None, self.state.args_limit()).map(|json| json.len());
+        self.charge((results.scanned() + size.as_ref().map_or(0, |size| *size)) / cost::BULK);
+        self.conclude(graph, shape, node, size);
+    }
+
+    /// Makes a node ready or fails it, given the size of its arguments.
+    fn conclude(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, size: Result<usize, RenderError>) {
+        let size = match size {
+            Ok(size) => size,
             Err(error) => {
-                let why = describe(shape, error, self.state.feature_level());
-                self.sweep(graph, shape, node, 0, Change::Fail(why));
+                return self.sweep(graph, node, 0, Change::Fail(describe(shape, error, self.state.feature_level())));
             }
+        };
+        self.note_arguments_size(graph, node, size);
+        if shape.control(node).is_some_and(|control| control.for_each.is_some()) {
+            self.start_for_each(graph, shape, node, u32::try_from(size).unwrap_or(u32::MAX));
+        } else {
+            self.sweep(graph, node, 0, Change::Ready);
         }
     }
 
     /// Keeps a node with large arguments away from foragers that could not receive them.
-    fn note_arguments_size(&mut self, graph: GraphNo, node: NodeNo, bytes: usize) {
+    pub(super) fn note_arguments_size(&mut self, graph: GraphNo, node: NodeNo, bytes: usize) {
         if bytes > GraphRecord::MAX_ARGS_BYTES {
             self.state.core.leases.large_arguments.entry(graph).or_default().insert(node);
         }
     }
 }
 
+fn has_template(shape: &Shape, node: NodeNo) -> bool {
+    shape.control(node).is_some_and(|control| control.for_each.is_some() || !control.placeholders.is_empty())
+}
+
 /// Results that count an upper bound of the bytes that lookups scan.
-struct Metered<'a> {
+pub(super) struct Metered<'a> {
     record: &'a GraphRecord,
     scanned: Cell<usize>,
 }
 
-impl Metered<'_> {
+impl<'a> Metered<'a> {
+    pub(super) fn new(record: &'a GraphRecord) -> Self {
+        Self { record, scanned: Cell::new(0) }
+    }
+
+    pub(super) fn scanned(&self) -> usize {
+        self.scanned.get()
+    }
+
+    pub(super) fn template(&self, node: NodeNo) -> Option<Template<'_, Self>> {
+        let (record, shape) = (self.record, self.record.shape());
+        Some(Template { record, node, spec: shape.node(node)?, control: shape.control(node)?, results: self })
+    }
+
     /// Returns the length of the value of reference `number`, or `None` after the last one. `bytes` is the length of the
     /// values before it.
     fn measure(
@@ -128,7 +175,7 @@ impl Results for Metered<'_> {
 }
 
 /// The message is stored in the instance, so its wording is a replicated rule.
-fn describe(shape: &Shape, error: RenderError, level: FeatureLevel) -> Arc<str> {
+pub(super) fn describe(shape: &Shape, error: RenderError, level: FeatureLevel) -> Arc<str> {
     let name = |node| shape.node(node).map_or("?", |node| node.id);
     let why = match error {
         RenderError::MissingPointer { node, pointer, .. } => format!(

@@ -87,8 +87,8 @@ impl State {
 /// Changes the graph without its indexes, which the caller rebuilds.
 fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
     let (shape, why) = (Arc::clone(&graph.shape), Arc::<str>::from(MAY_HAVE_RUN));
-    for (node, spec) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
-        let all = Instances { graph: graph.no, node, start: 0, len: spec.instances() };
+    for (node, _) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
+        let all = graph.all_of(node);
         for run in graph.alike(&all).collect::<Vec<_>>() {
             let Some(before) = graph.instance(node, run.start).map(|first| first.state) else { continue };
             if before.is_final() {
@@ -155,7 +155,7 @@ impl Step<'_> {
         let progress = self.state.graph(id.graph).and_then(|graph| graph.progress(id.node).copied());
         let (Some(spec), Some(progress)) = (shape.node(id.node), progress) else { return };
         let is_free = progress.unresolved == 0 && spec.not_before.is_none_or(|moment| moment <= self.wall());
-        if is_free && !progress.skipped && spec.references().len() == 0 {
+        if is_free && !progress.skipped && spec.references().len() == 0 && shape.control(id.node).is_none() {
             return self.requeue(id);
         }
         if self.is_over(id) {

@@ -42,6 +42,6 @@ impl Step<'_> {
     pub(super) fn expire_kind(&mut self, graph: GraphNo, shape: &Shape, kind: u32, next: u32) {
         let Some(node) = shape.with_deadline(kind).get(next as usize).filter(|_| self.is_active(graph)) else { return };
         self.run_next(Task::Deadline { kind, next: next + 1 });
-        self.sweep(graph, shape, *node, 0, Change::Expire);
+        self.sweep(graph, *node, 0, Change::Expire);
     }
 }

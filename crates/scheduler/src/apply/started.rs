@@ -11,10 +11,7 @@ use crate::outcome::{Refusal, Reply};
 
 impl Step<'_> {
     pub(super) fn started(&mut self, forager: ForagerNo, attempts: &Attempts) -> Answer {
-        let shape = self.shape(attempts.instances.graph).ok_or(Refusal::UnknownGraph)?;
-        if !shape.contains(&attempts.instances) {
-            return Err(Refusal::UnknownInstance);
-        }
+        let shape = self.shape_with(&attempts.instances)?;
         let timeout_at = self.elapsed().plus(shape.timeout(attempts.instances.node));
         let mut any = false;
         let mut left = *attempts;

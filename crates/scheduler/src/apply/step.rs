@@ -52,7 +52,8 @@ impl<'a> Step<'a> {
     }
 
     /// Brings the indexes up to date that only decisions and dispatch look at.
-    pub(super) fn finish(self) -> Vec<Event> {
+    pub(super) fn finish(mut self) -> Vec<Event> {
+        self.store_deferred();
         let State { core, index, garbage, last_work, .. } = self.state;
         *last_work = self.work.spent;
         for forager in self.changed.iter().filter_map(|forager| core.foragers.get(forager)) {
@@ -109,6 +110,12 @@ impl<'a> Step<'a> {
         self.state.core.graphs.get(&graph).map(|graph| Arc::clone(&graph.shape))
     }
 
+    /// The shape of the graph that has these instances.
+    pub(super) fn shape_with(&self, instances: &Instances) -> Result<Arc<Shape>, Refusal> {
+        let graph = self.graph(instances.graph)?;
+        if graph.contains(instances) { Ok(Arc::clone(&graph.shape)) } else { Err(Refusal::UnknownInstance) }
+    }
+
     pub(super) fn instance(&self, id: InstanceId) -> Option<&Instance> {
         self.state.graph(id.graph)?.instance(id.node, id.index)
     }
@@ -126,8 +133,8 @@ impl<'a> Step<'a> {
         let open = |id| self.state.forager(forager)?.attempt(&id);
         let Some(first) = open(attempts.first()) else { return 1 };
         let Some(graph) = self.state.graph(attempts.instances.graph) else { return 1 };
-        let Some(positions) = graph.shape.positions(&attempts.instances) else { return 1 };
-        let instances = graph.instances.equal(positions);
+        let Some((all, positions)) = graph.locate(&attempts.instances) else { return 1 };
+        let instances = all.equal(positions);
         instances.zip(attempts.iter()).take_while(|(_, id)| open(*id) == Some(first)).fold(0, |number, _| number + 1)
     }
 
@@ -167,6 +174,7 @@ impl<'a> Step<'a> {
             index.ready.add(&graph.shape, *instances);
         }
         self.tell(Event::Instances { instances: *instances, from: before, state: next, attempt });
+        self.note_if_ended(instances);
     }
 
     /// Moves waiting instances to another state at once, if nothing has happened to any of them; tells whether it did.
@@ -174,9 +182,9 @@ impl<'a> Step<'a> {
     pub(super) fn set_untouched(&mut self, instances: Instances, next: InstanceState) -> bool {
         let State { core, index, .. } = &mut *self.state;
         let Some(graph) = core.graphs.get_mut(&instances.graph).map(Arc::make_mut) else { return false };
-        let Some(positions) = graph.shape.positions(&instances) else { return false };
+        let Some((all, positions)) = graph.locate_mut(&instances) else { return false };
         let from = InstanceState::Waiting;
-        if !graph.instances.replace(positions, &Instance::new(from), &Instance::new(next)) {
+        if !all.replace(positions, &Instance::new(from), &Instance::new(next)) {
             return false;
         }
         graph.counts.shift(from, next, instances.len);
@@ -184,6 +192,7 @@ impl<'a> Step<'a> {
             index.ready.add(&graph.shape, instances);
         }
         self.tell(Event::Instances { instances, from, state: next, attempt: None });
+        self.note_if_ended(&instances);
         true
     }
 
@@ -274,6 +283,7 @@ impl<'a> Step<'a> {
                 });
             });
         }
+        self.note_if_ended(&instances);
         Some(attempt)
     }
 

@@ -16,7 +16,8 @@ use crate::instance::InstanceState;
 use crate::instances::Instances;
 use crate::outcome::{Refusal, Reply};
 use crate::result_index::ResultIndex;
-use crate::shape::ToolUse;
+use crate::shape::{Anchor, ToolUse};
+use crate::shared_map::SharedMap;
 use crate::state::State;
 
 impl Step<'_> {
@@ -69,9 +70,11 @@ impl Step<'_> {
         if !at_once {
             content.withhold_roots(&mut self.state.garbage);
         }
-        let Content { digest, outline, counts, progress, instances, ready, roots, later } = content;
+        let Content { digest, outline, counts, progress, instances, ready, roots, later, gates } = content;
         let state = &mut *self.state;
-        let shape = Arc::new(outline.using(|name| state.tool_use(name)).map_err(Refusal::UnknownTools)?);
+        let mut shape = outline.using(|name| state.tool_use(name)).map_err(Refusal::UnknownTools)?;
+        shape.set_anchor(Anchor { submitted_at: state.core.wall, retried_at: None });
+        let shape = Arc::new(shape);
         let no = state.core.next_graph;
         state.core.next_graph = GraphNo(no.0 + 1);
         state.core.leases.add_graph(no, &shape);
@@ -95,6 +98,9 @@ impl Step<'_> {
             shape: Arc::clone(&shape),
             checkpoint: Checkpoint::default(),
             results: ResultIndex::default(),
+            expanded: SharedMap::default(),
+            gates,
+            run: 1,
         };
         state.index.timers.set_schedule(&record);
         state.core.graphs.insert(no, Arc::new(record));

@@ -66,7 +66,8 @@ impl Step<'_> {
         index: u32,
         only_results: bool,
     ) {
-        let is_costly = shape.instances(node) > 1 && shape.successors_of_all(node).len() > MAX_REVISITED;
+        let is_array = shape.instances(node) > 1 || shape.expands(node);
+        let is_costly = is_array && shape.successors_of_all(node).len() > MAX_REVISITED;
         if !is_costly
             || self.graph_mut(graph).is_some_and(|graph| graph.checkpoint.skipped.insert((node, only_results)))
         {
@@ -95,7 +96,7 @@ impl Step<'_> {
         if (next as usize) + 1 < successors.len() {
             self.run_next(Task::Skip { node, edges, only_results, next: next + 1 });
         }
-        if only_results && !successor.needs_result {
+        if successor.conditional || (only_results && !successor.needs_result) {
             return;
         }
         let node = successor.node;
@@ -106,7 +107,7 @@ impl Step<'_> {
         if shape.has_successors(node) {
             self.run_next(Task::Skip { node, edges: Edges::Any, only_results: false, next: 0 });
         }
-        self.sweep(graph, shape, node, 0, Change::Skip);
+        self.sweep(graph, node, 0, Change::Skip);
     }
 }
 
@@ -123,6 +124,6 @@ impl Settled {
     }
 
     fn satisfies(self, successor: &Successor) -> bool {
-        self.with_result || !successor.needs_result
+        !successor.conditional && (self.with_result || !successor.needs_result)
     }
 }

@@ -8,12 +8,11 @@ use crate::backlog::{Change, Task};
 use crate::chunked::CHUNK;
 use crate::instance::{Instance, InstanceState};
 use crate::instances::Instances;
-use crate::shape::Shape;
 
 impl Step<'_> {
-    pub(super) fn sweep(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, change: Change) {
-        let count = shape.instances(node);
-        if next >= count || (change == Change::Expire && !self.is_active(graph)) {
+    pub(super) fn sweep(&mut self, graph: GraphNo, node: NodeNo, next: u32, change: Change) {
+        let count = self.state.graph(graph).map_or(0, |graph| graph.instance_count(node));
+        if next >= count || (matches!(change, Change::Expire | Change::Ready) && !self.is_active(graph)) {
             return;
         }
         let mut rest = Instances { graph, node, start: next, len: count - next };
@@ -34,6 +33,10 @@ impl Step<'_> {
                 Change::Ready | Change::Skip => self.set_alike(&run, change.target(), None, |_| {}),
                 Change::Fail(why) => self.fail_alike(&run, why),
                 Change::Expire => self.expire(&run),
+                Change::Halt => {
+                    self.set_alike(&run, InstanceState::Waiting, None, |_| {});
+                    self.set_alike(&run, InstanceState::Skipped, None, |_| {});
+                }
             }
         }
     }
@@ -67,7 +70,7 @@ impl Change {
         match self {
             Self::Ready => InstanceState::Ready,
             Self::Fail(_) => InstanceState::Failed,
-            Self::Skip => InstanceState::Skipped,
+            Self::Skip | Self::Halt => InstanceState::Skipped,
             Self::Expire => InstanceState::Expired,
         }
     }
@@ -81,6 +84,7 @@ impl Change {
         match self {
             Self::Ready | Self::Fail(_) => instance.state == InstanceState::Waiting && instance.held_until.is_none(),
             Self::Skip => instance.state == InstanceState::Waiting,
+            Self::Halt => matches!(instance.state, InstanceState::Waiting | InstanceState::Ready),
             // An instance that needs a decision has no deadline.
             Self::Expire => !instance.state.is_final() && instance.state != InstanceState::NeedsDecision,
         }

@@ -41,6 +41,8 @@ pub(super) struct Work {
     /// The tasks of the graph that is being worked on.
     tasks: VecDeque<Task>,
     running: bool,
+    /// Tasks for the end of their graphs' backlogs.
+    deferred: Vec<(GraphNo, Task)>,
 }
 
 impl Step<'_> {
@@ -93,8 +95,31 @@ impl Step<'_> {
         self.work.tasks.push_front(task);
     }
 
+    /// Queues a task behind all others of its graph without running any, for callers that are halfway through a change.
+    pub(super) fn defer(&mut self, graph: GraphNo, task: Task) {
+        if self.work.running {
+            self.work.tasks.push_back(task);
+        } else if self.is_active(graph) {
+            self.work.deferred.push((graph, task));
+        }
+    }
+
+    pub(super) fn store_deferred(&mut self) {
+        for (graph, task) in std::mem::take(&mut self.work.deferred) {
+            Arc::make_mut(self.state.core.backlog.tasks.entry(graph).or_default()).push_back(task);
+        }
+    }
+
+    pub(super) fn drop_tasks(&mut self, graph: GraphNo) {
+        self.store_deferred();
+        if let Some(tasks) = self.state.core.backlog.tasks.remove(&graph) {
+            self.state.garbage.discard(tasks.len(), tasks);
+        }
+    }
+
     /// Serves the graphs in the backlog round robin until the budget is spent.
     pub(super) fn run_backlog(&mut self) {
+        self.store_deferred();
         while self.can_afford(1)
             && let Some((graph, tasks)) = self.state.core.backlog.take_next()
         {
@@ -138,13 +163,16 @@ impl Step<'_> {
             Task::Settle { settled, next } => self.settle_successors(graph, shape, settled, next),
             Task::Release { settled, next } => self.release_successor(graph, shape, settled, next),
             Task::CheckArguments { node, next, bytes } => self.check_arguments(graph, shape, node, next, bytes),
-            Task::Sweep { node, next, change } => self.sweep(graph, shape, node, next, change),
+            Task::Sweep { node, next, change } => self.sweep(graph, node, next, change),
             Task::SkipDependents { node, index, only_results } => {
                 self.skip_dependents(graph, shape, node, index, only_results);
             }
             Task::Skip { node, edges, only_results, next } => {
                 self.skip_successor(graph, shape, node, edges, only_results, next);
             }
+            Task::CheckItems { node, next, bytes } => self.check_item(graph, shape, node, next, bytes),
+            Task::OpenGate { node, next } => self.pass_gate(graph, shape, node, next),
+            Task::Halt { next } => self.halt_node(graph, shape, next),
         }
     }
 }

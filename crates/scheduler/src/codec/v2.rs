@@ -5,6 +5,7 @@ mod backlog;
 mod drill;
 mod lease;
 mod restore;
+pub(super) mod workflow;
 
 use antfarm_model::{FeatureLevel, Limits, Name};
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,7 @@ enum CommandV2 {
     Drill(drill::DrillCommandV2),
     Access(access::AccessCommandV2),
     Activate(restore::ActivationV2),
+    RetryGraph(workflow::RetryV2),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -72,6 +74,7 @@ impl Frozen<Command> for CommandV2 {
             Command::RewindWall => Self::RewindWall,
             Command::Drill(command) => Self::Drill(Frozen::freeze(command)),
             Command::Access(command) => Self::Access(Frozen::freeze(command)),
+            Command::RetryGraph(retry) => Self::RetryGraph(Frozen::freeze(retry)),
             older => Self::V1(CommandV1::freeze(older)),
         }
     }
@@ -88,6 +91,7 @@ impl Frozen<Command> for CommandV2 {
             Self::RewindWall => Command::RewindWall,
             Self::Drill(command) => Command::Drill(command.thaw()),
             Self::Access(command) => Command::Access(command.thaw()),
+            Self::RetryGraph(retry) => Command::RetryGraph(retry.thaw()),
             Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
         }
     }
@@ -104,6 +108,7 @@ pub(super) enum RecordV2 {
     Drill(drill::DrillV2),
     Access(access::AccessRecordV2),
     Restore(restore::RestoreV2),
+    Workflow(workflow::WorkflowRecordV2),
 }
 
 impl RecordV2 {
@@ -124,6 +129,7 @@ impl RecordV2 {
             }
             Record::Drill(drill) => Self::Drill(Frozen::freeze(drill)),
             Record::Access(record) => Self::Access(Frozen::freeze(record)),
+            Record::Workflow(record) => Self::Workflow(Frozen::freeze(record)),
             _ => return None,
         })
     }
@@ -132,6 +138,7 @@ impl RecordV2 {
         match self {
             Self::Drill(drill) => Record::Drill(drill.thaw()),
             Self::Access(record) => Record::Access(record.thaw()),
+            Self::Workflow(record) => Record::Workflow(record.thaw()),
             Self::Backlog(record) => Record::Backlog(record.thaw()),
             Self::Lease(record) => Record::Lease(record.thaw()),
             Self::Restore(restore) => Record::Restore(restore.thaw()),

@@ -89,10 +89,10 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
             break;
         }
         let Ok(document) = GraphSource::decode(bytes) else { break };
-        if state.is_taken(&document.id) || ids.contains(&document.id) {
+        if state.is_taken(&document.graph.id) || ids.contains(&document.graph.id) {
             continue;
         }
-        ids.push(document.id.clone());
+        ids.push(document.graph.id.clone());
         let Ok(shape) = Shape::new(document, |name| state.tool_use(name)).map(Arc::new) else { continue };
         let roots = shape.nodes().map(|(node, _)| node).filter(|node| shape.dependency_count(*node) == 0);
         becoming.extend(roots.map(|node| Becoming { shape: Arc::clone(&shape), graph, node }));
@@ -162,7 +162,7 @@ impl Guess<'_> {
         let too_early = spec.not_before.is_some_and(|moment| moment > self.now.wall);
         let too_late = spec.deadline.is_some_and(|deadline| deadline <= self.now.wall);
         let (class, lane) = (shape.tool(node).class, Lane::of(shape, node));
-        if too_early || too_late || self.others_wait(class, &lane) {
+        if too_early || too_late || shape.control(node).is_some() || self.others_wait(class, &lane) {
             return;
         }
         for instance in (Instances { graph, node, start: 0, len: spec.instances() }).iter() {

@@ -1,6 +1,6 @@
 //! What brought an instance to its end.
 
-use antfarm_model::{NodeNo, OnDeadline};
+use antfarm_model::{NodeNo, OnDeadline, When};
 
 use super::{Cause, Reason, View};
 use crate::command::VerdictKind;
@@ -55,9 +55,14 @@ impl View<'_> {
         }
         let mut node = self.id.node;
         for _ in 0..MAX_STEPS {
+            let shape = self.graph.shape();
+            if shape.when(node) == When::Failure {
+                return Cause::NoFailure(shape.node(node).map(|spec| spec.id.to_owned()).unwrap_or_default());
+            }
             match self.without_result(node) {
                 Some((before, InstanceState::Skipped)) => node = before.node,
                 Some((id, _)) => return self.node(id, false),
+                None if self.graph.stopped_by.is_some() => return self.end_of_graph(),
                 None => break,
             }
         }
@@ -70,7 +75,7 @@ impl View<'_> {
         let continues = shape.graph().on_deadline == OnDeadline::Continue;
         let mut skipped = None;
         for (of, needs_result) in shape.node(node)?.dependencies() {
-            let count = shape.instances(of.node);
+            let count = self.graph.instance_count(of.node);
             for index in of.index.map_or(0..count, |index| index..index + 1) {
                 let id = InstanceId { graph: self.id.graph, node: of.node, index };
                 match self.graph.instance(of.node, index)?.state {

@@ -1,6 +1,6 @@
 //! The reasons that there are.
 
-use antfarm_model::{CostClass, EffectClass, Fence, Name, Span, WallTime};
+use antfarm_model::{CostClass, EffectClass, Fence, Name, Span, WallTime, When};
 
 use crate::command::RejectReason;
 use crate::forager::CancelReason;
@@ -162,6 +162,15 @@ pub enum Reason {
         /// Time until the attempt is closed.
         left: Span,
     },
+    /// It is conditional, and nodes before it have not ended.
+    WaitsForEnd {
+        /// Its first dependencies that have not ended, or before which something has not.
+        first: Vec<String>,
+        /// The number of those dependencies.
+        count: usize,
+        /// Its condition.
+        when: When,
+    },
 }
 
 /// What made an instance end without its own doing.
@@ -180,6 +189,8 @@ pub enum Cause {
     },
     /// It is not remembered.
     Unknown,
+    /// The node with this name has `when: failure`, and nothing before it failed.
+    NoFailure(String),
 }
 
 /// What keeps a forager from taking an instance.
@@ -229,6 +240,7 @@ impl Reason {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::WaitsFor { .. } => "waits_for",
+            Self::WaitsForEnd { .. } => "waits_for_end",
             Self::NotBefore(_) => "not_before",
             Self::HeldBack { .. } => "held_back",
             Self::PreviousCluster { .. } => "previous_cluster",
@@ -262,6 +274,7 @@ impl Reason {
                 obstacles.iter().map(|(forager, obstacle)| (forager, *obstacle)).collect()
             }
             Self::WaitsFor { .. }
+            | Self::WaitsForEnd { .. }
             | Self::NotBefore(_)
             | Self::HeldBack { .. }
             | Self::PreviousCluster { .. }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use antfarm_model::{EffectClass, Name, Span};
+use antfarm_model::{EffectClass, Name, Span, When};
 
 use super::words::{Many, Rough};
 use super::{Cause, Explanation, Obstacle, Reason};
@@ -18,7 +18,7 @@ impl fmt::Display for Explanation {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::WaitsFor { first, count } => {
+            Self::WaitsFor { first, count } | Self::WaitsForEnd { first, count, .. } => {
                 write!(f, "it waits for {}", first.join(", "))?;
                 more(f, first.len(), *count)
             }
@@ -100,6 +100,10 @@ impl Explanation {
         let graph = self.path.split('/').next().unwrap_or_default();
         Some(match &self.reason {
             Reason::WaitsFor { .. } => "it is ready when they have succeeded".into(),
+            Reason::WaitsForEnd { when, .. } => {
+                let condition = if *when == When::Failure { ", if one of them failed" } else { "" };
+                format!("it is ready when they and all nodes before them have ended{condition}")
+            }
             Reason::NotBefore(_) => "it is ready at that time".into(),
             Reason::HeldBack { .. } | Reason::PreviousCluster { .. } | Reason::AboutToBeAssigned => {
                 "nothing needs to be done".into()
@@ -128,10 +132,10 @@ impl Explanation {
                 let assume = if *proven { "" } else { " (retry also needs --assume-ended)" };
                 format!("`antfarm node decide {} retry|succeed|fail --fence {fence} --why TEXT`{assume}", self.path)
             }
+            Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_)) => return None,
             Reason::Failed { .. } | Reason::Expired { .. } | Reason::Cancelled(_) | Reason::Skipped(_) => {
-                "nothing: submit the graph again under another id".into()
+                format!("`antfarm graph retry {graph}` runs it again and keeps what succeeded")
             }
-            Reason::Succeeded { .. } => return None,
         })
     }
 }
@@ -187,6 +191,7 @@ impl fmt::Display for Cause {
                 write!(f, "{name} {what}{rest}")
             }
             Self::Unknown => f.write_str("a dependency has no result"),
+            Self::NoFailure(name) => write!(f, "{name} runs only after a failure, and nothing before it failed"),
         }
     }
 }

@@ -85,7 +85,7 @@ impl ReadyQueues {
             }
         };
         bucket.size += u64::from(instances.len);
-        if instances.len == shape.instances(instances.node) {
+        if instances.len == shape.instances(instances.node) && !shape.expands(instances.node) {
             bucket.runs.insert((instances.node, 0), instances.len); // a whole node has no runs to join
         } else {
             insert_run(&mut bucket.runs, (instances.node, instances.start), instances.len);
@@ -136,13 +136,8 @@ impl ReadyQueues {
             }
             GraphPhase::Running => {}
         }
-        let mut instances = graph.instances.iter();
-        for (no, node) in graph.shape.nodes() {
-            for index in 0..node.instances() {
-                if instances.next().is_some_and(|instance| instance.state == InstanceState::Ready) {
-                    self.add(&graph.shape, Instances { graph: graph.no, node: no, start: index, len: 1 });
-                }
-            }
+        for (id, _) in graph.each_instance().filter(|(_, instance)| instance.state == InstanceState::Ready) {
+            self.add(&graph.shape, Instances::one(id));
         }
     }
 

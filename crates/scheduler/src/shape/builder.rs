@@ -1,10 +1,11 @@
 //! Compiles a graph node by node into the columns of a [`Shape`].
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Dependency, Name, Node, NodeNo};
+use antfarm_model::{Control, Dependency, Name, Node, NodeNo, When};
 
-use super::kind::{Distinct, Kind};
+use super::kind::{Anchor, Distinct, Kind};
 use super::lookups::Lookups;
 use super::packed::{PackedReference, Successor, Which};
 use super::spec::dependencies_of;
@@ -25,7 +26,7 @@ pub(super) struct Builder {
 
 impl Builder {
     /// A graph that is to have so many nodes.
-    pub(super) fn new(graph: GraphSpec, nodes: usize) -> Self {
+    pub(super) fn new(graph: GraphSpec, nodes: usize, controls: BTreeMap<NodeNo, Control>) -> Self {
         let shape = Shape {
             graph,
             tools: Vec::new(),
@@ -42,6 +43,8 @@ impl Builder {
             successors: Rows::with_capacity(nodes),
             dependencies: Vec::with_capacity(nodes),
             by_name: Vec::new(),
+            controls,
+            anchor: Anchor::default(),
             lookups: Lookups::default(),
             digest: Memo::default(),
         };
@@ -54,7 +57,10 @@ impl Builder {
         let shape = &mut self.shape;
         let no = NodeNo(u32::try_from(shape.names.len()).expect("a sound graph has at most 2²⁸ instances"));
         let number = self.tool_names.number(node.tool.clone());
-        shape.kind_of.push(self.kinds.number(Kind::new(number, node)));
+        let control = shape.controls.get(&no);
+        let list = control.and_then(Control::list_source);
+        let conditional = control.is_some_and(|control| control.when != When::Success);
+        shape.kind_of.push(self.kinds.number(Kind::new(number, node, control)));
         shape.names.push(node.id.as_str());
         shape.args.push(&node.args.json);
         let pointers = &mut self.pointers;
@@ -67,10 +73,10 @@ impl Builder {
         shape.first_instance.push(self.instances);
         self.instances += node.instances();
         let references = node.args.references.iter().map(|reference| reference.of);
-        let wanted = dependencies_of(node.after.iter().copied(), references);
+        let wanted = dependencies_of(node.after.iter().copied(), references.chain(list));
         shape.dependencies.push(u32::try_from(wanted.len()).expect("a graph's text is bounded"));
         let waits = |(of, needs_result): (Dependency, bool)| {
-            (of.node, Successor { which: Which::from(of.index), node: no, needs_result })
+            (of.node, Successor { which: Which::from(of.index), node: no, needs_result, conditional })
         };
         self.edges.extend(wanted.into_iter().map(waits));
     }
@@ -104,7 +110,7 @@ impl Builder {
 
 /// The nodes of each kind that has a deadline, and an empty list for each kind that has none.
 fn with_deadline(shape: &Shape) -> Rows<NodeNo> {
-    let has_deadline = |kind: u32| shape.kinds[kind as usize].deadline.is_some();
+    let has_deadline = |kind: u32| shape.kinds[kind as usize].deadline_from(Anchor::default()).is_some();
     let of_nodes = shape.kind_of.iter().copied().zip((0..).map(NodeNo));
     let mut nodes: Vec<(u32, NodeNo)> = of_nodes.filter(|(kind, _)| has_deadline(*kind)).collect();
     nodes.sort_unstable();

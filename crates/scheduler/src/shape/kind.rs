@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{Name, Node, Span, WallTime};
+use antfarm_model::{Control, Name, Node, Span, WallTime, When};
 
 /// What a node has beside its name, its arguments and its dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,10 +15,22 @@ pub(super) struct Kind {
     pub(super) retries: Option<u32>,
     pub(super) pin: Option<Name>,
     pub(super) array: Option<u32>,
+    pub(super) when: When,
+    /// Its `for_each` list comes from a result.
+    pub(super) expands: bool,
+    pub(super) relative_deadline: Option<Span>,
+    pub(super) relative_not_before: Option<Span>,
+}
+
+/// The times from which a graph's relative times count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Anchor {
+    pub(crate) submitted_at: WallTime,
+    pub(crate) retried_at: Option<WallTime>,
 }
 
 impl Kind {
-    pub(super) fn new(tool: u32, node: &Node) -> Self {
+    pub(super) fn new(tool: u32, node: &Node, control: Option<&Control>) -> Self {
         Self {
             tool,
             deadline: node.deadline,
@@ -27,7 +39,23 @@ impl Kind {
             retries: node.retries,
             pin: node.pin.clone(),
             array: node.array,
+            when: control.map(|control| control.when).unwrap_or_default(),
+            expands: control.is_some_and(|control| control.list_source().is_some()),
+            relative_deadline: control.and_then(|control| control.deadline),
+            relative_not_before: control.and_then(|control| control.not_before),
         }
+    }
+
+    /// A retry restarts a relative deadline, and lifts an absolute one that has passed.
+    pub(super) fn deadline_from(&self, anchor: Anchor) -> Option<WallTime> {
+        match self.relative_deadline {
+            Some(span) => Some(anchor.retried_at.unwrap_or(anchor.submitted_at).plus(span)),
+            None => self.deadline.filter(|deadline| anchor.retried_at.is_none_or(|retried_at| *deadline > retried_at)),
+        }
+    }
+
+    pub(super) fn not_before_from(&self, anchor: Anchor) -> Option<WallTime> {
+        self.relative_not_before.map(|span| anchor.submitted_at.plus(span)).or(self.not_before)
     }
 }
 

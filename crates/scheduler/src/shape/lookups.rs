@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use antfarm_model::{Name, NodeNo, WallTime};
+use antfarm_model::{Control, Name, NodeNo, WallTime, When};
 
-use super::Shape;
 use super::packed::Successor;
+use super::{Anchor, Shape};
 
 /// Something that happens to a graph at a fixed wall time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,6 +21,7 @@ pub(super) struct Lookups {
     pointed_into: Box<[NodeNo]>,
     listed: Box<[NodeNo]>,
     pins: Box<[Name]>,
+    handlers: Box<[NodeNo]>,
 }
 
 impl Lookups {
@@ -33,11 +34,12 @@ impl Lookups {
                 let of = reference.of;
                 if reference.pointer.is_some_and(|pointer| !pointer.is_empty()) {
                     pointed_into.insert(of.node);
-                } else if of.index.is_none() && shape.node(of.node).is_some_and(|node| node.array.is_some()) {
+                } else if of.index.is_none() && (shape.kind(of.node).array.is_some() || shape.expands(of.node)) {
                     listed.insert(of.node);
                 }
             }
         }
+        pointed_into.extend(shape.controls.values().filter_map(Control::list_source).map(|of| of.node));
         schedule.sort_unstable();
         let pins: BTreeSet<Name> = shape.kinds.iter().filter_map(|kind| kind.pin.clone()).collect();
         Self {
@@ -45,16 +47,61 @@ impl Lookups {
             pointed_into: pointed_into.into_iter().collect(),
             listed: listed.into_iter().collect(),
             pins: pins.into_iter().collect(),
+            handlers: handlers(shape).into_iter().collect(),
         }
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let Self { schedule, pointed_into, listed, pins } = self;
-        size_of_val(&**schedule) + size_of_val(&**pointed_into) + size_of_val(&**listed) + size_of_val(&**pins)
+        let Self { schedule, pointed_into, listed, pins, handlers } = self;
+        size_of_val(&**handlers)
+            + size_of_val(&**schedule)
+            + size_of_val(&**pointed_into)
+            + size_of_val(&**listed)
+            + size_of_val(&**pins)
     }
 }
 
+/// The conditional nodes, and everything after a node with `when: failure`.
+fn handlers(shape: &Shape) -> BTreeSet<NodeNo> {
+    let with = |when| shape.controls.iter().filter(move |(_, control)| control.when == when).map(|(node, _)| *node);
+    let mut handlers = BTreeSet::new();
+    let mut unvisited: Vec<NodeNo> = with(When::Failure).collect();
+    while let Some(node) = unvisited.pop() {
+        if handlers.insert(node) {
+            unvisited.extend(shape.successors(node).iter().map(|successor| successor.node));
+        }
+    }
+    handlers.extend(with(When::Always));
+    handlers
+}
+
 impl Shape {
+    /// Sets the times from which relative times count. O(kinds), plus sorting the schedule.
+    pub(crate) fn set_anchor(&mut self, anchor: Anchor) {
+        self.anchor = anchor;
+        if anchor.retried_at.is_none() && !self.has_relative_times() {
+            return;
+        }
+        let starts = self.schedule().iter().filter_map(|(_, item)| match *item {
+            Scheduled::NotBefore(node) => Some((self.kind(node).not_before_from(anchor)?, *item)),
+            Scheduled::Deadline(_) => None,
+        });
+        let deadlines = self.deadlines().map(|(kind, at)| (at, Scheduled::Deadline(kind)));
+        let mut schedule: Box<[_]> = starts.chain(deadlines).collect();
+        schedule.sort_unstable();
+        self.lookups.schedule = schedule;
+    }
+
+    /// Whether a node has `when: failure` or `always`.
+    pub(crate) fn has_conditions(&self) -> bool {
+        !self.lookups.handlers.is_empty()
+    }
+
+    /// Whether the node may run after a failure has halted its graph.
+    pub fn is_handler(&self, node: NodeNo) -> bool {
+        self.lookups.handlers.binary_search(&node).is_ok()
+    }
+
     /// All deadlines and `not_before` times in firing order. Snapshots store positions in this list.
     pub(crate) fn schedule(&self) -> &[(WallTime, Scheduled)] {
         &self.lookups.schedule

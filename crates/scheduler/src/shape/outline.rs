@@ -1,6 +1,6 @@
 //! A shape before it is known how its tools are to be used: everything that a graph says by itself.
 
-use antfarm_model::{Graph, Name, NodeNo, WallTime};
+use antfarm_model::{Graph, Name, NodeNo, WallTime, Workflow};
 
 use super::builder::Builder;
 use super::{GraphSpec, Shape, ToolUse};
@@ -14,9 +14,9 @@ pub(crate) type QueueKey = (u32, Option<Name>, Option<WallTime>);
 
 impl Outline {
     /// Compiles a sound graph. O(n log n) in nodes and dependencies.
-    pub(crate) fn new(graph: Graph) -> Self {
+    pub(crate) fn new(Workflow { graph, controls }: Workflow) -> Self {
         let Graph { id, on_failure, on_deadline, nodes } = graph;
-        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len());
+        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), controls);
         for node in nodes {
             builder.add(&node);
         }

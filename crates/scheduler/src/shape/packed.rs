@@ -62,6 +62,8 @@ pub(crate) struct Successor {
     pub(crate) node: NodeNo,
     /// Whether it needs the result, or only the order.
     pub(crate) needs_result: bool,
+    /// It has `when: failure` or `always`, so its [gate](crate::gate) releases it instead of this edge.
+    pub(crate) conditional: bool,
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{Args, Dependency, Name, Node, NodeNo, Reference, Span, WallTime};
+use antfarm_model::{Args, Control, Dependency, Name, Node, NodeNo, Reference, Span, WallTime};
 
 use super::Shape;
 use super::packed::PackedReference;
@@ -38,8 +38,8 @@ impl<'a> NodeSpec<'a> {
             no,
             id: shape.names.get(no.0 as usize),
             tool: &shape.tool_names[kind.tool as usize],
-            deadline: kind.deadline,
-            not_before: kind.not_before,
+            deadline: kind.deadline_from(shape.anchor),
+            not_before: kind.not_before_from(shape.anchor),
             timeout: kind.timeout,
             retries: kind.retries,
             pin: kind.pin.as_ref(),
@@ -84,18 +84,20 @@ impl<'a> NodeSpec<'a> {
 
     /// The different dependencies, and whether their results are needed.
     pub(crate) fn dependencies(&self) -> BTreeMap<Dependency, bool> {
-        dependencies_of(self.after(), self.references().map(|reference| reference.of))
+        let list = self.shape.control(self.no).and_then(Control::list_source);
+        dependencies_of(self.after(), self.references().map(|reference| reference.of).chain(list))
     }
 
     /// The node by itself, in the form in which it was submitted.
     pub(crate) fn to_node(self) -> Node {
+        let kind = self.shape.kind(self.no);
         Node {
             id: self.name(),
             tool: self.tool.clone(),
             args: Args { json: self.json().into(), references: self.references().collect() },
             after: self.after().collect(),
-            deadline: self.deadline,
-            not_before: self.not_before,
+            deadline: kind.deadline,
+            not_before: kind.not_before,
             timeout: self.timeout,
             retries: self.retries,
             pin: self.pin.cloned(),

@@ -2,10 +2,13 @@
 
 use sha2::{Digest, Sha256};
 
-use super::{GraphHead, Record, node_records, records_before_graphs};
+use super::graph::node_records;
+use super::{GraphHead, Record, WorkflowRecord, records_before_graphs};
 use crate::backlog::BacklogRecord;
+use crate::chunked::Chunked;
 use crate::codec;
 use crate::graph_record::GraphRecord;
+use crate::instance::Instance;
 use crate::state::Core;
 
 /// The digest of everything that is stored.
@@ -27,8 +30,20 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     }));
     hash.update((graph.progress.len() as u64).to_le_bytes());
     graph.progress.digests(|chunk| sha256(&codec::progress_bytes(chunk))).for_each(|digest| hash.update(digest));
-    hash.update((graph.instances.len() as u64).to_le_bytes());
-    graph.instances.digests(|chunk| sha256(&codec::instance_bytes(chunk))).for_each(|digest| hash.update(digest));
+    add_instances(hash, &graph.instances);
+    if let Some(retried) = WorkflowRecord::retried(graph) {
+        add_record(hash, &Record::Workflow(retried));
+    }
+    for (node, instances) in graph.expanded.iter() {
+        hash.update(node.0.to_le_bytes());
+        add_instances(hash, instances);
+    }
+    graph.gates.digests(|chunk| sha256(&codec::gate_bytes(chunk))).for_each(|digest| hash.update(digest));
+}
+
+fn add_instances(hash: &mut Sha256, instances: &Chunked<Instance>) {
+    hash.update((instances.len() as u64).to_le_bytes());
+    instances.digests(|chunk| sha256(&codec::instance_bytes(chunk))).for_each(|digest| hash.update(digest));
 }
 
 fn add_record(hash: &mut Sha256, record: &Record) {

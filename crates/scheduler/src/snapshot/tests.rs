@@ -3,6 +3,7 @@
 use antfarm_model::{LogIndex, NodeNo, document};
 
 use super::*;
+use crate::instances::InstanceId;
 use crate::{Command, Entry, GraphSource};
 
 fn apply(state: &mut State, command: Command) {

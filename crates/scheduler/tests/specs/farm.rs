@@ -20,8 +20,9 @@ pub(crate) fn manifest(tool: &str, class: CostClass, effects: EffectClass) -> Ma
 }
 
 pub(crate) fn submission(text: &str) -> Command {
-    let graph = document::graph(text.as_bytes(), &Limits::default()).expect("tests submit good graphs");
-    Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()))
+    let options = document::ReadOptions::default();
+    let graph = document::graph_with(text.as_bytes(), &Limits::default(), &options).expect("tests submit good graphs");
+    Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))
 }
 
 /// A state, the log index and the clocks.
@@ -109,7 +110,7 @@ impl Farm {
                 self.hear(forager);
                 Ok(forager)
             }
-            other @ (Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. }) => {
+            other @ (Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. } | Reply::Retried { .. }) => {
                 panic!("registered, and was answered {other:?}")
             }
         }

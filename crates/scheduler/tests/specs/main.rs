@@ -1,12 +1,14 @@
 //! Specifications of the scheduler: one file for each rule, driven through `apply` and `decide` alone.
 
 mod farm;
+mod pipeline;
 
 mod access;
 mod attempts;
 mod back_off;
 mod backlog;
 mod black_holes;
+mod conditions;
 mod deadlines;
 mod decisions;
 mod drafts;
@@ -17,10 +19,12 @@ mod events;
 mod explain;
 mod fan_in;
 mod feature_levels;
+mod for_each;
 mod foresight;
 mod forgetting;
 mod fuzz;
 mod golden;
+mod graph_retries;
 mod graphs;
 mod histories;
 mod identity;

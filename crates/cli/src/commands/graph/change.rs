@@ -11,7 +11,7 @@ use crate::table;
 
 /// Cancel graphs, including their running attempts
 ///
-/// Waiting nodes never start. A cancelled graph cannot be resumed; submit it again under another id.
+/// Waiting nodes never start. That includes nodes with `when: always`. `antfarm graph retry` continues a cancelled graph.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-cancel.txt"))]
 pub(super) struct Cancel {

@@ -3,6 +3,7 @@
 mod change;
 mod list;
 mod results;
+mod retry;
 mod show;
 mod wait;
 
@@ -29,6 +30,7 @@ enum Command {
     Cancel(change::Cancel),
     Pause(change::Pause),
     Resume(change::Resume),
+    Retry(retry::Retry),
     Delete(change::Delete),
     Results(results::Results),
 }
@@ -42,6 +44,7 @@ impl Graph {
             Command::Cancel(cancel) => cancel.run(&client, console).await,
             Command::Pause(pause) => pause.run(&client, console).await,
             Command::Resume(resume) => resume.run(&client, console).await,
+            Command::Retry(retry) => retry.run(&client, console).await,
             Command::Delete(delete) => delete.run(&client, console).await,
             Command::Results(results) => results.run(&client, console).await,
         })

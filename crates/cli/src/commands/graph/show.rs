@@ -55,12 +55,11 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let details = if self.follow {
-            GraphDetails { graph: follow(client.watch_graph(&self.id).await?, console).await?, submitted_by: None }
-        } else {
-            client.graph_details(&self.id).await?
-        };
-        let (graph, by) = (&details.graph, details.submitted_by.as_deref());
+        let mut details = client.graph_details(&self.id).await?;
+        if self.follow {
+            details.graph = follow(client.watch_graph(&self.id).await?, console).await?;
+        }
+        let (graph, by) = (&details.graph, Some(&details));
         if !self.nodes && self.state.is_none() {
             console.result(&details, || summary(graph, by))?;
             console.hint(&hints::of(graph));
@@ -110,7 +109,9 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
     ended.await
 }
 
-fn summary(graph: &GraphView, submitted_by: Option<&str>) -> String {
+fn summary(graph: &GraphView, details: Option<&GraphDetails>) -> String {
+    let submitted_by = details.and_then(|details| details.submitted_by.as_deref());
+    let run = details.filter(|details| details.run > 1).map(|details| format!(" (run {})", details.run));
     let nodes = &graph.nodes;
     let states = [
         ("waiting", nodes.waiting),
@@ -133,7 +134,7 @@ fn summary(graph: &GraphView, submitted_by: Option<&str>) -> String {
     };
     let mut text = table::fields(&[
         ("graph", graph.id.clone()),
-        ("state", graph.state.clone()),
+        ("state", format!("{}{}", graph.state, run.unwrap_or_default())),
         ("nodes", format!("{}: {}", nodes.total, counts.join(", "))),
         (
             "submitted",

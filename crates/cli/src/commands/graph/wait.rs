@@ -24,16 +24,20 @@ pub(super) struct Wait {
 
 impl Wait {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut graphs = Vec::new();
-        for id in &self.ids {
-            let words = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
-            let ended = async { watch::until_ended(client.watch_graph(id).await?, console).await };
-            graphs.push(unless_interrupted(console, &words, ended).await?);
-        }
-        console.result(&json!({"graphs": graphs}), || graphs.iter().map(fate::sentence).collect())?;
-        for graph in &graphs {
-            console.hint(&hints::of(graph));
-        }
-        Ok(fate::worst(&graphs))
+        until_finished(&self.ids, client, console).await
     }
+}
+
+pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Console) -> anyhow::Result<Exit> {
+    let mut graphs = Vec::new();
+    for id in ids {
+        let words = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
+        let ended = async { watch::until_ended(client.watch_graph(id).await?, console).await };
+        graphs.push(unless_interrupted(console, &words, ended).await?);
+    }
+    console.result(&json!({"graphs": graphs}), || graphs.iter().map(fate::sentence).collect())?;
+    for graph in &graphs {
+        console.hint(&hints::of(graph));
+    }
+    Ok(fate::worst(&graphs))
 }

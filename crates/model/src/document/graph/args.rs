@@ -5,25 +5,36 @@ use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::quote::quote;
 use crate::document::{Key, Tree, Value, json_string, literal};
-use crate::{Args, Reference};
+use crate::{Args, Placeholder, Reference, Variable, pointer};
 
 use super::reference::Reader;
 
 const REFERENCE_KEY: &str = "$ref";
 
+/// A key that stands for a variable in this graph, and whether the node at hand has that variable.
+pub(super) type Special = (&'static str, Variable, bool);
+
 /// Writes the arguments of one node.
 pub(super) struct ArgsCompiler<'c, 't, 'p> {
     json: String,
     references: Vec<Reference>,
+    placeholders: Vec<Placeholder>,
+    specials: &'c [Special],
     reader: Reader<'c, 't, 'p>,
     faults: &'c mut Faults,
 }
 
 impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
-    pub(super) fn compile(place: Place<'_, '_>, reader: Reader<'c, 't, 'p>, faults: &'c mut Faults) -> Args {
-        let mut compiler = Self { json: String::new(), references: Vec::new(), reader, faults };
+    pub(super) fn compile(
+        place: Place<'_, '_>,
+        reader: Reader<'c, 't, 'p>,
+        specials: &'c [Special],
+        faults: &'c mut Faults,
+    ) -> (Args, Vec<Placeholder>) {
+        let mut compiler =
+            Self { json: String::new(), references: Vec::new(), placeholders: Vec::new(), specials, reader, faults };
         compiler.value(place);
-        Args { json: compiler.json.into(), references: compiler.references }
+        (Args { json: compiler.json.into(), references: compiler.references }, compiler.placeholders)
     }
 
     fn value(&mut self, place: Place<'_, '_>) {
@@ -39,7 +50,12 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
             Value::List(items) => self.list(items, place.path),
             Value::Map(entries) => match entries.iter().find(|(key, _)| key.text == REFERENCE_KEY) {
                 Some((_, target)) => self.reference(target, entries.len(), place),
-                None => self.map(entries, place.path),
+                None => {
+                    match self.specials.iter().find(|(name, ..)| entries.iter().any(|(key, _)| key.text == *name)) {
+                        Some(special) => self.placeholder(*special, entries, place),
+                        None => self.map(entries, place.path),
+                    }
+                }
             },
         }
     }
@@ -66,6 +82,34 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
             self.value(Place { tree, path: &Path::Key(path, &key.text) });
         }
         self.json.push('}');
+    }
+
+    /// Writes the `null` that stands for `{"$item": "…"}` or `{"$failures": "…"}`.
+    fn placeholder(
+        &mut self,
+        (name, variable, exists): Special,
+        entries: &[(Key<'_>, Tree<'_>)],
+        place: Place<'_, '_>,
+    ) {
+        let at = u32::try_from(self.json.len()).unwrap_or(u32::MAX);
+        self.json.push_str(Reference::PLACEHOLDER);
+        let [(_, tree)] = entries else {
+            return place.fault(self.faults, || format!("a map with {name} must have no other key"));
+        };
+        let target = Place { tree, path: &Path::Key(place.path, name) };
+        match &tree.value {
+            _ if !exists => target.fault(self.faults, || match variable {
+                Variable::Item => format!("{name} needs for_each in the same node"),
+                Variable::Failures => format!("{name} needs when: failure or when: always in the same node"),
+            }),
+            Value::String(text) => match pointer::check(text) {
+                Ok(()) => self.placeholders.push(Placeholder { at, variable, pointer: text.as_ref().into() }),
+                Err(why) => target.fault(self.faults, || format!("{}: {why}", quote(text))),
+            },
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => {
+                target.wrong_type(self.faults, "\"\" for the whole value, or a JSON pointer such as /name");
+            }
+        }
     }
 
     /// Writes the placeholder of a reference, `{"$ref": "…"}` alone in its map.

@@ -35,6 +35,8 @@ pub(super) enum Size {
     Array(u32),
     /// It is an array whose count is faulty.
     Unclear,
+    /// It has `for_each` with a reference, or with an empty list.
+    Dynamic,
 }
 
 /// All nodes, in submission order.
@@ -84,6 +86,12 @@ impl<'t, 'p> Declarations<'t, 'p> {
         }
         declared.check_instances(place, limits, faults);
         Some(declared)
+    }
+
+    /// Whether any node has this field.
+    pub(super) fn has_field(&self, field: &str) -> bool {
+        let has = |tree: &Tree<'_>| matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == field));
+        self.nodes.iter().any(|node| has(node.tree))
     }
 
     pub(super) fn is_list(&self) -> bool {
@@ -161,7 +169,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
     fn check_instances(&self, place: Place<'_, '_>, limits: &Limits, faults: &mut Faults) {
         let count = |node: &Declared<'_>| match node.size {
             Size::Array(count) => u64::from(count),
-            Size::Plain | Size::Unclear => 1,
+            Size::Plain | Size::Unclear | Size::Dynamic => 1,
         };
         let (sum, limit) = (self.nodes.iter().map(count).sum::<u64>(), limits.instances());
         if sum > limit {
@@ -170,10 +178,22 @@ impl<'t, 'p> Declarations<'t, 'p> {
     }
 }
 
-/// Reads `array` of a node.
+/// Reads `array` of a node, or the length of its `for_each`.
 fn size(node: Place<'_, '_>, limits: &Limits, faults: &mut Faults) -> Size {
     let Value::Map(entries) = &node.tree.value else { return Size::Plain };
-    let Some((_, tree)) = entries.iter().find(|(key, _)| key.text == "array") else { return Size::Plain };
+    let field = |name| entries.iter().find(|(key, _)| key.text == name).map(|(_, tree)| tree);
+    let tree = match (field("array"), field("for_each").map(|list| &list.value)) {
+        (None, None) => return Size::Plain,
+        (None, Some(Value::List(items))) if !items.is_empty() => {
+            return u32::try_from(items.len()).map_or(Size::Unclear, Size::Array);
+        }
+        (None, Some(_)) => return Size::Dynamic,
+        (Some(_), Some(_)) => {
+            node.fault(faults, || "a node has either array or for_each, not both".to_owned());
+            return Size::Unclear;
+        }
+        (Some(tree), None) => tree,
+    };
     let most = u32::try_from(limits.instances()).unwrap_or(u32::MAX);
     let path = Path::Key(node.path, "array");
     let count = Fields::read(Place { tree, path: &path }, &["count"], faults)

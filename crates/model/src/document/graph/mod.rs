@@ -4,12 +4,13 @@
 //! refer to a later one; then the whole is checked for cycles. Takes time linear in the document, but for sorting names.
 
 mod args;
+mod control;
 mod cycles;
 mod declared;
 mod node;
 mod reference;
 
-use crate::{Fault, Graph, Limits, Name, OnDeadline, OnFailure, Span};
+use crate::{Fault, Graph, Limits, Name, OnDeadline, OnFailure, Span, Workflow};
 
 use super::faults::Faults;
 use super::fields::Fields;
@@ -24,7 +25,7 @@ use node::Compiler;
 pub const MAX_RETRIES: u32 = 1_000;
 
 /// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
-pub fn graph_with(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<Graph, Vec<Fault>> {
+pub fn graph_with(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<Workflow, Vec<Fault>> {
     let (tree, faults) = expanded(bytes, limits, options)?;
     compile(&tree, limits, faults)
 }
@@ -38,17 +39,17 @@ pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) ->
 
 /// Reads a graph in JSON or YAML, as [`graph_with`] does by default.
 pub fn graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    graph_with(bytes, limits, &ReadOptions::default())
+    graph_with(bytes, limits, &ReadOptions::default()).and_then(plain)
 }
 
 /// As [`graph`], but the graph gets this id, whether or not the document has one.
 pub fn graph_with_id(bytes: &[u8], limits: &Limits, id: &Name) -> Result<Graph, Vec<Fault>> {
-    graph_with(bytes, limits, &ReadOptions { id: Some(id.clone()), ..ReadOptions::default() })
+    graph_with(bytes, limits, &ReadOptions { id: Some(id.clone()), ..ReadOptions::default() }).and_then(plain)
 }
 
 /// Reads a graph in NDJSON: the graph without `nodes` on the first line, then one node with its `id` per line.
 pub fn parse_ndjson_graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    graph_with(bytes, limits, &ReadOptions::new(Format::Ndjson))
+    graph_with(bytes, limits, &ReadOptions::new(Format::Ndjson)).and_then(plain)
 }
 
 /// Compiles and checks a graph that was parsed. Parameters have their defaults.
@@ -58,7 +59,14 @@ pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fa
     if !expansion::apply(&mut tree, limits, &options, &mut faults) {
         return Err(faults.finish());
     }
-    compile(&tree, limits, faults)
+    compile(&tree, limits, faults).and_then(plain)
+}
+
+/// Refuses what a [`Graph`] cannot express, instead of dropping it.
+fn plain(Workflow { graph, controls }: Workflow) -> Result<Graph, Vec<Fault>> {
+    let Some(node) = controls.keys().next() else { return Ok(graph) };
+    let message = "has for_each, when or a relative time; read this document with `graph_with`".to_owned();
+    Err(vec![Fault { path: format!("nodes.{}", graph.nodes[node.0 as usize].id), position: None, message }])
 }
 
 /// The expanded tree, with the faults that do not prevent compiling it.
@@ -81,7 +89,7 @@ const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("continue", OnDeadline::Continue),
 ];
 
-fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Graph, Vec<Fault>> {
+fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Workflow, Vec<Fault>> {
     let place = Place { tree, path: &Path::Root };
     let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
     let id = fields.required("id", &mut faults, parsed::<Name>);
@@ -90,17 +98,21 @@ fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Graph
     let defaults = fields.optional("defaults", &mut faults, Defaults::read).unwrap_or_default();
     let nodes = fields.required("nodes", &mut faults, |place, faults| {
         let declared = Declarations::read(place, limits, faults)?;
-        let nodes = Compiler::new(&declared, defaults, limits, faults).nodes()?;
+        let (mut nodes, controls) = Compiler::new(&declared, defaults, limits, faults).nodes()?;
         cycles::check(&nodes, &declared, faults);
-        Some(nodes)
+        if let Err(added) = control::attach_finalizers(&mut nodes, &controls, limits) {
+            place.fault(faults, || {
+                let most = limits.nodes;
+                format!("the nodes with when and no after would have {added} dependencies, more than {most}; add after")
+            });
+        }
+        Some((nodes, controls))
     });
     match (id, nodes) {
-        (Some(id), Some(nodes)) if faults.is_empty() => Ok(Graph {
-            id,
-            on_failure: on_failure.unwrap_or_default(),
-            on_deadline: on_deadline.unwrap_or_default(),
-            nodes,
-        }),
+        (Some(id), Some((nodes, controls))) if faults.is_empty() => {
+            let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
+            Ok(Workflow { graph: Graph { id, on_failure, on_deadline, nodes }, controls })
+        }
         _ => Err(faults.finish()),
     }
 }

@@ -8,16 +8,17 @@ use crate::document::faults::Faults;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
-use crate::{Args, Dependency, Limits, Name, Node, Reference, WallTime};
+use crate::{Args, Control, Dependency, Limits, Name, Node, NodeNo, Reference, Variable, When};
 
 use super::args::ArgsCompiler;
+use super::control::{self, Moment};
 use super::declared::{Declarations, Declared, Size};
 use super::reference::Reader;
 use super::{Defaults, retries, timeout};
 
 /// The fields of a node in a list. In a map the key is the id.
-const FIELDS: [&str; 10] =
-    ["id", "tool", "args", "after", "deadline", "not_before", "timeout", "retries", "pin", "array"];
+const FIELDS: [&str; 12] =
+    ["id", "tool", "args", "after", "deadline", "not_before", "timeout", "retries", "pin", "array", "for_each", "when"];
 
 /// A node, stored, takes at most this part of a Raft entry, so that a graph can travel in chunks of whole nodes.
 const NODES_PER_ENTRY: usize = 2;
@@ -34,6 +35,9 @@ pub(super) struct Compiler<'c, 't, 'p> {
     names: BTreeMap<&'t str, Name>,
     no_args: Arc<str>,
     stand_in: Name,
+    controls: BTreeMap<NodeNo, Control>,
+    /// In a graph without `for_each` or `when`, `$item` or `$failures` is data.
+    variables: Vec<(&'static str, Variable)>,
 }
 
 impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
@@ -51,11 +55,16 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             names: BTreeMap::new(),
             no_args: "{}".into(),
             stand_in: Name::new("stand-in").expect("a valid name"),
+            controls: BTreeMap::new(),
+            variables: [("for_each", ("$item", Variable::Item)), ("when", ("$failures", Variable::Failures))]
+                .into_iter()
+                .filter_map(|(field, variable)| declared.has_field(field).then_some(variable))
+                .collect(),
         }
     }
 
     /// All nodes; or nothing, if there are so many faults that nobody asks how the nodes depend on each other.
-    pub(super) fn nodes(mut self) -> Option<Vec<Node>> {
+    pub(super) fn nodes(mut self) -> Option<(Vec<Node>, BTreeMap<NodeNo, Control>)> {
         let declared = self.declared;
         // A node is many times larger than the two bytes that a faulty one may have, so faulty ones get no room at once.
         let is_sound =
@@ -69,7 +78,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
                 nodes.push(node);
             }
         }
-        (!self.faults.is_full()).then_some(nodes)
+        (!self.faults.is_full()).then_some((nodes, self.controls))
     }
 
     fn node(&mut self, number: usize, path: &Path<'_>) -> Node {
@@ -86,16 +95,36 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             node.tool = tool;
         }
         node.pin = fields.optional("pin", faults, |place, faults| name(place, names, faults));
-        let args = fields.optional("args", faults, |place, faults| Some(ArgsCompiler::compile(place, reader, faults)));
-        node.args = args.unwrap_or(node.args);
+        let mut control = Control {
+            when: fields
+                .optional("when", faults, |place, faults| place.one_of(&When::NAMED, faults))
+                .unwrap_or_default(),
+            for_each: fields.optional("for_each", faults, |place, faults| control::for_each(place, reader, faults)),
+            ..Control::default()
+        };
+        let mut has = |variable| match variable {
+            Variable::Item => fields.optional("for_each", faults, |_, _| Some(())).is_some(),
+            Variable::Failures => control.when != When::Success,
+        };
+        let specials: Vec<_> = self.variables.iter().map(|&(name, variable)| (name, variable, has(variable))).collect();
+        let args = fields
+            .optional("args", faults, |place, faults| Some(ArgsCompiler::compile(place, reader, &specials, faults)));
+        (node.args, control.placeholders) = args.unwrap_or((node.args, Vec::new()));
         let after = fields.optional("after", faults, |place, faults| after(place, reader, faults));
         node.after = without_implied(after.unwrap_or_default(), &node.args.references);
-        node.deadline = fields.optional("deadline", faults, parsed);
-        node.not_before =
-            fields.optional("not_before", faults, |place, faults| not_before(place, node.deadline, faults));
+        let list = control.list_source().filter(|list| node.dependencies().all(|of| of != *list));
+        node.after.extend(list);
+        let deadline = fields.optional("deadline", faults, Moment::read);
+        let not_before =
+            fields.optional("not_before", faults, |place, faults| Moment::read_before(place, deadline, faults));
+        (node.deadline, control.deadline) = Moment::split(deadline);
+        (node.not_before, control.not_before) = Moment::split(not_before);
         node.timeout = fields.optional("timeout", faults, timeout).or(node.timeout);
         node.retries = fields.optional("retries", faults, retries).or(node.retries);
         self.check_size(place, &node);
+        if control != Control::default() {
+            self.controls.insert(reader.of, control);
+        }
         node
     }
 
@@ -113,7 +142,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             pin: None,
             array: match this.size {
                 Size::Array(count) => Some(count),
-                Size::Plain | Size::Unclear => None,
+                Size::Plain | Size::Unclear | Size::Dynamic => None,
             },
         }
     }
@@ -184,15 +213,6 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
         is_new && said.binary_search(one).is_err() && said.binary_search(&one.all()).is_err()
     });
     after
-}
-
-/// Reads `not_before`, which leaves some time until the deadline.
-fn not_before(place: Place<'_, '_>, deadline: Option<WallTime>, faults: &mut Faults) -> Option<WallTime> {
-    let time: WallTime = parsed(place, faults)?;
-    if let Some(deadline) = deadline.filter(|deadline| time >= *deadline) {
-        place.fault(faults, || format!("is not before the deadline, {deadline}, so the node could never run"));
-    }
-    Some(time)
 }
 
 /// What a node takes at most when it is stored.

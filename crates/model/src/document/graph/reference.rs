@@ -50,6 +50,13 @@ impl Reader<'_, '_, '_> {
                 place.fault(faults, || format!("{} is not an instance: the node is not an array", quote(text)));
                 None
             }
+            (Some(index), Size::Dynamic) => {
+                place.fault(faults, || {
+                    let name = text.split('[').next().unwrap_or_default();
+                    format!("{} may not exist, because the node has for_each; refer to {name}#/{index}", quote(text))
+                });
+                None
+            }
             (Some(index), Size::Array(count)) if index >= count => {
                 place.fault(faults, || {
                     format!("{} is not an instance: the array's last index is {}", quote(text), count - 1)

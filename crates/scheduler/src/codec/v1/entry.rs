@@ -40,7 +40,7 @@ frozen! {
         | Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
         | Command::SetWorkBudget { .. }
         | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)
-        | Command::Access(_)
+        | Command::Access(_) | Command::RetryGraph(_)
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }

@@ -47,7 +47,7 @@ frozen! {
     }
     except Record::FeatureLevel(_) | Record::Lease(_) | Record::Settings { .. }
         | Record::Backlog(_) | Record::Access(_)
-        | Record::Restore(_)
+        | Record::Restore(_) | Record::Workflow(_)
         | Record::ClusterUid(_) | Record::RemovedGraph { .. } | Record::Drill(_)
 }
 

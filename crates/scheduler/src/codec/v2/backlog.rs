@@ -24,12 +24,15 @@ frozen! {
         Sweep { node: u32, next: u32, change: ChangeV2 },
         SkipDependents { node: u32, index: u32, only_results: bool },
         Skip { node: u32, edges: EdgesV2, only_results: bool, next: u32 },
+        CheckItems { node: u32, next: u32, bytes: u32 },
+        OpenGate { node: u32, next: u32 },
+        Halt { next: u32 },
     }
 }
 
 frozen! { struct CheckpointV2 for Checkpoint { fired: u32, skipped: Vec<(u32, bool)> } }
 frozen! { struct SettledV2 for Settled { node: u32, index: u32, last: bool, with_result: bool } }
-frozen! { enum ChangeV2 for Change { Ready, Fail(why: Arc<str>), Skip, Expire } }
+frozen! { enum ChangeV2 for Change { Ready, Fail(why: Arc<str>), Skip, Expire, Halt } }
 frozen! { enum EdgesV2 for Edges { Any, WholeNode, Instance(index: u32) } }
 
 #[cfg(test)]
@@ -47,7 +50,7 @@ mod tests {
         let settled = Settled { node, index: 40, last: true, with_result: false };
         let sweep = |change| Task::Sweep { node, next, change };
         let skip = |edges| Task::Skip { node, edges, only_results: true, next };
-        let tasks: [(Task, &[u8]); 14] = [
+        let tasks: [(Task, &[u8]); 18] = [
             (Task::Roots { next }, &[0, 30]),
             (Task::Schedule { next, end: 40 }, &[1, 30, 40]),
             (Task::Deadline { kind: 40, next }, &[2, 40, 30]),
@@ -62,6 +65,10 @@ mod tests {
             (skip(Edges::Any), &[8, 20, 0, 1, 30]),
             (skip(Edges::WholeNode), &[8, 20, 1, 1, 30]),
             (skip(Edges::Instance(40)), &[8, 20, 2, 40, 1, 30]),
+            (Task::CheckItems { node, next, bytes: 40 }, &[9, 20, 30, 40]),
+            (Task::OpenGate { node, next }, &[10, 20, 30]),
+            (Task::Halt { next }, &[11, 30]),
+            (sweep(Change::Halt), &[6, 20, 30, 4]),
         ];
         for (task, bytes) in tasks {
             assert_eq!(encode(BacklogRecord::Tasks { graph, tasks: vec![task] }), [&[2, 10, 1], bytes].concat());

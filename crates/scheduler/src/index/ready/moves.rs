@@ -34,6 +34,13 @@ impl ReadyQueues {
         }
     }
 
+    /// Completes [`ReadyQueues::remove`] at once, so that the graph can have ready instances again.
+    pub(crate) fn finish_removal(&mut self, graph: GraphNo, garbage: &mut Garbage) {
+        while self.move_one(graph, Move::Discard, garbage).is_some() {}
+        self.moves.remove(&graph);
+        self.parked.remove(&graph);
+    }
+
     pub(crate) fn is_moving(&self) -> bool {
         !self.moves.is_empty()
     }

@@ -44,7 +44,7 @@ fn it_succeeded_or_failed() {
     expect![[r#"
         succeeded: the forager one returned its result
         failed: after 1 attempt: exit code 1
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
     "#]]
     .assert_eq(&(farm.explain("g", "a") + &farm.explain("g", "b")));
 }
@@ -59,9 +59,9 @@ fn a_node_that_failed_ended_its_graph() {
     farm.fail(one, attempt).expect("open");
     expect![[r#"
         cancelled: a failed, which ended the graph
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
         skipped: a failed, which ended the graph
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
     "#]]
     .assert_eq(&(farm.explain("g", "b") + &farm.explain("g", "c")));
 }
@@ -77,11 +77,11 @@ fn a_node_that_expired_keeps_those_from_running_that_need_it() {
     farm.pass(Span::from_secs(10));
     expect![[r#"
         expired: its deadline 2030-01-01T00:00:00Z passed before it could start
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
         skipped: n[1] expired, and this node depends on it
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
         skipped: n[1] expired, and this node depends on it
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
     "#]]
     .assert_eq(&(farm.explain("g", "n") + &farm.explain("g", "b") + &farm.explain("g", "c")));
 }
@@ -95,9 +95,9 @@ fn somebody_cancelled_its_graph() {
     farm.one(Command::CancelGraph { graph }).expect("it runs");
     expect![[r#"
         cancelled: its graph was cancelled
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
         cancelled: its graph was cancelled
-          → nothing: submit the graph again under another id
+          → `antfarm graph retry g` runs it again and keeps what succeeded
     "#]]
     .assert_eq(&(farm.explain("g", "a") + &farm.explain("g", "b")));
 }

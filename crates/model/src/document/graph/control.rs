@@ -1,0 +1,135 @@
+//! Reads `for_each`, `when`, and times that may be relative.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::document::faults::Faults;
+use crate::document::path::Path;
+use crate::document::place::{Place, parsed};
+use crate::document::quote::quote;
+use crate::document::{Value, literal};
+use crate::{Control, Dependency, ForEach, Limits, Node, NodeNo, Span, WallTime, When};
+
+use super::args::ArgsCompiler;
+use super::reference::Reader;
+
+/// A literal list is stored in one snapshot record.
+const MAX_LIST_BYTES: usize = 16 << 20;
+
+/// A deadline or an earliest start.
+#[derive(Clone, Copy)]
+pub(super) enum Moment {
+    At(WallTime),
+    After(Span),
+}
+
+impl Moment {
+    pub(super) fn read(place: Place<'_, '_>, faults: &mut Faults) -> Option<Self> {
+        const EXPECTED: &str = "a time such as 2026-12-01T06:00:00Z, or a duration such as 2h";
+        let (Value::String(text) | Value::Number(text)) = &place.tree.value else {
+            place.wrong_type(faults, EXPECTED);
+            return None;
+        };
+        if let Ok(moment) = text.parse().map(Self::At).or_else(|_| text.parse().map(Self::After)) {
+            return Some(moment);
+        }
+        // The error comes from the reader of the form that the text resembles.
+        match text.trim_start().split_once(|c: char| !c.is_ascii_digit()) {
+            Some(("", _)) => place.fault(faults, || format!("must be {EXPECTED}, not {}", quote(text))),
+            _ if text.contains(['-', '/']) => drop(parsed::<WallTime>(place, faults)),
+            _ => drop(parsed::<Span>(place, faults)),
+        }
+        None
+    }
+
+    /// The absolute time and the relative one, of which at most one exists.
+    pub(super) fn split(moment: Option<Self>) -> (Option<WallTime>, Option<Span>) {
+        match moment {
+            Some(Self::At(time)) => (Some(time), None),
+            Some(Self::After(span)) => (None, Some(span)),
+            None => (None, None),
+        }
+    }
+
+    /// Reads `not_before`, which must leave some time until the deadline.
+    pub(super) fn read_before(place: Place<'_, '_>, deadline: Option<Self>, faults: &mut Faults) -> Option<Self> {
+        let start = Self::read(place, faults)?;
+        let too_late = match (start, deadline) {
+            (Self::At(start), Some(Self::At(deadline))) if start >= deadline => deadline.to_string(),
+            (Self::After(start), Some(Self::After(deadline))) if start >= deadline => deadline.to_string(),
+            _ => return Some(start),
+        };
+        place.fault(faults, || format!("is not before the deadline, {too_late}, so the node could never run"));
+        None
+    }
+}
+
+pub(super) fn for_each(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults: &mut Faults) -> Option<ForEach> {
+    match &place.tree.value {
+        Value::List(trees) => {
+            let item = |(index, tree)| {
+                let place = Place { tree, path: &Path::Index(place.path, index) };
+                let (item, _) = ArgsCompiler::compile(place, reader, &[], faults);
+                if !item.references.is_empty() {
+                    place.fault(faults, || "an item of a literal list cannot contain $ref; put it in args".to_owned());
+                }
+                item.json
+            };
+            let items: Vec<Arc<str>> = trees.iter().enumerate().map(item).collect();
+            let bytes: usize = items.iter().map(|item| item.len() + 1).sum();
+            if bytes > MAX_LIST_BYTES {
+                place.fault(faults, || format!("has {bytes} bytes; a literal list has at most {MAX_LIST_BYTES}"));
+            }
+            Some(ForEach::List(items))
+        }
+        Value::Map(entries)
+            if entries.iter().any(|(key, _)| key.text == "$ref") && literal::content(place.tree).is_none() =>
+        {
+            let reference = ArgsCompiler::compile(place, reader, &[], faults).0.references.pop()?;
+            Some(ForEach::Result { of: reference.of, pointer: reference.pointer.unwrap_or_default() })
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Map(_) => {
+            place.wrong_type(faults, "a list, or a reference to one such as {$ref: files}");
+            None
+        }
+    }
+}
+
+/// Makes each conditional node without dependencies wait for the whole graph, except for other such nodes and what
+/// follows them. Returns the number of added dependencies as an error if it exceeds `limits.nodes`.
+pub(super) fn attach_finalizers(
+    nodes: &mut [Node],
+    controls: &BTreeMap<NodeNo, Control>,
+    limits: &Limits,
+) -> Result<(), usize> {
+    let is_finalizer = |(no, control): &(&NodeNo, &Control)| {
+        control.when != When::Success && nodes[no.0 as usize].dependencies().next().is_none()
+    };
+    let finalizers: Vec<NodeNo> = controls.iter().filter(is_finalizer).map(|(no, _)| *no).collect();
+    if finalizers.is_empty() {
+        return Ok(());
+    }
+    let mut successors: Vec<Vec<NodeNo>> = vec![Vec::new(); nodes.len()];
+    for (no, node) in (0..).map(NodeNo).zip(&*nodes) {
+        node.dependencies().for_each(|of| successors[of.node.0 as usize].push(no));
+    }
+    let (mut excluded, mut unvisited) = (BTreeSet::new(), finalizers.clone());
+    while let Some(no) = unvisited.pop() {
+        if excluded.insert(no) {
+            unvisited.extend(&successors[no.0 as usize]);
+        }
+    }
+    // A conditional node waits for all nodes before its dependencies too, so the last ones are enough.
+    let is_last =
+        |(no, next): &(NodeNo, &Vec<NodeNo>)| !excluded.contains(no) && next.iter().all(|no| excluded.contains(no));
+    let last: Vec<Dependency> =
+        (0..).map(NodeNo).zip(&successors).filter(is_last).map(|(node, _)| Dependency { node, index: None }).collect();
+    let added = last.len().saturating_mul(finalizers.len());
+    if added > limits.nodes as usize {
+        return Err(added);
+    }
+    for no in finalizers {
+        nodes[no.0 as usize].after.clone_from(&last);
+    }
+    Ok(())
+}

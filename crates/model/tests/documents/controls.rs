@@ -1,0 +1,91 @@
+//! `for_each`, `when` and relative times.
+
+use antfarm_model::document::{self, ReadOptions};
+use antfarm_model::{Limits, NodeNo, Span, WallTime, Workflow};
+use expect_test::expect;
+
+use crate::{accept, check, lines};
+
+fn workflow(nodes: &str) -> Workflow {
+    let text = format!("{{id: g, nodes: {{{nodes}}}}}");
+    let read = document::graph_with(text.as_bytes(), &Limits::default(), &ReadOptions::default());
+    let workflow = read.unwrap_or_else(|faults| panic!("{}", lines(&faults)));
+    assert_eq!(workflow.check_sound(), Ok(()));
+    workflow
+}
+
+#[test]
+fn a_graph_without_the_features_keeps_its_data_and_its_digest() {
+    let nodes = r#"a: {tool: t, args: [{$item: ""}, {$failures: 1, x: 2}]}"#;
+    let graph = accept(&format!("{{id: g, nodes: {{{nodes}}}}}"));
+    assert_eq!(&*graph.nodes[0].args.json, r#"[{"$item":""},{"$failures":1,"x":2}]"#);
+    assert_eq!(workflow(nodes).digest(), graph.digest());
+}
+
+#[test]
+fn every_control_changes_the_digest() {
+    let fields =
+        ["", "when: always", "when: failure", "for_each: []", "for_each: [1]", "for_each: [2]", "deadline: 1h"];
+    let digests = fields.map(|field| workflow(&format!("a: {{tool: t, {field}}}")).digest());
+    assert_eq!(std::collections::BTreeSet::from(digests).len(), fields.len());
+}
+
+#[test]
+fn a_duration_is_a_relative_time_and_is_checked_against_the_timeouts() {
+    let workflow = workflow("a: {tool: t, not_before: 1h, deadline: 1h30m, timeout: 1h}");
+    let control = &workflow.controls[&NodeNo(0)];
+    assert_eq!((control.not_before, control.deadline), (Some(Span(3_600_000)), Some(Span(5_400_000))));
+    assert!(lines(&workflow.warnings(WallTime(5))).contains("may miss it by 30m"));
+}
+
+#[test]
+fn a_conditional_node_without_dependencies_waits_for_the_rest_of_the_graph() {
+    let workflow = workflow(
+        "a: {tool: t}, b: {tool: t, after: [a]}, c: {tool: t}, alert: {tool: t, when: failure},
+        clean: {tool: t, when: always}, page: {tool: t, after: [alert, c]}",
+    );
+    let after = |at: usize| workflow.graph.nodes[at].after.iter().map(|of| of.node.0).collect::<Vec<_>>();
+    assert_eq!([after(3), after(4)], [[1, 2], [1, 2]]);
+}
+
+#[test]
+fn the_released_reader_refuses_what_it_would_lose() {
+    check(
+        "{id: g, nodes: {a: {tool: t, when: always}}}",
+        &expect!["nodes.a: has for_each, when or a relative time; read this document with `graph_with`"],
+    );
+}
+
+#[test]
+fn mistakes_are_named() {
+    let text = r#"
+id: g
+nodes:
+  a: {tool: t, for_each: files, when: failed}
+  b: {tool: t, for_each: [{$ref: a}], array: {count: 2}}
+  c: {tool: t, args: [{$item: ""}, {$failures: ""}, {$ref: "a[0]"}]}
+  d: {tool: t, for_each: [1], args: [{$item: name}, {$item: null}, {$item: "", x: 1}]}
+  e: {tool: t, not_before: 2h, deadline: 1h}
+  f: {tool: t, deadline: 90, not_before: [1]}
+  g: {tool: t, for_each: {$ref: h}}
+  h: {tool: t, after: [g]}
+"#;
+    check(
+        text,
+        &expect![[r#"
+        4:26: nodes.a.for_each: must be a list, or a reference to one such as {$ref: files}, not a string
+        4:39: nodes.a.when: must be one of success, failure, always, not "failed"
+        5:6: nodes.b: a node has either array or for_each, not both
+        5:27: nodes.b.for_each[0]: an item of a literal list cannot contain $ref; put it in args
+        6:31: nodes.c.args[0].$item: $item needs for_each in the same node
+        6:48: nodes.c.args[1].$failures: $failures needs when: failure or when: always in the same node
+        6:60: nodes.c.args[2].$ref: "a[0]" may not exist, because the node has for_each; refer to a#/0
+        7:46: nodes.d.args[0].$item: "name": a JSON pointer begins with '/', as in /rows/0
+        7:61: nodes.d.args[1].$item: must be "" for the whole value, or a JSON pointer such as /name, not null
+        7:68: nodes.d.args[2]: a map with $item must have no other key
+        8:28: nodes.e.not_before: is not before the deadline, 1h, so the node could never run
+        9:26: nodes.f.deadline: invalid duration "90": needs a unit, such as 90s or 90m
+        9:42: nodes.f.not_before: must be a time such as 2026-12-01T06:00:00Z, or a duration such as 2h, not a list
+        10:3: nodes.g: is in a cycle of 2 nodes, each waiting for the next: g → h → g"#]],
+    );
+}

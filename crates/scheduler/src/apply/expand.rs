@@ -1,0 +1,120 @@
+//! Gives a `for_each` node an instance for each item, and checks the arguments of each.
+
+use std::sync::Arc;
+
+use antfarm_model::{Graph, GraphNo, NodeNo, Reference, RenderError, Variable};
+
+use super::resolve::{Metered, describe};
+use super::step::Step;
+use super::work::cost;
+use crate::backlog::{Change, Task};
+use crate::chunked::{CHUNK, Chunked};
+use crate::event::Event;
+use crate::instance::{Instance, InstanceState};
+use crate::instances::{InstanceId, Instances};
+use crate::shape::Shape;
+
+impl Step<'_> {
+    /// Makes the instances of a `for_each` node ready. `bytes` is the length of its arguments without the items.
+    pub(super) fn start_for_each(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, bytes: u32) {
+        let Some(record) = self.state.graph(graph).filter(|_| self.is_active(graph)) else { return };
+        if record.array_len(node).is_none() {
+            let only = record.all_of(node);
+            if record.instance(node, 0).is_none_or(|one| one.state != InstanceState::Waiting) {
+                return;
+            }
+            match self.count_items(graph, shape, node) {
+                Ok(0) => return self.succeed_without_items(&only),
+                Ok(count) => self.expand(graph, node, count),
+                Err(why) => return self.fail(only.first(), why),
+            }
+        }
+        let has_items = self.state.graph(graph).is_some_and(|record| record.has_item_arguments(node));
+        self.run_next(Task::Sweep { node, next: 0, change: Change::Ready });
+        if has_items {
+            self.run_next(Task::CheckItems { node, next: 0, bytes });
+        }
+    }
+
+    /// The messages are stored in the instance, so their wording is a replicated rule.
+    fn count_items(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) -> Result<u32, Arc<str>> {
+        let Some(record) = self.state.graph(graph) else { return Ok(0) };
+        let results = Metered::new(record);
+        let counted = results.template(node).map_or(Ok(None), |template| template.item_count());
+        let source = shape.control(node).and_then(antfarm_model::Control::list_source);
+        let read =
+            source.and_then(|of| record.instance(of.node, of.index.unwrap_or(0))?.result().map(|text| text.len()));
+        let limits = self.state.settings().map(|settings| settings.limits).unwrap_or_default();
+        let limit = limits.instances().min(Graph::MAX_INSTANCES.into());
+        let others = u64::from(record.counts.total() - 1);
+        self.charge((results.scanned() + read.unwrap_or(0)) / cost::BULK);
+        let Some(count) = counted.map_err(|error| describe(shape, error, self.state.feature_level()))? else {
+            let name = source.and_then(|of| shape.node(of.node)).map_or("?", |spec| spec.id);
+            let why = format!(
+                "for_each needs a list, but the value from {name} is not one: select a list with a JSON pointer, or use \
+                 output = \"lines\""
+            );
+            return Err(why.into());
+        };
+        u32::try_from(count).ok().filter(|count| others + u64::from(*count) <= limit).ok_or_else(|| {
+            let why = format!(
+                "for_each has {count} items, but a graph has at most {limit} instances (ten times limits.nodes): group \
+                 the items, or raise the setting"
+            );
+            why.into()
+        })
+    }
+
+    /// The node stays a single instance, whose result is the empty list.
+    fn succeed_without_items(&mut self, only: &Instances) {
+        self.charge(2 * cost::TRANSITION);
+        self.set(only.first(), InstanceState::Ready, None);
+        self.succeed(only, &"[]".into(), None);
+    }
+
+    /// Replaces the node's one waiting instance by `count` of them. O(chunks).
+    fn expand(&mut self, graph: GraphNo, node: NodeNo, count: u32) {
+        self.charge(cost::TRANSITION + count as usize / CHUNK);
+        let Some(record) = self.graph_mut(graph) else { return };
+        let mut instances = Chunked::default();
+        instances.push_copies(&Instance::default(), count as usize);
+        record.expanded.insert(node, instances);
+        record.counts.add(InstanceState::Waiting, count - 1);
+        if let Some(progress) = record.progress_mut(node) {
+            progress.unsettled = count;
+        }
+        if let Some(gate) = record.gates.get_mut(node.0 as usize) {
+            gate.pending += count - 1;
+        }
+        // The graph's counts have changed without a transition, so watchers must read them again.
+        let state = record.state();
+        self.tell(Event::Graph { graph, state, finished: false });
+    }
+
+    /// Fails one instance if its item lacks a part that the arguments use, or makes them too large.
+    pub(super) fn check_item(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, index: u32, bytes: u32) {
+        let Some(record) = self.state.graph(graph).filter(|_| self.is_active(graph)) else { return };
+        let Some(instance) = record.instance(node, index) else { return };
+        let is_waiting = instance.state == InstanceState::Waiting && instance.held_until.is_none();
+        let results = Metered::new(record);
+        let Some(template) = results.template(node) else { return };
+        let mut parts = template.control.placeholders.iter().filter(|one| is_waiting && one.variable == Variable::Item);
+        let item = template.item(index);
+        let read = parts.clone().count() * (cost::BULK * cost::EVENT + item.map_or(0, str::len));
+        let measured = parts.try_fold(bytes as usize, |sum, placeholder| {
+            Ok((sum + template.part_of(item, placeholder)?.len()).saturating_sub(Reference::PLACEHOLDER.len()))
+        });
+        self.charge((read + results.scanned()) / cost::BULK);
+        self.run_next(Task::CheckItems { node, next: index + 1, bytes });
+        let limit = self.state.args_limit();
+        let why = match measured {
+            Ok(size) if size <= limit => return self.note_arguments_size(graph, node, size),
+            Err(RenderError::MissingPointer { pointer, .. }) => {
+                format!("item {index} of the for_each list has nothing at {pointer}, which $item refers to").into()
+            }
+            Ok(_) | Err(_) => describe(shape, RenderError::TooLarge { limit }, self.state.feature_level()),
+        };
+        self.charge(cost::TRANSITION);
+        self.fail(InstanceId { graph, node, index }, why);
+    }
+}

@@ -1,0 +1,144 @@
+//! `RetryGraph`: resets what did not succeed in a finished graph, and starts the graph again.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, NodeNo, When};
+
+use super::Answer;
+use super::step::Step;
+use crate::backlog::{Checkpoint, Task};
+use crate::event::Event;
+use crate::gate::Gate;
+use crate::graph_record::{GraphPhase, GraphRecord, GraphState, NodeProgress};
+use crate::instance::{Instance, InstanceState};
+use crate::outcome::{Refusal, Reply};
+use crate::result_index::ResultIndex;
+use crate::retry::{Retry, Scope};
+use crate::shape::Anchor;
+use crate::state::State;
+
+/// The irrevocable nodes that a refusal names.
+const MAX_NAMED: usize = 20;
+
+impl Step<'_> {
+    pub(super) fn retry_graph(&mut self, retry: &Retry) -> Answer {
+        let record = self.graph(retry.graph)?;
+        match retry.run.cmp(&record.run) {
+            Ordering::Less => return Ok(Reply::Retried { new: false }),
+            Ordering::Greater => return Err(Refusal::UnknownRun { current: record.run }),
+            Ordering::Equal => {}
+        }
+        if retry.from.is_some_and(|node| record.shape.node(node).is_none()) {
+            return Err(Refusal::UnknownInstance);
+        }
+        let Some((_, finished)) = record.finished_at else { return Err(Refusal::GraphUnfinished) };
+        if record.state() == GraphState::Succeeded && retry.from.is_none() {
+            return Ok(Reply::Retried { new: false });
+        }
+        if self.state.open_attempts(retry.graph).next().is_some() {
+            return Err(Refusal::AttemptsStopping);
+        }
+        let plan = record.retry_plan(retry.from);
+        if !retry.repeat_irrevocable {
+            self.state.check_no_repeats(record, &plan)?;
+        }
+        self.state.index.finished.remove(&(finished, retry.graph));
+        self.restart(retry.graph, &plan);
+        Ok(Reply::Retried { new: true })
+    }
+
+    /// Resets instances without an event for each. Watchers read the graph again after the event for the graph.
+    fn restart(&mut self, graph: GraphNo, plan: &[(NodeNo, Scope)]) {
+        let State { core, index, garbage, .. } = &mut *self.state;
+        let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
+        for &(node, scope) in plan {
+            let unsettled = reset_instances(record, node, scope);
+            reset_progress(record, node, unsettled);
+        }
+        Arc::make_mut(&mut record.shape)
+            .set_anchor(Anchor { submitted_at: record.submitted_at, retried_at: Some(core.wall) });
+        record.results = ResultIndex::of(record);
+        record.checkpoint = Checkpoint::default();
+        (record.phase, record.stopped_by, record.finished_at) = (GraphPhase::Running, None, None);
+        record.run = record.run.saturating_add(1);
+        index.ready.finish_removal(graph, garbage);
+        index.timers.set_schedule(record);
+        self.tell(Event::Graph { graph, state: GraphState::Running, finished: false });
+        self.spawn(graph, [Some(Task::Roots { next: 0 })]);
+    }
+}
+
+impl State {
+    /// Refuses a plan that resets an irrevocable instance which may have had its effect.
+    fn check_no_repeats(&self, record: &GraphRecord, plan: &[(NodeNo, Scope)]) -> Result<(), Refusal> {
+        // The cluster that was backed up may have retried the graph after the backup.
+        let is_restored = self.restore_base().is_some_and(|base| record.no.0 < base);
+        let is_repeated = |&&(node, scope): &&(NodeNo, Scope)| {
+            record.shape.is_irrevocable(node)
+                && (record.distinct_instances(node))
+                    .any(|one| scope.includes(one) && (is_restored || one.may_have_taken_effect()))
+        };
+        let mut nodes: Vec<NodeNo> = plan.iter().filter(is_repeated).map(|(node, _)| *node).collect();
+        if nodes.is_empty() {
+            return Ok(());
+        }
+        nodes.sort_unstable();
+        let first = nodes.iter().take(MAX_NAMED).filter_map(|node| Some(record.shape.node(*node)?.name())).collect();
+        Err(Refusal::RepeatsIrrevocable { first, count: nodes.len() })
+    }
+}
+
+/// Makes the instances in scope wait again, with their attempts on record and all their retries. Returns their number.
+fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 {
+    if scope == Scope::All
+        && let Some(expanded) = record.expanded.get(&node).cloned()
+    {
+        // The list may differ next time.
+        expanded.iter().for_each(|instance| record.counts.remove(instance.state, 1));
+        record.counts.add(InstanceState::Waiting, 1);
+        record.expanded.remove(&node);
+        return 1;
+    }
+    let (all, mut reset) = (record.all_of(node), 0);
+    for run in record.alike(&all).collect::<Vec<_>>() {
+        let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(first)) else { continue };
+        reset += run.len;
+        if *first == Instance::default() {
+            continue; // writing would unshare its chunks
+        }
+        record.counts.shift(first.state, InstanceState::Waiting, run.len);
+        record.change_alike(&run, |instance| {
+            instance.state = InstanceState::Waiting;
+            if instance.story.is_some() {
+                let story = instance.story_mut();
+                (story.failures, story.losses, story.held_until, story.text) = (0, 0, None, None);
+            }
+        });
+    }
+    reset
+}
+
+/// Counts what a node waits for. Its dependencies have been reset already.
+fn reset_progress(record: &mut GraphRecord, node: NodeNo, unsettled: u32) {
+    let (mut unresolved, mut closed_gates) = (0, 0);
+    for of in record.shape.node(node).into_iter().flat_map(|spec| spec.dependencies().into_keys()) {
+        let has_succeeded = match of.index {
+            Some(index) => record.instance(of.node, index).is_some_and(|one| one.state == InstanceState::Succeeded),
+            None => record.progress(of.node).is_some_and(|progress| progress.unsettled == 0),
+        };
+        unresolved += u32::from(!has_succeeded);
+        closed_gates += u32::from(record.gates.get(of.node.0 as usize).is_some_and(|gate| gate.pending > 0));
+    }
+    let unresolved = match record.shape.when(node) {
+        _ if unsettled == 0 => 0, // a failure before it must not skip the nodes after it
+        When::Success => unresolved,
+        When::Failure | When::Always => closed_gates,
+    };
+    if let Some(progress) = record.progress_mut(node) {
+        *progress = NodeProgress { unresolved, unsettled, skipped: false };
+    }
+    if let Some(gate) = record.gates.get_mut(node.0 as usize) {
+        *gate = Gate { pending: unsettled + closed_gates, failures: Vec::new() };
+    }
+}

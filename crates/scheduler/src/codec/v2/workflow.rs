@@ -1,0 +1,49 @@
+//! The stored forms of node controls, of the state that they add to a graph, and of a retry.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{Control, ForEach, NodeNo, Placeholder, Variable, When, Workflow};
+use serde::Serialize;
+
+use crate::codec::frozen::{Frozen, frozen};
+use crate::codec::v1::graph::{DependencyV1, GraphV1};
+use crate::codec::v1::snapshot::InstanceV1;
+use crate::gate::Gate;
+use crate::retry::Retry;
+use crate::snapshot::WorkflowRecord;
+
+frozen! { struct WorkflowV2 for Workflow { graph: GraphV1, controls: Vec<(u32, ControlV2)> } }
+
+impl WorkflowV2 {
+    /// Serializes like `WorkflowV2::freeze(workflow)` without copying the nodes.
+    pub(in crate::codec) fn borrowed(Workflow { graph, controls }: &Workflow) -> impl Serialize {
+        (GraphV1::borrowed(graph), <Vec<(u32, ControlV2)> as Frozen<BTreeMap<NodeNo, Control>>>::freeze(controls))
+    }
+}
+
+frozen! {
+    struct ControlV2 for Control {
+        when: WhenV2,
+        for_each: Option<ForEachV2>,
+        placeholders: Vec<PlaceholderV2>,
+        deadline: Option<u64>,
+        not_before: Option<u64>,
+    }
+}
+
+frozen! { enum WhenV2 for When { Success, Failure, Always } }
+frozen! { enum ForEachV2 for ForEach { List(items: Vec<Arc<str>>), Result { of: DependencyV1, pointer: Arc<str> } } }
+frozen! { struct PlaceholderV2 for Placeholder { at: u32, variable: VariableV2, pointer: Arc<str> } }
+frozen! { enum VariableV2 for Variable { Item, Failures } }
+frozen! { struct GateV2 for Gate { pending: u32, failures: Vec<(u32, u32)> } }
+frozen! { struct RetryV2 for Retry { graph: u64, run: u32, from: Option<u32>, repeat_irrevocable: bool } }
+
+frozen! {
+    enum WorkflowRecordV2 for WorkflowRecord {
+        Controls(controls: Vec<(u32, ControlV2)>),
+        Retried { run: u32, at: u64 },
+        Expanded { node: u32, instances: Vec<InstanceV1> },
+        Gates(gates: Vec<GateV2>),
+    }
+}

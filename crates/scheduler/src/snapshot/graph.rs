@@ -1,0 +1,188 @@
+//! The snapshot records of one graph.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{Control, Elapsed, Graph, GraphNo, Name, Node, NodeNo, OnDeadline, OnFailure, WallTime, Workflow};
+
+use super::Record;
+use crate::backlog::Checkpoint;
+use crate::chunked::Chunked;
+use crate::gate::Gate;
+use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
+use crate::instance::Instance;
+use crate::instances::InstanceId;
+use crate::result_index::ResultIndex;
+use crate::shape::{Anchor, Shape, ToolUse};
+use crate::shared_map::SharedMap;
+use crate::state::Core;
+
+/// A record is closed when it has about so many bytes; one element may have more.
+const RECORD_BYTES: usize = 1 << 20;
+
+#[derive(Debug)]
+pub(crate) struct GraphHead {
+    pub(crate) no: GraphNo,
+    pub(crate) submitted_at: WallTime,
+    pub(crate) finished_at: Option<(WallTime, Elapsed)>,
+    pub(crate) digest: [u8; 32],
+    pub(crate) phase: GraphPhase,
+    pub(crate) stopped_by: Option<InstanceId>,
+    pub(crate) counts: Counts,
+    pub(crate) id: Name,
+    pub(crate) on_failure: OnFailure,
+    pub(crate) on_deadline: OnDeadline,
+    pub(crate) tools: Vec<ToolUse>,
+}
+
+/// The parts of a graph that feature level 2 adds.
+#[derive(Debug)]
+pub(crate) enum WorkflowRecord {
+    Controls(Vec<(NodeNo, Control)>),
+    Retried { run: u32, at: WallTime },
+    Expanded { node: NodeNo, instances: Vec<Instance> },
+    Gates(Vec<Gate>),
+}
+
+impl WorkflowRecord {
+    pub(super) fn retried(graph: &GraphRecord) -> Option<Self> {
+        graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at })
+    }
+}
+
+pub(super) fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
+    let expanded = graph.expanded.iter().flat_map(|(&node, all)| {
+        pieces(all.iter().cloned(), size_of_instance).map(move |instances| WorkflowRecord::Expanded { node, instances })
+    });
+    let gates = pieces(graph.gates.iter().cloned(), |gate| 8 + 10 * gate.failures.len()).map(WorkflowRecord::Gates);
+    std::iter::once(Record::Graph(GraphHead::of(graph)))
+        .chain(node_records(&graph.shape))
+        .chain(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress))
+        .chain(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances))
+        .chain(WorkflowRecord::retried(graph).into_iter().chain(expanded).chain(gates).map(Record::Workflow))
+        .chain(std::iter::once(Record::GraphEnd))
+}
+
+pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {
+    let controls = shape.controls().iter().map(|(node, control)| (*node, control.clone()));
+    let controls = pieces(controls, |(_, control)| control.bytes()).map(WorkflowRecord::Controls).map(Record::Workflow);
+    pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node).map(Record::Nodes).chain(controls)
+}
+
+impl GraphHead {
+    pub(super) fn of(graph: &GraphRecord) -> Self {
+        let spec = graph.shape.graph();
+        Self {
+            no: graph.no,
+            submitted_at: graph.submitted_at,
+            finished_at: graph.finished_at,
+            digest: graph.digest,
+            phase: graph.phase,
+            stopped_by: graph.stopped_by,
+            counts: graph.counts,
+            id: spec.id.clone(),
+            on_failure: spec.on_failure,
+            on_deadline: spec.on_deadline,
+            tools: graph.shape.tools().to_vec(),
+        }
+    }
+}
+
+/// Gathers elements in pieces of about [`RECORD_BYTES`], each of at least one element.
+fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
+    let mut all = all.peekable();
+    std::iter::from_fn(move || {
+        let first = all.next()?;
+        let mut bytes = size(&first);
+        let mut piece = vec![first];
+        while let Some(element) = all.next_if(|next| bytes + size(next) <= RECORD_BYTES) {
+            bytes += size(&element);
+            piece.push(element);
+        }
+        Some(piece)
+    })
+}
+
+/// About how many bytes a node takes in a record.
+fn size_of_node(node: &Node) -> usize {
+    512 + node.args.json.len() + 32 * (node.args.references.len() + node.after.len())
+}
+
+/// About how many bytes an instance takes in a record.
+fn size_of_instance(instance: &Instance) -> usize {
+    16 + instance.story_bytes()
+}
+
+/// A graph whose records are being read.
+pub(super) struct Partial {
+    head: GraphHead,
+    pub(super) nodes: Vec<Node>,
+    pub(super) progress: Chunked<NodeProgress>,
+    pub(super) instances: Chunked<Instance>,
+    controls: BTreeMap<NodeNo, Control>,
+    retried: Option<(u32, WallTime)>,
+    expanded: BTreeMap<NodeNo, Chunked<Instance>>,
+    gates: Chunked<Gate>,
+}
+
+impl Partial {
+    pub(super) fn new(head: GraphHead) -> Self {
+        let (nodes, progress, instances, controls, retried, expanded, gates) = Default::default();
+        Self { head, nodes, progress, instances, controls, retried, expanded, gates }
+    }
+
+    pub(super) fn add(&mut self, record: WorkflowRecord) {
+        match record {
+            WorkflowRecord::Controls(controls) => self.controls.extend(controls),
+            WorkflowRecord::Retried { run, at } => self.retried = Some((run, at)),
+            WorkflowRecord::Expanded { node, instances } => {
+                for instance in instances {
+                    self.expanded.entry(node).or_default().push(instance);
+                }
+            }
+            WorkflowRecord::Gates(gates) => gates.into_iter().for_each(|gate| self.gates.push(gate)),
+        }
+    }
+
+    /// Returns `None` if the records do not fit together.
+    pub(super) fn complete(self, core: &Core) -> Option<GraphRecord> {
+        let Self { head, nodes, progress, instances, controls, retried, expanded, gates } = self;
+        let graph = Graph { id: head.id, on_failure: head.on_failure, on_deadline: head.on_deadline, nodes };
+        let workflow = Workflow { graph, controls };
+        let mut uses = BTreeMap::new();
+        for tool in head.tools {
+            uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);
+        }
+        workflow.check_sound().ok()?;
+        let mut shape = Shape::new(workflow, |name| uses.get(name).cloned()).ok()?;
+        shape.set_anchor(Anchor { submitted_at: head.submitted_at, retried_at: retried.map(|(_, at)| at) });
+        let fits = progress.len() == shape.node_count()
+            && instances.len() == shape.instance_count() as usize
+            && gates.len() == if shape.has_conditions() { shape.node_count() } else { 0 }
+            && expanded.keys().all(|node| shape.node(*node).is_some() && shape.expands(*node));
+        let mut record = GraphRecord {
+            no: head.no,
+            submitted_at: head.submitted_at,
+            finished_at: head.finished_at,
+            digest: head.digest,
+            phase: head.phase,
+            stopped_by: head.stopped_by,
+            checkpoint: Checkpoint::default(),
+            results: ResultIndex::default(),
+            shape: fits.then(|| Arc::new(shape))?,
+            counts: Counts::default(),
+            progress,
+            instances,
+            expanded: SharedMap::default(),
+            gates,
+            run: retried.map_or(1, |(run, _)| run),
+        };
+        for (node, instances) in expanded {
+            record.expanded.insert(node, instances);
+        }
+        let mut counts = Counts::default();
+        record.each_instance().for_each(|(_, instance)| counts.add(instance.state, 1));
+        (record.counts, record.results) = (counts, ResultIndex::of(&record));
+        (counts == head.counts).then_some(record)
+    }
+}

@@ -1,0 +1,122 @@
+//! Runs one graph step by step at feature level 2, for the specifications of `for_each`, `when` and retries.
+
+use std::fmt::Write as _;
+
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo};
+use antfarm_scheduler::{AttemptId, Command, GraphRecord, InFlight, LoadError, Refusal, Reply, Retry, State};
+
+use crate::farm::{Farm, cancelled};
+
+pub(crate) const GRAPH: GraphNo = GraphNo(1);
+pub(crate) const FORAGER: ForagerNo = ForagerNo(0);
+
+pub(crate) struct Pipeline {
+    pub(crate) farm: Farm,
+}
+
+impl Pipeline {
+    /// Submits the graph `g` with these fields. `work` is guarded and `pay` irrevocable; neither is retried.
+    pub(crate) fn new(fields: &str) -> Self {
+        Self::with_budget(fields, State::DEFAULT_WORK_BUDGET)
+    }
+
+    pub(crate) fn with_budget(fields: &str, units: u32) -> Self {
+        let mut farm = Farm::new();
+        farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
+        farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
+        farm.tool("pay", CostClass::Cpu, EffectClass::Irrevocable);
+        farm.forager("f", 100, &["work", "pay"]);
+        farm.submit(&format!("{{id: g, defaults: {{retries: 0}}, {fields}}}")).expect("it is valid");
+        let mut pipeline = Self { farm };
+        pipeline.settle();
+        pipeline
+    }
+
+    pub(crate) fn graph(&self) -> &GraphRecord {
+        self.farm.state.graph(GRAPH).expect("it was submitted")
+    }
+
+    /// Applies the leader's decisions, then continues from a snapshot. Returns whether anything was due.
+    pub(crate) fn step(&mut self) -> bool {
+        self.farm.hear_all();
+        let commands = self.farm.decisions(&InFlight::default());
+        let is_due = !commands.is_empty() || self.farm.state.is_due(self.farm.now.wall, self.farm.now.elapsed);
+        self.farm.apply(commands);
+        let snapshot = self.farm.state.snapshot();
+        self.farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
+        assert_eq!(self.farm.state.snapshot().digest(), snapshot.digest());
+        is_due
+    }
+
+    pub(crate) fn settle(&mut self) {
+        assert!((0..10_000).any(|_| !self.step()), "the backlog never drains");
+    }
+
+    pub(crate) fn name(&self, attempt: AttemptId) -> String {
+        let (id, graph) = (attempt.instance, self.graph());
+        let node = graph.shape().node(id.node).expect("it exists").id;
+        graph.array_len(id.node).map_or_else(|| node.to_owned(), |_| format!("{node}[{}]", id.index))
+    }
+
+    /// The open attempts, each with its arguments unless they are empty.
+    pub(crate) fn running(&self) -> Vec<String> {
+        let describe = |attempt: AttemptId| {
+            let id = attempt.instance;
+            let args = self.graph().arguments_within(id.node, Some(id.index), 1 << 20).expect("they were checked");
+            format!("{} {args}", self.name(attempt)).trim_end_matches(" {}").to_owned()
+        };
+        self.farm.open(FORAGER).into_iter().map(describe).collect()
+    }
+
+    pub(crate) fn attempt(&self, name: &str) -> AttemptId {
+        let found = self.farm.open(FORAGER).into_iter().find(|attempt| self.name(*attempt) == name);
+        found.unwrap_or_else(|| panic!("{name} is not among {:?}", self.running()))
+    }
+
+    pub(crate) fn succeed(&mut self, name: &str, result: &str) -> &mut Self {
+        self.farm.succeed(FORAGER, self.attempt(name), result).expect("it is open");
+        self.settle();
+        self
+    }
+
+    pub(crate) fn fail(&mut self, name: &str) -> &mut Self {
+        self.farm.fail(FORAGER, self.attempt(name)).expect("it is open");
+        self.settle();
+        self
+    }
+
+    pub(crate) fn confirm_cancel(&mut self, name: &str) -> &mut Self {
+        self.farm.end(FORAGER, self.attempt(name), cancelled()).expect("it is open");
+        self.settle();
+        self
+    }
+
+    /// A request to retry the current run.
+    pub(crate) fn request(&self, from: Option<&str>) -> Retry {
+        let from = from.map(|node| self.farm.id("g", node).node);
+        Retry { graph: GRAPH, run: self.graph().run(), from, repeat_irrevocable: false }
+    }
+
+    pub(crate) fn send(&mut self, retry: Retry) -> Result<Reply, Refusal> {
+        let answer = self.farm.one(Command::RetryGraph(retry));
+        self.settle();
+        answer
+    }
+
+    pub(crate) fn retry(&mut self, from: Option<&str>) -> &mut Self {
+        assert_eq!(self.send(self.request(from)), Ok(Reply::Retried { new: true }));
+        self
+    }
+
+    /// The graph's state, and that of each instance.
+    pub(crate) fn states(&self) -> String {
+        let graph = self.graph();
+        let mut text = format!("{}:", graph.state());
+        for (node, spec) in graph.shape().nodes() {
+            let state = |index| graph.state_of(graph.instance(node, index).expect("it exists")).as_str();
+            let states: Vec<_> = (0..graph.instance_count(node)).map(state).collect();
+            write!(text, " {}={}", spec.id, states.join(",")).expect("a String takes all");
+        }
+        text
+    }
+}

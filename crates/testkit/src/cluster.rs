@@ -193,6 +193,11 @@ impl Cluster {
             let foragers = foragers["foragers"].as_array().context("no list of foragers")?;
             let ready = foragers.iter().filter(|forager| forager["state"] == "ready").count();
             ensure!(ready == self.foragers.len(), "{ready} foragers are ready");
+            // The leader lists a forager before its welcome arrives, and the forager logs the epoch only then.
+            ensure!(
+                self.foragers.iter().all(|forager| forager.log().contains("epoch=")),
+                "a forager has no session yet"
+            );
             Ok(())
         });
     }

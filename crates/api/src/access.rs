@@ -34,6 +34,7 @@ impl Operation {
             | Self::ExplainNode
             | Self::ListAttempts
             | Self::ShowLog
+            | Self::ReadLog
             | Self::ListForagers
             | Self::ShowForager
             | Self::ListRevokedForagers

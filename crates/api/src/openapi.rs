@@ -89,6 +89,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ShowResult => op.query::<CommonQuery>().content(JSON, &json!({})),
         O::ExplainNode => op.json::<views::ExplanationView>(),
         O::ListAttempts => op.query::<CommonQuery>().json::<views::AttemptPage>(),
+        O::ReadLog => op.query::<crate::requests::LogQuery>().json::<views::LogChunkView>(),
         O::DecideNode => op.body::<DecideRequest>().json::<views::DecidedNode>(),
         // Here an unknown state is not an error; it matches no forager.
         O::ListForagers => op.page_by_state::<String>().json::<views::ForagerPage>(),

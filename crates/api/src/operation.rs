@@ -91,8 +91,10 @@ operations! {
     ExplainNode: GET "/v1/graphs/{id}/nodes/{node}/explain",
     /// Lists the attempts of an instance.
     ListAttempts: GET "/v1/graphs/{id}/nodes/{node}/attempts",
-    /// Returns the end of an attempt's standard error.
+    /// Returns an attempt's log as text.
     ShowLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log",
+    /// Returns up to 64 KiB of an attempt's log from an offset, for following it.
+    ReadLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log/chunk",
     /// Resolves an instance in `needs_decision`.
     DecideNode: POST "/v1/graphs/{id}/nodes/{node}/decide",
     /// Lists foragers in registration order.

@@ -199,6 +199,15 @@ pub struct GraphQuery {
     pub wait: Option<String>,
 }
 
+/// The query for a chunk of a log.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct LogQuery {
+    /// The `next_offset` of the previous chunk; by default the start of the log.
+    pub offset: Option<u64>,
+}
+
 /// The query for the event stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]

@@ -230,3 +230,13 @@ string_enum! {
         DelayCanaries = "delay_canaries",
     }
 }
+
+string_enum! {
+    /// Whether an attempt's log can still grow, or why it cannot be read.
+    LogState {
+        Running = "running",
+        Ended = "ended",
+        Missing = "missing",
+        Unreachable = "unreachable",
+    }
+}

@@ -3,6 +3,7 @@
 use antfarm_client::views::{GraphView, TroubleView};
 use antfarm_model::WallTime;
 
+use crate::excerpt;
 use crate::exit::Exit;
 
 /// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each trouble. Ends with a line break.
@@ -29,7 +30,8 @@ pub(crate) fn sentence(graph: &GraphView) -> String {
 pub(crate) fn troubles(graph: &GraphView) -> String {
     let trouble = |trouble: &TroubleView| {
         let unsaid = if trouble.state == "expired" { "its deadline passed" } else { "no reason was told" };
-        let why = trouble.reason.as_deref().unwrap_or(unsaid).trim_end().replace('\n', "\n    ");
+        let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(unsaid), &graph.id, &trouble.id);
+        let why = why.replace('\n', "\n    ");
         format!("  {} {}: {why}\n", trouble.id, trouble.state)
     };
     graph.troubles.iter().map(trouble).collect()

@@ -7,6 +7,7 @@ mod conversion_args;
 mod daemon;
 mod data_dir;
 mod dev;
+mod excerpt;
 mod fate;
 mod faults;
 mod fence;

@@ -25,7 +25,7 @@ use crate::search::Search;
 use crate::transport::{Ask, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView,
-    GraphPage, GraphView, LeaderView, NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition, ToolDefinitionPage,
+    GraphPage, GraphView, LeaderView, LogChunkView, NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition, ToolDefinitionPage,
     ToolPage, ToolView, Transferred, Upgraded,
 };
 
@@ -217,9 +217,20 @@ impl Client {
         self.read(path(Operation::ListAttempts, &[graph, node])).await
     }
 
-    /// The end of an attempt's standard error.
+    /// An attempt's log, as far as its forager has kept it.
     pub async fn log(&self, graph: &str, node: &str, fence: u64) -> Result<String, ClientError> {
         Ok(self.ask(&Ask::read(path(Operation::ShowLog, &[graph, node, &fence.to_string()]))).await?.text())
+    }
+
+    /// The chunk of an attempt's log at `offset`, which is 0 or the `next_offset` of the previous chunk.
+    pub async fn log_chunk(
+        &self,
+        graph: &str,
+        node: &str,
+        fence: u64,
+        offset: u64,
+    ) -> Result<LogChunkView, ClientError> {
+        self.read(format!("{}?offset={offset}", path(Operation::ReadLog, &[graph, node, &fence.to_string()]))).await
     }
 
     /// Decides what becomes of an instance in `needs_decision`; `ruling` is a serialized

@@ -1,6 +1,7 @@
 //! The configuration of a forager.
 
 mod fields;
+mod logs;
 mod options;
 mod queen_address;
 mod tool;
@@ -11,6 +12,7 @@ use std::path::{Path, PathBuf};
 use antfarm_model::{CostClass, Name, Span};
 use serde::{Deserialize, Serialize};
 
+pub use logs::ForagerLogs;
 pub use options::{ForagerOptions, ForagerTls};
 pub use queen_address::{InvalidQueenAddress, QueenAddress};
 pub use tool::ToolProgram;

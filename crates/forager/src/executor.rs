@@ -19,13 +19,13 @@ use tokio::sync::{mpsc, oneshot};
 pub(crate) use built_in::BUILT_IN;
 pub(crate) use exit::end_of;
 pub(crate) use job::{Job, ResultLimit, Surroundings};
-pub(crate) use log::{KeptLogs, Log};
+pub(crate) use log::Log;
 pub(crate) use run::Run;
 pub(crate) use stop::{Stop, StopCause, StopSignal};
 pub(crate) use tools::{Tool, Tools};
 
+use crate::logs::{Request, Slice, Snapshot};
 use crate::process::ProcessMark;
-use crate::session::SessionNo;
 
 /// What happens while an attempt runs.
 #[derive(Debug)]
@@ -39,15 +39,12 @@ pub(crate) enum Happening {
         /// What a program wrote to its standard error.
         log: Option<Arc<Log>>,
     },
-    /// What its program has written so far, which a queen asked for.
-    Log {
-        /// On which session.
-        session: SessionNo,
-        /// Under which number.
-        request: u64,
-        /// The text; nothing if it is not known.
-        text: Option<String>,
-    },
+    /// The keeper's reply to a log request; `None` if it does not have the attempt.
+    Log { request: Request, slice: Option<Slice> },
+    /// The log store's reply to a log request.
+    StoredLog { request: Request, slice: Option<Slice> },
+    /// The log so far, to be stored in case the keeper dies.
+    Checkpoint(Snapshot),
 }
 
 /// How a run ended.

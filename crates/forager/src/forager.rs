@@ -18,6 +18,7 @@ use crate::executor::{self, ResultLimit, Run, StopCause, Tools};
 use crate::foreman::{Binding, Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
 use crate::host::Host;
 use crate::keeper::{self, Due, Keeper};
+use crate::logs::LogStore;
 use crate::memory::Memory;
 use crate::process::open_files;
 use crate::session;
@@ -103,6 +104,7 @@ impl Forager {
         let (status_out, status) = watch::channel(Status::default());
         let limits = Limits::default();
         let result_bytes = ResultLimit::new(limits.result_bytes as usize);
+        let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), happenings.clone());
         let line = keeper::Surroundings {
             env: env.clone(),
             keeping: host.keeper.clone(),
@@ -164,6 +166,7 @@ impl Forager {
             graces,
             lease,
             keeping: host.keeper,
+            logs,
             config: Arc::new(config),
         });
         let (ending, ended) = oneshot::channel();

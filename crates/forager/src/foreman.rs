@@ -34,9 +34,10 @@ use crate::calls::Calls;
 use crate::config::ForagerConfig;
 use crate::epoch_file::EpochFile;
 use crate::error::StopError;
-use crate::executor::{self, Happening, Happenings, KeptLogs, Tools};
+use crate::executor::{self, Happening, Happenings, Tools};
 use crate::journal::{Journal, Record};
 use crate::keeper::{Due, Keeping};
+use crate::logs::{LogStore, Stage};
 use crate::session::Event;
 use crate::status::Status;
 
@@ -102,6 +103,7 @@ pub(crate) struct Parts {
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
     /// Who keeps the programs of this machine.
     pub(crate) keeping: Keeping,
+    pub(crate) logs: LogStore,
 }
 
 /// The state of a forager.
@@ -109,7 +111,6 @@ pub(crate) struct Foreman {
     parts: Parts,
     lease: Lease,
     pulse: Pulse,
-    logs: KeptLogs,
     phase: Phase,
     stale_messages: u64,
     calls: Calls,
@@ -147,7 +148,6 @@ impl Foreman {
         Self {
             lease: Lease::inherited(parts.lease, env.boot_time(), env.monotonic()),
             pulse: Pulse::new(env.monotonic()),
-            logs: KeptLogs::default(),
             phase: Phase::Working,
             stale_messages: 0,
             calls: Calls::default(),
@@ -176,6 +176,10 @@ impl Foreman {
             self.prepare_goodbye();
         }
         self.parts.sessions.close(&mut inboxes.events).await;
+        let settled = self.parts.logs.close().await;
+        if ended.is_ok() && self.phase == Phase::HandingOver && !settled.is_empty() {
+            self.parts.around.keeper.forget(settled);
+        }
         drop(self.parts.folder);
         Ok(ended?)
     }
@@ -226,8 +230,19 @@ impl Foreman {
                 Ok(())
             }
             Input::Happening(attempt, Happening::Ended { end, log }) => self.ended(attempt, end, log),
-            Input::Happening(_, Happening::Log { session, request, text }) => {
-                self.answer_log(session, request, text);
+            Input::Happening(attempt, Happening::Log { request, slice }) => {
+                match slice {
+                    Some(slice) => self.send_log(request, Some(slice), true),
+                    None => self.read_stored_log(attempt, request),
+                }
+                Ok(())
+            }
+            Input::Happening(_, Happening::StoredLog { request, slice }) => {
+                self.send_log(request, slice, false);
+                Ok(())
+            }
+            Input::Happening(attempt, Happening::Checkpoint(snapshot)) => {
+                self.parts.logs.save(attempt, snapshot, Stage::Running);
                 Ok(())
             }
             Input::Time => Ok(()),
@@ -246,6 +261,7 @@ impl Foreman {
         }
         self.parts.journal.commit()?;
         self.launch();
+        self.forgets.append(&mut self.parts.logs.take_settled());
         if !self.forgets.is_empty() {
             self.parts.around.keeper.forget(std::mem::take(&mut self.forgets));
         }

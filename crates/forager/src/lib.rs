@@ -25,6 +25,7 @@ mod fuzz;
 mod host;
 mod journal;
 mod keeper;
+mod logs;
 mod memory;
 mod process;
 mod remove_tree;
@@ -35,8 +36,8 @@ mod take_over;
 
 pub use calls::Calls;
 pub use config::{
-    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, ForagerOptions, ForagerTls,
-    InvalidQueenAddress, MAX_SLOTS, QueenAddress, ToolProgram,
+    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, ForagerLogs, ForagerOptions,
+    ForagerTls, InvalidQueenAddress, MAX_SLOTS, QueenAddress, ToolProgram,
 };
 pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};

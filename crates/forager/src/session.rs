@@ -1,5 +1,6 @@
 //! Connections to queens: one line for each address, which always has a session or tries to open one.
 
+mod large_arguments;
 mod line;
 mod pump;
 mod reachability;
@@ -18,6 +19,18 @@ pub(crate) use socket::secure;
 /// Messages that wait to be sent. A session that falls further behind is closed. A whole presentation fits in four times.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;
 
+/// Extensions that wait to be sent. They are replies to log reads, of which a queen has at most this many open.
+const OUTGOING_EXTENSIONS: usize = 64;
+
+/// The queues from the foreman to a session. Dropping them ends the session.
+#[derive(Debug)]
+pub(crate) struct Outgoing {
+    /// Messages that are queued together become one frame.
+    pub(crate) messages: mpsc::Sender<ForagerMessage>,
+    /// Sent while no message waits.
+    pub(crate) extensions: mpsc::Sender<Extension>,
+}
+
 /// One connection; never used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SessionNo(pub(crate) u64);
@@ -34,7 +47,7 @@ pub(crate) enum Event {
         /// The queen's cluster, from the handshake.
         cluster: ClusterIdentity,
         /// To talk to it.
-        outgoing: mpsc::Sender<ForagerMessage>,
+        outgoing: Outgoing,
     },
     /// A queen said something.
     Received {

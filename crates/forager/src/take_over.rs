@@ -44,7 +44,8 @@ pub(crate) async fn take_over(
 
 /// What the keeper runs and the journal does not want to be run.
 pub(crate) fn unwanted(remembered: &Remembered, found: Option<&Connection>) -> Vec<AttemptRef> {
-    kept(found).into_iter().filter(|attempt| !remembered.open.contains_key(attempt)).collect()
+    let running = found.iter().flat_map(|found| &found.inventory.held).filter(|held| !held.has_ended);
+    running.map(|held| held.attempt).filter(|attempt| !remembered.open.contains_key(attempt)).collect()
 }
 
 /// Makes the folder for programs. What is in it is the keeper's, if there is one, and of no use otherwise.

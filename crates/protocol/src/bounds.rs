@@ -18,6 +18,9 @@ pub const LARGEST_TEXT_BYTES: usize = 8 << 10;
 /// The kept end of a program's standard error, in bytes. What is no UTF-8 takes up to three times as much when it is sent.
 pub const LARGEST_LOG_BYTES: usize = 64 << 10;
 
+/// The arguments of an attempt, in bytes, when they are sent in parts.
+pub const LARGEST_ARGS_BYTES: usize = 64 << 20;
+
 /// The frame size that senders aim for, so that a slow link shows progress to the receiver.
 pub(crate) const SMALL_FRAME_BYTES: usize = 256 << 10;
 

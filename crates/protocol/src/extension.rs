@@ -4,7 +4,7 @@ use antfarm_model::{Epoch, FeatureLevel, Name};
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
-use crate::bounds::MAX_ATTEMPTS;
+use crate::bounds::{LARGEST_ARGS_BYTES, LARGEST_LOG_BYTES, MAX_ATTEMPTS};
 use crate::json::Typed;
 
 /// The level of a session, given the peer's [`LEVEL`](crate::headers::LEVEL) header. A missing or invalid header means level 1.
@@ -27,6 +27,18 @@ pub enum Extension {
     /// From a forager.
     #[serde(rename = "forager.goodbye")]
     Goodbye(Goodbye),
+    /// From a leader.
+    #[serde(rename = "queen.args")]
+    ArgsPart(ArgsPart),
+    /// From a leader.
+    #[serde(rename = "task.args")]
+    UseArgs(UseArgs),
+    /// From a queen.
+    #[serde(rename = "task.log_read")]
+    LogRead(LogRead),
+    /// From a forager.
+    #[serde(rename = "task.log_chunk")]
+    LogChunk(LogChunk),
 }
 
 /// The cluster's limits. Precedes a leader's first assignment.
@@ -58,11 +70,65 @@ pub struct Goodbye {
     pub ended: Vec<AttemptRef>,
 }
 
+/// A part of arguments that are too large for an assignment. A session holds one set of them at a time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArgsPart {
+    /// The position of `text`, in bytes. A part at 0 replaces what the session holds.
+    pub offset: usize,
+    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`](crate::LARGEST_ARGS_BYTES). 0 only releases.
+    pub total: usize,
+    /// The part.
+    pub text: String,
+}
+
+/// Precedes an assignment whose arguments are the ones that the session holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UseArgs {
+    /// The attempt.
+    pub attempt: AttemptRef,
+}
+
+/// Requests the next chunk of an attempt's log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRead {
+    /// Repeated in the reply.
+    pub request: u64,
+    /// The attempt.
+    pub attempt: AttemptRef,
+    /// A position in everything that the attempt has logged, in bytes.
+    pub offset: u64,
+}
+
+/// The reply to a [`LogRead`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogChunk {
+    /// The number of the request.
+    pub request: u64,
+    /// Whether the forager has a log of the attempt.
+    pub found: bool,
+    /// Whether the log can still grow.
+    pub running: bool,
+    /// The number of bytes between the requested offset and `text` that were not kept.
+    pub omitted: u64,
+    /// At most [`LARGEST_LOG_BYTES`] of the log, with invalid UTF-8 replaced.
+    pub text: String,
+    /// The offset after `text`.
+    pub next: u64,
+    /// Whether a request for `next` would return more text now.
+    pub more: bool,
+}
+
 impl Extension {
     /// The level that added this message.
     pub const fn level(&self) -> FeatureLevel {
         match self {
-            Self::Limits(_) | Self::Grace(_) | Self::Goodbye(_) => FeatureLevel::V2,
+            Self::Limits(_)
+            | Self::Grace(_)
+            | Self::Goodbye(_)
+            | Self::ArgsPart(_)
+            | Self::UseArgs(_)
+            | Self::LogRead(_)
+            | Self::LogChunk(_) => FeatureLevel::V2,
         }
     }
 
@@ -82,6 +148,16 @@ impl Extension {
                 let goodbye: Option<Goodbye> = serde_json::from_slice(frame).ok();
                 Self::Goodbye(goodbye.filter(|goodbye| goodbye.ended.len() <= MAX_ATTEMPTS)?)
             }
+            "queen.args" => {
+                let part: Option<ArgsPart> = serde_json::from_slice(frame).ok();
+                Self::ArgsPart(part.filter(|part| part.total <= LARGEST_ARGS_BYTES)?)
+            }
+            "task.args" => Self::UseArgs(serde_json::from_slice(frame).ok()?),
+            "task.log_read" => Self::LogRead(serde_json::from_slice(frame).ok()?),
+            "task.log_chunk" => {
+                let chunk: Option<LogChunk> = serde_json::from_slice(frame).ok();
+                Self::LogChunk(chunk.filter(|chunk| chunk.text.len() <= 3 * LARGEST_LOG_BYTES)?)
+            }
             _ => return None,
         };
         (extension.level() <= level).then_some(extension)
@@ -92,10 +168,14 @@ impl Extension {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) const GOLDEN: [&str; 3] = [
+    pub(crate) const GOLDEN: [&str; 7] = [
         r#"{"type":"queen.limits","epoch":7,"result_bytes":65536}"#,
         r#"{"type":"task.grace","attempt":{"graph":1,"node":2,"index":0,"fence":77},"grace_ms":300000}"#,
         r#"{"type":"forager.goodbye","name":"forager-1","process":4242,"ended":[]}"#,
+        r#"{"type":"queen.args","offset":0,"total":2000000,"text":"[1,2,"}"#,
+        r#"{"type":"task.args","attempt":{"graph":1,"node":2,"index":0,"fence":77}}"#,
+        r#"{"type":"task.log_read","request":4,"attempt":{"graph":1,"node":2,"index":0,"fence":77},"offset":8}"#,
+        r#"{"type":"task.log_chunk","request":4,"found":true,"running":true,"omitted":0,"text":"a.csv","next":13,"more":false}"#,
     ];
 
     #[test]

@@ -23,11 +23,12 @@ mod wire;
 
 pub use attempt::AttemptRef;
 pub use bounds::{
-    LARGEST_FRAME_BYTES, LARGEST_LOG_BYTES, LARGEST_TEXT_BYTES, MAX_ATTEMPTS, MAX_MESSAGES, MAX_NAMES, transfer_time,
+    LARGEST_ARGS_BYTES, LARGEST_FRAME_BYTES, LARGEST_LOG_BYTES, LARGEST_TEXT_BYTES, MAX_ATTEMPTS, MAX_MESSAGES,
+    MAX_NAMES, transfer_time,
 };
 pub use codec::{Codec, Message};
 pub use error::{Bounded, DecodeError, EncodeError};
-pub use extension::{ClusterLimits, Extension, Goodbye, Grace, negotiate_level};
+pub use extension::{ArgsPart, ClusterLimits, Extension, Goodbye, Grace, LogChunk, LogRead, UseArgs, negotiate_level};
 pub use forager_message::{
     Accept, Cancelled, ClassSlots, ForagerMessage, Heartbeat, Hello, Load, Log, Reject, RejectReason, Returned,
     TaskResult,

@@ -26,6 +26,7 @@ mod fuzz;
 mod graphs;
 mod health;
 mod leader;
+mod logs;
 mod members;
 mod nodes;
 mod origin;

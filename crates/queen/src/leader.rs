@@ -32,6 +32,7 @@ mod context;
 mod convert;
 mod dispatch;
 mod foragers;
+mod large_arguments;
 mod leadership;
 mod lease;
 mod levels;

@@ -8,12 +8,14 @@ mod permitted_name;
 mod presence;
 mod renewal;
 mod socket;
+mod transfer;
 
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use antfarm_model::{FeatureLevel, ForagerNo};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{Extension, ForagerMessage, Goodbye, QueenMessage};
+use antfarm_protocol::{Extension, ForagerMessage, Goodbye, LogChunk, QueenMessage};
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -23,6 +25,7 @@ use presence::Presence;
 pub(crate) use renewal::Permit;
 use renewal::Renewals;
 pub(crate) use socket::upgrade;
+pub(crate) use transfer::Transfer;
 
 /// Most events queued for the leader task. Sessions stop reading while the queue is full.
 pub(crate) const MAX_QUEUED_EVENTS: usize = 4_096;
@@ -32,6 +35,9 @@ const MAX_QUEUED_KIB: usize = 64 << 10;
 
 /// Most batches queued for one session. A session that exceeds this is closed.
 const MAX_UNSENT: usize = 1_024;
+
+/// How long a forager may take to reply to a log request.
+const LOG_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A session of this queen's process; never used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,8 +53,10 @@ pub(crate) enum SessionEvent {
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
     /// The connection is gone.
     Closed(SessionId),
-    /// A client requested an attempt's standard error.
-    LogRequested(ForagerNo, AttemptId, oneshot::Sender<Option<Arc<str>>>),
+    /// A client requested an attempt's log from this offset on.
+    LogRequested(ForagerNo, AttemptId, u64, oneshot::Sender<ForagerLog>),
+    /// The forager replied to a log read.
+    LogChunk(SessionId, LogChunk, OwnedSemaphorePermit),
 }
 
 /// Messages for one session. The extensions are sent first.
@@ -56,6 +64,8 @@ pub(crate) enum SessionEvent {
 pub(crate) struct Batch {
     pub(crate) extensions: Vec<Extension>,
     pub(crate) messages: Vec<QueenMessage>,
+    /// Starts after the messages, and replaces an unfinished transfer. Later batches overtake it.
+    pub(crate) transfer: Option<Arc<Transfer>>,
 }
 
 /// Where messages to one session go. Dropping it closes the session.
@@ -65,20 +75,17 @@ pub(crate) struct SessionSender(mpsc::Sender<Batch>);
 impl SessionSender {
     /// Queues messages. Returns false if the session's channel is full. A closed session reports its own end.
     pub(crate) fn send(&self, batch: Batch) -> bool {
-        (batch.messages.is_empty() && batch.extensions.is_empty())
+        (batch.messages.is_empty() && batch.extensions.is_empty() && batch.transfer.is_none())
             || !matches!(self.0.try_send(batch), Err(mpsc::error::TrySendError::Full(_)))
     }
 }
 
-/// What became of a question for a log.
+/// A forager's reply to a log request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ForagerLog {
-    /// The forager has it.
-    Kept(Arc<str>),
-    /// The forager has none: nothing was written, or later logs took its place.
-    NotKept,
-    /// The forager cannot be asked.
-    NotConnected,
+    Chunk(LogChunk),
+    /// Protocol level 1 has no offsets, and returns the last 64 KiB if there is a log.
+    Tail(Option<Arc<str>>),
 }
 
 /// A cheap handle to all sessions.
@@ -114,24 +121,24 @@ impl Sessions {
         ]
     }
 
-    /// What an attempt wrote to its standard error, as far as its forager kept it and can be asked.
-    pub(crate) async fn forager_log(&self, forager: ForagerNo, attempt: AttemptId) -> ForagerLog {
+    /// Reads an attempt's log from `offset` on. Returns `None` if the forager is not connected or does not reply.
+    pub(crate) async fn forager_log(&self, forager: ForagerNo, attempt: AttemptId, offset: u64) -> Option<ForagerLog> {
         let (answer, log) = oneshot::channel();
-        let _ = self.events.send(SessionEvent::LogRequested(forager, attempt, answer)).await; // then there is no answer, either
-        match log.await {
-            Ok(Some(text)) => ForagerLog::Kept(text),
-            Ok(None) => ForagerLog::NotKept,
-            Err(_) => ForagerLog::NotConnected,
-        }
+        self.events.send(SessionEvent::LogRequested(forager, attempt, offset, answer)).await.ok()?;
+        tokio::time::timeout(LOG_TIMEOUT, log).await.ok()?.ok()
     }
 
     /// Queues the messages of a frame of `bytes`, waiting for room. Returns false if the leader task has ended.
     async fn deliver(&self, id: SessionId, messages: Vec<ForagerMessage>, bytes: usize) -> bool {
-        let bytes = bytes.max(size_of_val(messages.as_slice())); // a range is short on the wire only
+        let share = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // a range is short on the wire only
+        self.events.send(SessionEvent::Received(id, messages, share)).await.is_ok()
+    }
+
+    /// Waits until the queue has room for `bytes`.
+    async fn reserve(&self, bytes: usize) -> OwnedSemaphorePermit {
         let kib = bytes.div_ceil(1 << 10).min(MAX_QUEUED_KIB);
         let share = self.free_kib.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
-        let share = share.expect("it is never closed");
-        self.events.send(SessionEvent::Received(id, messages, share)).await.is_ok()
+        share.expect("it is never closed")
     }
 
     fn open(&self) -> (SessionId, SessionSender, mpsc::Receiver<Batch>) {

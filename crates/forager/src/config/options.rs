@@ -7,9 +7,9 @@ use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::{ConfigError, ForagerConfig};
+use super::{ConfigError, ForagerConfig, ForagerLogs};
 
-const KEYS: [&str; 2] = ["append_dirs", "tls"];
+const KEYS: [&str; 3] = ["append_dirs", "logs", "tls"];
 
 /// Further settings of a forager. Callers build `ForagerConfig` with literals, so new keys go here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,9 @@ pub struct ForagerOptions {
     /// The directories below which the built-in `append` may write. `None` means nowhere with TLS, and anywhere without.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_dirs: Option<Vec<PathBuf>>,
+    /// Bounds of the attempt logs on disk.
+    #[serde(skip_serializing_if = "ForagerLogs::is_default")]
+    pub logs: ForagerLogs,
     /// Turns TLS on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ForagerTls>,
@@ -95,7 +98,7 @@ impl ForagerConfig {
     /// The TOML that [`ForagerConfig::parse_with_options`] reads. Fails if a path is not UTF-8.
     pub fn print_with_options(&self, options: &ForagerOptions) -> Result<String, ConfigError> {
         let invalid = |error: toml::ser::Error| ConfigError::Toml(error.to_string());
-        if (&options.append_dirs, &options.tls) == (&None, &None) {
+        if (&options.append_dirs, &options.tls) == (&None, &None) && options.logs.is_default() {
             return toml::to_string(self).map_err(invalid);
         }
         let mut table = Table::try_from(self).map_err(invalid)?;

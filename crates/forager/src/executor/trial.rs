@@ -130,7 +130,10 @@ impl Going<'_> {
     pub(super) async fn process(&mut self) -> u32 {
         match self.trial.next().await {
             Happening::Process(process) => process.id,
-            other @ (Happening::Ended { .. } | Happening::Log { .. }) => panic!("it should run: {other:?}"),
+            other @ (Happening::Ended { .. }
+            | Happening::Log { .. }
+            | Happening::StoredLog { .. }
+            | Happening::Checkpoint(_)) => panic!("it should run: {other:?}"),
         }
     }
 

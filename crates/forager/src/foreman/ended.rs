@@ -8,22 +8,25 @@ use antfarm_storage::StorageError;
 
 use crate::executor::{End, Log, StopCause};
 use crate::foreman::Foreman;
+use crate::foreman::holdings::Running;
+use crate::logs::Stage;
 use crate::report::Report;
 
 impl Foreman {
     /// A run has ended, and nothing of it is left. The keeper may forget it once the journal has its end.
     pub(super) fn ended(&mut self, attempt: AttemptRef, end: End, log: Option<Arc<Log>>) -> Result<(), StorageError> {
-        let Some(running) = self.parts.holdings.finish(&attempt) else {
-            // The journal has it already, since a former process told it.
-            self.forgets.push(attempt);
-            return Ok(());
-        };
-        if running.is_kept() {
+        let running = self.parts.holdings.finish(&attempt);
+        let is_success = matches!(end, End::Itself(Outcome::Succeeded { .. }));
+        let snapshot = log.map(|log| log.buffer().snapshot(0)).filter(|snapshot| !snapshot.is_empty());
+        // The keeper holds a failure until its log is written, so that a crash of this process cannot lose it.
+        if (is_success || snapshot.is_none()) && running.as_ref().is_none_or(Running::is_kept) {
             self.forgets.push(attempt);
         }
-        if let Some(log) = log {
-            self.logs.keep(attempt, log);
+        if let Some(snapshot) = snapshot {
+            self.parts.logs.save(attempt, snapshot, if is_success { Stage::Succeeded } else { Stage::Failed });
         }
+        // Otherwise the journal has the end already, from a former process.
+        let Some(running) = running else { return Ok(()) };
         let report = match end {
             End::Itself(outcome) => Report::result(attempt, outcome),
             // Whether an irrevocable effect took place is worth more than why it was stopped.

@@ -1,11 +1,12 @@
 //! Handles the messages above protocol level 1.
 
 use antfarm_model::Span;
-use antfarm_protocol::{Extension, Goodbye, Grace, MAX_ATTEMPTS};
+use antfarm_protocol::{Extension, Goodbye, Grace, LogRead, MAX_ATTEMPTS};
 
 use crate::foreman::holdings::Known;
 use crate::foreman::wind_down::Phase;
 use crate::foreman::{Foreman, Parts};
+use crate::logs::Request;
 use crate::report::Report;
 use crate::session::SessionNo;
 
@@ -17,6 +18,9 @@ impl Foreman {
         let Parts { sessions, graces, holdings, around, epoch, .. } = &mut self.parts;
         if !sessions.is_open(session) {
             return;
+        }
+        if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {
+            return self.read_log(attempt, Request { session, number: request, offset: Some(offset) });
         }
         if let Extension::Limits(limits) = extension
             && limits.epoch >= epoch.seen()

@@ -8,6 +8,7 @@ use antfarm_protocol::QueenMessage;
 use antfarm_storage::StorageError;
 
 use crate::foreman::Foreman;
+use crate::logs::Request;
 use crate::session::SessionNo;
 
 impl Foreman {
@@ -45,7 +46,7 @@ impl Foreman {
             QueenMessage::Recall(recall) => self.recall(&recall),
             QueenMessage::Confirmed(confirmed) => self.confirm(&confirmed),
             QueenMessage::LogRequest(request) => {
-                self.answer_log_request(session, request);
+                self.read_log(request.attempt, Request { session, number: request.request, offset: None });
                 Ok(())
             }
             QueenMessage::Refused(refused) => {

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId};
-use antfarm_protocol::{ForagerMessage, Goodbye, MemberAddress};
+use antfarm_protocol::{Extension, ForagerMessage, Goodbye, MemberAddress};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
 use crate::config::QueenAddress;
-use crate::session::{Event, OUTGOING_MESSAGES, SessionNo};
+use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
 pub(crate) use lines::Lines;
 
@@ -30,7 +30,7 @@ pub(crate) struct Sessions {
 
 struct Session {
     address: QueenAddress,
-    outgoing: mpsc::Sender<ForagerMessage>,
+    outgoing: Outgoing,
     outbox: Vec<ForagerMessage>,
     /// Who it is with, once she has said so.
     member: Option<MemberId>,
@@ -49,7 +49,7 @@ impl Sessions {
         Self { lines, open: BTreeMap::new(), leader: None }
     }
 
-    pub(super) fn opened(&mut self, session: SessionNo, address: QueenAddress, outgoing: mpsc::Sender<ForagerMessage>) {
+    pub(super) fn opened(&mut self, session: SessionNo, address: QueenAddress, outgoing: Outgoing) {
         let new = Session {
             address,
             outgoing,
@@ -193,6 +193,13 @@ impl Sessions {
         }
     }
 
+    /// Replies to an extension at once. The reply is dropped if the session is gone or too far behind.
+    pub(super) fn reply(&self, session: SessionNo, extension: Extension) {
+        if let Some(session) = self.open.get(&session) {
+            let _ = session.outgoing.extensions.try_send(extension); // the queen's request then times out
+        }
+    }
+
     /// Says something to the leader. Without one it is said when there is one, by presenting.
     pub(super) fn tell_leader(&mut self, message: ForagerMessage) {
         if let Some(leader) = self.leader {
@@ -212,8 +219,9 @@ impl Sessions {
     pub(super) fn flush(&mut self) {
         let mut gone = Vec::new();
         for (no, session) in &mut self.open {
-            let is_behind = session.outbox.drain(..).any(|message| session.outgoing.try_send(message).is_err());
-            if is_behind || session.outgoing.is_closed() {
+            let is_behind =
+                session.outbox.drain(..).any(|message| session.outgoing.messages.try_send(message).is_err());
+            if is_behind || session.outgoing.messages.is_closed() {
                 gone.push(*no);
             }
         }
@@ -224,7 +232,8 @@ impl Sessions {
 
     /// What waits to be sent to whoever is furthest behind.
     pub(super) fn longest_queue(&self) -> QueueLength {
-        let waiting = |session: &Session| session.outgoing.max_capacity() - session.outgoing.capacity();
+        let waiting =
+            |session: &Session| session.outgoing.messages.max_capacity() - session.outgoing.messages.capacity();
         let length = self.open.values().map(waiting).max().unwrap_or(0);
         QueueLength { name: "messages to a queen", length, limit: OUTGOING_MESSAGES }
     }

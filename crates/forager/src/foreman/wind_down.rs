@@ -97,7 +97,7 @@ impl Foreman {
             while self.parts.holdings.running_count() > 0 {
                 match inboxes.happenings.recv().await {
                     Some((attempt, Happening::Ended { .. })) => drop(self.parts.holdings.finish(&attempt)),
-                    Some((_, Happening::Process(_) | Happening::Log { .. })) => {}
+                    Some(_) => {}
                     None => break,
                 }
             }

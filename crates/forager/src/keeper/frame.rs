@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 const VERSION: u8 = 1;
 
 /// No frame is longer, its length excepted: arguments and an environment at their largest fit in.
-const MAX_BYTES: usize = 8 << 20;
+const MAX_BYTES: usize = antfarm_protocol::LARGEST_ARGS_BYTES + (8 << 20);
 
 const LENGTH_BYTES: usize = 4;
 
@@ -81,6 +81,7 @@ impl Inbox {
         let Some(body) = rest.get(..length) else { return Ok(None) };
         let message = decode(body)?;
         self.0.drain(..LENGTH_BYTES + length);
+        self.0.shrink_to(2 * ROOM_BYTES); // large arguments would stay allocated for the life of a sentry
         Ok(Some(message))
     }
 }

@@ -5,6 +5,7 @@ mod door;
 mod folders;
 mod gathered;
 mod kept;
+mod logs;
 mod orphans;
 mod pretend;
 mod spares;
@@ -122,6 +123,8 @@ struct House {
     reports: mpsc::Sender<(AttemptRef, Report)>,
     reported: mpsc::Receiver<(AttemptRef, Report)>,
     forager: Option<Mail<Order>>,
+    /// The protocol level of the attached forager.
+    level: FeatureLevel,
     suspension: Suspension,
     /// Since when it has not been needed, on the monotonic clock.
     idle_since: Option<Duration>,
@@ -152,6 +155,7 @@ impl House {
             reports,
             reported,
             forager: None,
+            level: FeatureLevel::V1,
             idle_since: None,
             ending: false,
         }
@@ -225,14 +229,12 @@ impl House {
         }
         self.environment = environment.into();
         let holds = self.attempts.iter().map(|(attempt, kept)| Tale::Holds(kept.held(*attempt)));
-        let ended = self.attempts.iter().filter_map(|(attempt, kept)| {
-            kept.ended.as_ref().map(|ended| Tale::Ended { attempt: *attempt, ended: ended.clone() })
-        });
+        let ended = self.attempts.iter().flat_map(|(attempt, kept)| kept.end_tales(*attempt, level));
         for tale in holds.chain([Tale::Attached { lease: self.lease }]).chain(ended) {
             tell(&mut forager, &tale);
         }
         self.gathered.take();
-        self.forager = Some(forager);
+        (self.forager, self.level) = (Some(forager), level);
     }
 
     fn obey(&mut self, order: Order) {
@@ -258,7 +260,14 @@ impl House {
                 let text = self.attempts.get(&attempt).map(|kept| kept.log.bytes());
                 self.tell(&Tale::Log { request, text });
             }
-            Order::Ping => self.tell(&Tale::Pong),
+            Order::ReadLog { request, attempt, offset } => {
+                let slice = self.attempts.get(&attempt).map(|kept| kept.log.buffer().slice(Some(offset)));
+                self.tell(&Tale::LogSlice { request, slice });
+            }
+            Order::Ping => {
+                self.tell(&Tale::Pong);
+                self.tell_checkpoints();
+            }
             Order::End => self.ending = true,
         }
     }
@@ -336,10 +345,16 @@ impl House {
             return;
         }
         for attempt in self.gathered.take() {
-            let ended = self.attempts.get(&attempt).and_then(|kept| kept.ended.clone());
-            if let Some(ended) = ended {
-                self.tell(&Tale::Ended { attempt, ended });
-            }
+            let tales = self.attempts.get(&attempt).map(|kept| kept.end_tales(attempt, self.level));
+            tales.into_iter().flatten().for_each(|tale| self.tell(&tale));
+        }
+    }
+
+    fn tell_checkpoints(&mut self) {
+        let Some(forager) = self.forager.as_mut().filter(|_| self.level >= FeatureLevel::V2) else { return };
+        let now = self.env.monotonic();
+        for tale in self.attempts.iter_mut().filter_map(|(attempt, kept)| kept.take_checkpoint(*attempt, now)) {
+            tell(forager, &tale);
         }
     }
 

@@ -17,8 +17,8 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 use crate::executor::{Happening, Happenings, ResultLimit, StopCause, end_of};
 use crate::keeper::wire::{Ended, Exit, Order, Start, Tale};
 use crate::keeper::{Due, Keeping};
+use crate::logs::{Request, Slice, Snapshot};
 use crate::process::{Leftover, ProcessMark};
-use crate::session::SessionNo;
 
 pub(crate) use connection::{Connection, find, start};
 
@@ -65,7 +65,7 @@ enum Errand {
     Start(Start, Span),
     Stop { attempt: AttemptRef, grace: Duration, cause: StopCause },
     Forget(Vec<AttemptRef>),
-    Log { attempt: AttemptRef, session: SessionNo, request: u64 },
+    Log { attempt: AttemptRef, request: Request },
     End(oneshot::Sender<()>),
 }
 
@@ -96,6 +96,7 @@ impl Keeper {
             told: None,
             logs: BTreeMap::new(),
             next_log: 0,
+            log_start: None,
             asks,
             unanswered: 0,
             around,
@@ -120,8 +121,8 @@ impl Keeper {
     }
 
     /// Asks for what a program has written; the answer follows as a happening.
-    pub(crate) fn read_log(&self, attempt: AttemptRef, session: SessionNo, request: u64) {
-        self.run(Errand::Log { attempt, session, request });
+    pub(crate) fn read_log(&self, attempt: AttemptRef, request: Request) {
+        self.run(Errand::Log { attempt, request });
     }
 
     /// What is guarded may run so long.
@@ -158,8 +159,7 @@ struct Program {
 /// A log that a queen asked for.
 struct Asked {
     attempt: AttemptRef,
-    session: SessionNo,
-    request: u64,
+    request: Request,
 }
 
 struct Line {
@@ -172,6 +172,8 @@ struct Line {
     programs: BTreeMap<AttemptRef, Program>,
     logs: BTreeMap<u64, Asked>,
     next_log: u64,
+    /// The beginning of the log of the attempt whose end comes next.
+    log_start: Option<Snapshot>,
     asks: Interval,
     unanswered: u32,
 }
@@ -236,15 +238,18 @@ impl Line {
                 self.tell(&Order::Stop { attempt, grace_ms, cause });
             }
             Errand::Forget(attempts) => self.tell(&Order::Forget { attempts }),
-            Errand::Log { attempt, session, request } => {
-                let asked = Asked { attempt, session, request };
+            Errand::Log { attempt, request } => {
+                let asked = Asked { attempt, request };
                 if self.connection.is_none() || self.logs.len() >= LOGS {
                     self.answer(asked, None).await;
                 } else {
                     let number = self.next_log;
                     self.next_log += 1;
                     self.logs.insert(number, asked);
-                    self.tell(&Order::Log { request: number, attempt });
+                    self.tell(&match request.offset {
+                        Some(offset) => Order::ReadLog { request: number, attempt, offset },
+                        None => Order::Log { request: number, attempt },
+                    });
                 }
             }
             Errand::End(done) => return Some(done),
@@ -309,22 +314,31 @@ impl Line {
             }
             Tale::Log { request, text } => {
                 if let Some(asked) = self.logs.remove(&request) {
-                    self.answer(asked, text).await;
+                    let slice = text.map(|bytes| Slice { start: 0, total: bytes.len() as u64, bytes });
+                    self.answer(asked, slice).await;
                 }
             }
+            Tale::LogSlice { request, slice } => {
+                if let Some(asked) = self.logs.remove(&request) {
+                    self.answer(asked, slice).await;
+                }
+            }
+            Tale::LogCheckpoint { attempt, snapshot } => self.happens(attempt, Happening::Checkpoint(snapshot)).await,
+            Tale::LogStart(snapshot) => self.log_start = Some(snapshot),
             Tale::Pong | Tale::Level(_) | Tale::Grace { .. } | Tale::Holds(_) | Tale::Attached { .. } => {}
         }
     }
 
     async fn ended(&mut self, attempt: AttemptRef, ended: Ended) {
         let (end, log) = end_of(ended, self.around.result_bytes.bytes());
+        if let Some(start) = self.log_start.take() {
+            log.buffer().prepend(start);
+        }
         self.happens(attempt, Happening::Ended { end, log: Some(log) }).await;
     }
 
-    async fn answer(&mut self, asked: Asked, text: Option<Vec<u8>>) {
-        let Asked { attempt, session, request } = asked;
-        let text = text.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        self.happens(attempt, Happening::Log { session, request, text }).await;
+    async fn answer(&mut self, asked: Asked, slice: Option<Slice>) {
+        self.happens(asked.attempt, Happening::Log { request: asked.request, slice }).await;
     }
 
     async fn happens(&mut self, attempt: AttemptRef, happening: Happening) {
@@ -347,6 +361,7 @@ impl Line {
         if let Some(connection) = self.connection.take() {
             connection.end().await;
         }
+        self.log_start = None;
         let programs = std::mem::take(&mut self.programs);
         tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
         let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });

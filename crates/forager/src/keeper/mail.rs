@@ -54,10 +54,17 @@ impl<In: DeserializeOwned + Send + 'static> Mail<In> {
         env.spawn(async move {
             let mut frames = Vec::new();
             while to_write.recv_many(&mut frames, OUTGOING).await > 0 {
-                if write_half.write_all(&frames.concat()).await.is_err() {
-                    return; // the other side is gone, which the reader tells
+                // Small frames share a write, and large ones are not copied for it.
+                if frames.iter().all(|frame| frame.len() <= READ_BYTES) {
+                    let joined = frames.concat();
+                    frames.clear();
+                    frames.push(joined);
                 }
-                frames.clear();
+                for frame in frames.drain(..) {
+                    if write_half.write_all(&frame).await.is_err() {
+                        return; // the other side is gone, which the reader tells
+                    }
+                }
             }
         });
         Self { incoming, outgoing, outbox: VecDeque::new() }

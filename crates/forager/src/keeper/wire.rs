@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::executor::StopCause;
 use crate::keeper::Due;
+use crate::logs::{Slice, Snapshot};
 use crate::process::ProcessMark;
 
 /// Names and values of an environment, which need not be UTF-8. Each is read in one piece, not byte by byte.
@@ -56,6 +57,8 @@ pub(crate) enum Order {
     End,
     /// Like `Start`, for a guarded program that may outlive the lease. Needs level 2.
     StartWithGrace { start: Start, grace_ms: u64 },
+    /// Like `Log`, from an offset. Needs level 2.
+    ReadLog { request: u64, attempt: AttemptRef, offset: u64 },
 }
 
 /// A program to be run.
@@ -114,6 +117,12 @@ pub(crate) enum Tale {
     Level(u16),
     /// The disconnect grace of a held attempt, sent before `Attached`. Needs level 2.
     Grace { attempt: AttemptRef, grace_ms: u64 },
+    /// The answer to [`Order::ReadLog`]; `None` if the attempt is not known. Needs level 2.
+    LogSlice { request: u64, slice: Option<Slice> },
+    /// The log of a running attempt. Needs level 2.
+    LogCheckpoint { attempt: AttemptRef, snapshot: Snapshot },
+    /// The part of a long log before [`Ended::log`]. Directly precedes its `Ended`. Needs level 2.
+    LogStart(Snapshot),
 }
 
 /// An attempt that a keeper has.

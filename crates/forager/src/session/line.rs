@@ -15,7 +15,7 @@ use crate::session::pump::{Pump, pump};
 use crate::session::reachability::Reachability;
 use crate::session::socket::{Connection, connect};
 use crate::session::watchdog::Watchdog;
-use crate::session::{Event, OUTGOING_MESSAGES, SessionNo};
+use crate::session::{Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
 /// The wait before the first new try; it doubles.
 const FIRST_WAIT: Duration = Duration::from_millis(50);
@@ -156,12 +156,14 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
 async fn serve(connection: Connection, address: &QueenAddress, around: &Surroundings) -> Option<Connection> {
     let Connection { socket, cluster, level, watchdog } = connection;
     let session = SessionNo(around.next.fetch_add(1, Ordering::Relaxed));
-    let (outgoing, queue) = mpsc::channel(OUTGOING_MESSAGES);
+    let (messages, queue) = mpsc::channel(OUTGOING_MESSAGES);
+    let (extensions, extension_queue) = mpsc::channel(OUTGOING_EXTENSIONS);
+    let outgoing = Outgoing { messages, extensions };
     let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
     around.events.send(opened).await.ok()?;
     let replacement = tokio::select! {
         biased;
-        why = pump(socket, Pump { session, level, watchdog: &watchdog, around }, queue) => {
+        why = pump(socket, Pump { session, level, watchdog: &watchdog, around }, queue, extension_queue) => {
             tracing::debug!(queen = %address, %why, "a session has ended");
             None
         }

@@ -9,6 +9,7 @@ use futures_util::{SinkExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::{self, Message};
 
+use crate::session::large_arguments::{LargeArguments, TransferError};
 use crate::session::socket::Socket;
 use crate::session::watchdog::Watchdog;
 use crate::session::{Event, SessionNo, Surroundings};
@@ -40,6 +41,9 @@ pub(super) enum Ended {
     /// What came is no frame of a queen.
     #[error(transparent)]
     Decode(#[from] DecodeError),
+    /// Large arguments did not arrive properly.
+    #[error(transparent)]
+    Transfer(#[from] TransferError),
     /// What should go is no frame: a bug.
     #[error(transparent)]
     Encode(#[from] EncodeError),
@@ -55,11 +59,16 @@ pub(super) struct Pump<'a> {
 }
 
 /// Moves messages until something ends it. Both directions go on by themselves: a full pipe in one does not stop the other.
-pub(super) async fn pump(socket: Socket, pump: Pump<'_>, mut queue: mpsc::Receiver<ForagerMessage>) -> Ended {
+pub(super) async fn pump(
+    socket: Socket,
+    pump: Pump<'_>,
+    mut queue: mpsc::Receiver<ForagerMessage>,
+    mut extensions: mpsc::Receiver<Extension>,
+) -> Ended {
     let (mut sink, mut stream) = socket.split();
     let ended = tokio::select! {
         ended = receive(&mut stream, pump) => ended,
-        ended = send(&mut sink, &mut queue, pump) => ended,
+        ended = send(&mut sink, &mut queue, &mut extensions, pump) => ended,
     };
     // A farewell is a courtesy.
     let _ = tokio::time::timeout(CLOSE_WITHIN, sink.close()).await;
@@ -69,6 +78,7 @@ pub(super) async fn pump(socket: Socket, pump: Pump<'_>, mut queue: mpsc::Receiv
 async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
     let Pump { session, level, watchdog, around: &Surroundings { ref events, frame_bytes, .. } } = pump;
     let mut patience = FIRST_ANSWER;
+    let mut arguments = LargeArguments::default();
     loop {
         let frame = match tokio::time::timeout(patience, stream.next()).await {
             Err(_) => return Ended::Silence,
@@ -79,12 +89,19 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
         if let Message::Text(text) = &frame
             && let Some(extension) = Extension::decode(text.as_bytes(), level)
         {
-            if events.send(Event::Extension { session, extension }).await.is_err() {
-                return Ended::ByForeman;
+            let taken = if let Extension::ArgsPart(part) = &extension {
+                arguments.add(part).map_err(Ended::from)
+            } else if let Extension::UseArgs(user) = &extension {
+                arguments.expect(user.attempt).map_err(Ended::from)
+            } else {
+                events.send(Event::Extension { session, extension }).await.map_err(|_| Ended::ByForeman)
+            };
+            if let Err(ended) = taken {
+                return ended;
             }
             continue;
         }
-        let messages = match frame {
+        let mut messages = match frame {
             Message::Binary(bytes) => match Codec::Binary.decode(&bytes, frame_bytes) {
                 Ok(messages) => messages,
                 Err(error) => return error.into(),
@@ -96,6 +113,9 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
             Message::Close(_) => return Ended::ByQueen,
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
         };
+        if let Err(error) = arguments.fill_in(&mut messages) {
+            return error.into();
+        }
         patience = SILENCE;
         watchdog.received(&messages);
         if events.send(Event::Received { session, messages }).await.is_err() {
@@ -107,11 +127,20 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
 async fn send(
     sink: &mut SplitSink<Socket, Message>,
     queue: &mut mpsc::Receiver<ForagerMessage>,
+    extensions: &mut mpsc::Receiver<Extension>,
     Pump { level, watchdog, around, .. }: Pump<'_>,
 ) -> Ended {
     let mut messages = Vec::new();
-    while queue.recv_many(&mut messages, MAX_MESSAGES).await > 0 {
-        let frames = match Codec::Binary.encode_small(&messages, around.frame_bytes) {
+    loop {
+        let encoded = tokio::select! {
+            biased;
+            count = queue.recv_many(&mut messages, MAX_MESSAGES) => match count {
+                0 => break,
+                _ => Codec::Binary.encode_small(&messages, around.frame_bytes),
+            },
+            Some(extension) = extensions.recv() => Ok(vec![Frame::Text(extension.encode())]),
+        };
+        let frames = match encoded {
             Ok(frames) => frames,
             Err(error) => {
                 tracing::error!(%error, "a message was not sent, which is a bug");

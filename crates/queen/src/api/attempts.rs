@@ -1,9 +1,8 @@
-//! The attempts at an instance, and what one of them wrote.
+//! The attempts at an instance.
 
 use antfarm_api::AttemptState;
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{AttemptPage, AttemptView, DecidedView, OlderView};
-use antfarm_model::Fence;
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -14,7 +13,6 @@ use super::convert::{ToApi, moment};
 use super::picture::Picture;
 use super::problem::Problem;
 use crate::metrics::label;
-use crate::sessions::ForagerLog;
 
 /// The attempts of one instance that are remembered, the oldest first.
 pub(super) async fn list(
@@ -83,37 +81,5 @@ impl Api {
             };
             open.into_iter().flatten().filter_map(view).collect()
         })
-    }
-}
-
-/// The end of an attempt's standard error, from its forager.
-pub(super) async fn log(
-    State(api): State<Api>,
-    Path((id, node, fence)): Path<(String, String, u64)>,
-    _: Asked<NoQuery>,
-) -> Result<String, Problem> {
-    let picture = api.picture(&id)?;
-    let id = picture.instance_id(&node)?;
-    let instance = picture.graph.instance(id.node, id.index);
-    let forager = instance.and_then(|one| {
-        let open = one.open.iter().find(|attempt| attempt.fence.0 == fence).map(|attempt| attempt.forager);
-        open.or_else(|| one.closed.iter().find(|attempt| attempt.fence.0 == fence).map(|attempt| attempt.forager))
-    });
-    let unknown = || {
-        Problem::not_found(format!("{node} has no recorded attempt {fence}: `antfarm node show` lists its attempts"))
-    };
-    let forager = forager.ok_or_else(unknown)?;
-    let name = picture.forager(forager);
-    drop(picture);
-    match api.shared.sessions.forager_log(forager, AttemptId { instance: id, fence: Fence(fence) }).await {
-        ForagerLog::Kept(text) => Ok(text.as_ref().to_owned()),
-        ForagerLog::NotKept => Err(Problem::not_found(format!(
-            "the forager {name} has no log of attempt {fence}: its program wrote nothing to standard error, or the \
-             log was evicted by those of later attempts"
-        ))),
-        ForagerLog::NotConnected => Err(Problem::not_found(format!(
-            "the forager {name} has the log of attempt {fence}, but is not connected: start it, or wait until it \
-             reconnects"
-        ))),
     }
 }

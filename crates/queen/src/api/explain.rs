@@ -10,7 +10,7 @@ use axum::extract::{Path, State};
 use super::Api;
 use super::ask::Asked;
 use super::convert::{ToApi, moment};
-use super::picture::Place;
+use super::picture::{Place, with_upgrade_hint};
 use super::problem::Problem;
 
 /// Of an array node as a whole, the first instance that has not ended is explained.
@@ -50,7 +50,7 @@ pub(super) async fn show(
         id: name,
         state: state.to_api().into(),
         reason: explained.reason.to_api().into(),
-        explanation: explained.to_string(),
+        explanation: with_upgrade_hint(&explained.to_string()),
         change: explained.change(),
         deadline: explained.deadline.map(moment),
         foragers: foragers.collect(),

@@ -2,10 +2,12 @@
 
 use antfarm_api::InstanceState;
 use antfarm_api::requests::{NoQuery, Page};
-use antfarm_api::views::{NodePage, NodeView};
+use antfarm_api::views::NodePage;
 use antfarm_model::Name;
+use antfarm_scheduler::InstanceId;
 use axum::Json;
 use axum::extract::{Path, State};
+use axum::response::{IntoResponse as _, Response};
 
 use super::Api;
 use super::ask::{Asked, page_limit, state_filter};
@@ -58,10 +60,14 @@ pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
     _: Asked<NoQuery>,
-) -> Result<Json<NodeView>, Problem> {
+) -> Result<Response, Problem> {
     let picture = api.picture(&id)?;
     let place = picture.place(&node)?;
-    Ok(Json(api.look(picture, move |picture| picture.detailed_node_view(place)).await))
+    let instance = InstanceId { graph: picture.graph.no, node: place.node, index: place.index.unwrap_or(0) };
+    if api.shared.replica.read(|state| state.has_large_arguments(instance)) {
+        return api.read_large(move || Json(picture.detailed_node_view(place)).into_response()).await;
+    }
+    Ok(Json(api.look(picture, move |picture| picture.detailed_node_view(place)).await).into_response())
 }
 
 /// The name in a path as the state machine knows it.

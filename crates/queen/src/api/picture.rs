@@ -25,6 +25,7 @@ pub(super) struct Picture {
     /// The last entry that it reflects.
     pub(super) at: LogIndex,
     foragers: BTreeMap<ForagerNo, Name>,
+    args_limit: usize,
 }
 
 /// A node of a graph, or one instance of it.
@@ -41,7 +42,7 @@ impl Api {
         let picture = self.shared.replica.read(|state| {
             let graph = state.graph_named(id)?.clone();
             let foragers = state.foragers().map(|forager| (forager.no, forager.name.clone())).collect();
-            Some(Picture { graph, at: state.applied().index, foragers })
+            Some(Picture { graph, at: state.applied().index, foragers, args_limit: state.args_limit() })
         });
         picture.ok_or_else(|| {
             Problem::not_found(format!(
@@ -154,7 +155,7 @@ impl Picture {
             pin: spec.pin.map(ToString::to_string),
             reason: instance
                 .filter(|one| one.state != InstanceState::Succeeded)
-                .and_then(|one| one.text.as_deref().map(str::to_owned)),
+                .and_then(|one| one.text.as_deref().map(with_upgrade_hint)),
             needs: None,
             needs_count: None,
             args: None,
@@ -175,7 +176,7 @@ impl Picture {
             .arguments_within(
                 place.node,
                 place.index.filter(|_| self.graph.array_len(place.node).is_some()),
-                GraphRecord::MAX_ARGS_BYTES,
+                self.args_limit,
             )
             .ok()
             .map(Into::into);
@@ -209,12 +210,19 @@ impl Picture {
             let trouble = |(place, one): (Place, &Instance)| TroubleView {
                 id: self.name(place),
                 state: one.state.to_api().into(),
-                reason: one.text.as_deref().map(str::to_owned),
+                reason: one.text.as_deref().map(with_upgrade_hint),
             };
             view.troubles = troubled.map(trouble).collect();
         }
         view
     }
+}
+
+/// Adds the remedy to level 1's failure for oversized arguments, whose stored wording must stay that of 0.1.0.
+pub(super) fn with_upgrade_hint(reason: &str) -> String {
+    const LEVEL_1: &str = "the arguments have more than 1048576 bytes: refer to smaller parts of them";
+    const HINT: &str = ", or run `antfarm cluster upgrade`, after which limits.args_bytes applies (16 MiB by default)";
+    reason.replacen(LEVEL_1, &format!("{LEVEL_1}{HINT}"), 1)
 }
 
 /// What a graph's view tells of.

@@ -15,7 +15,7 @@ use super::origin::refuse_foreign;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
-    Api, attempts, cluster, decide, drills, events, explain, faults, forager_session, foragers, graphs, health,
+    Api, attempts, cluster, decide, drills, events, explain, faults, forager_session, foragers, graphs, health, logs,
     members, nodes, results, submit, tokens, tools, upgrade,
 };
 
@@ -88,7 +88,8 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::ShowResult => (on(method, results::show), current),
         Operation::ExplainNode => (on(method, explain::show), current),
         Operation::ListAttempts => (on(method, attempts::list), current),
-        Operation::ShowLog => (on(method, attempts::log), current),
+        Operation::ShowLog => (on(method, logs::show), current),
+        Operation::ReadLog => (on(method, logs::read), current),
         Operation::DecideNode => (on(method, decide::post), current),
         Operation::ListForagers => (on(method, foragers::list), current),
         Operation::ShowForager => (on(method, foragers::show), current),

@@ -1,13 +1,14 @@
 //! Buffers outgoing messages for each open forager connection, on leaders and followers alike.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use antfarm_model::FeatureLevel;
-use antfarm_protocol::{AttemptRef, Extension, Log, LogRequest, MAX_ATTEMPTS, QueenMessage};
+use antfarm_protocol::{AttemptRef, Extension, LogRead, LogRequest, MAX_ATTEMPTS, QueenMessage};
 use tokio::sync::oneshot;
 
-use crate::sessions::{Batch, SessionId, SessionSender};
+use super::large_arguments::SessionArguments;
+use crate::sessions::{Batch, ForagerLog, SessionId, SessionSender, Transfer};
 
 /// Most unanswered log requests per connection.
 const MAX_LOG_REQUESTS: usize = 64;
@@ -28,6 +29,8 @@ impl Connections {
             level,
             extensions: Vec::new(),
             unsent: Vec::new(),
+            arguments: SessionArguments::default(),
+            transfer: None,
             log_requests: BTreeMap::new(),
             next_request: 0,
         };
@@ -62,7 +65,7 @@ impl Connections {
     /// Drops all queued messages except log requests, which need no authority and have a client waiting.
     pub(super) fn discard_unsent(&mut self) {
         for connection in self.all.values_mut() {
-            connection.extensions.clear();
+            connection.extensions.retain(|extension| matches!(extension, Extension::LogRead(_)));
             connection.unsent.retain(|message| matches!(message, QueenMessage::LogRequest(_)));
         }
     }
@@ -74,7 +77,9 @@ pub(super) struct Connection {
     level: FeatureLevel,
     extensions: Vec<Extension>,
     unsent: Vec<QueenMessage>,
-    log_requests: BTreeMap<u64, oneshot::Sender<Option<Arc<str>>>>,
+    pub(super) arguments: SessionArguments,
+    transfer: Option<Arc<Transfer>>,
+    log_requests: BTreeMap<u64, oneshot::Sender<ForagerLog>>,
     next_request: u64,
 }
 
@@ -107,8 +112,13 @@ impl Connection {
         self.unsent.push(message);
     }
 
+    /// Queues a transfer behind all unsent messages. The result can be upgraded until the transfer has ended.
+    pub(super) fn start_transfer(&mut self, transfer: Transfer) -> Weak<Transfer> {
+        Arc::downgrade(self.transfer.insert(Arc::new(transfer)))
+    }
+
     /// Requests an attempt's log from the forager. Drops `answer` if too many requests are open.
-    pub(super) fn request_log(&mut self, attempt: AttemptRef, answer: oneshot::Sender<Option<Arc<str>>>) {
+    pub(super) fn request_log(&mut self, attempt: AttemptRef, offset: u64, answer: oneshot::Sender<ForagerLog>) {
         self.log_requests.retain(|_, answer| !answer.is_closed());
         if self.log_requests.len() >= MAX_LOG_REQUESTS {
             return;
@@ -116,12 +126,16 @@ impl Connection {
         let request = self.next_request;
         self.next_request += 1;
         self.log_requests.insert(request, answer);
-        self.unsent.push(LogRequest { request, attempt }.into());
+        if self.level == FeatureLevel::V1 {
+            self.unsent.push(LogRequest { request, attempt }.into());
+        } else {
+            self.offer(Extension::LogRead(LogRead { request, attempt, offset }));
+        }
     }
 
-    pub(super) fn on_log(&mut self, log: &Log) {
-        if let Some(answer) = self.log_requests.remove(&log.request) {
-            let _ = answer.send(log.found.then(|| Arc::clone(&log.text))); // the client may be gone
+    pub(super) fn on_log(&mut self, request: u64, log: ForagerLog) {
+        if let Some(answer) = self.log_requests.remove(&request) {
+            let _ = answer.send(log); // the client may be gone
         }
     }
 
@@ -129,6 +143,7 @@ impl Connection {
         self.sender.send(Batch {
             extensions: std::mem::take(&mut self.extensions),
             messages: std::mem::take(&mut self.unsent),
+            transfer: self.transfer.take(),
         })
     }
 }

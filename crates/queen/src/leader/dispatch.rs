@@ -13,11 +13,15 @@ use super::assignment::AssignmentBuilder;
 use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::convert;
+use super::large_arguments::{Delivery, LargeArguments};
 use super::proposals::{Item, Origin, Proposals};
 use super::sessions::ActiveSessions;
 
 /// Pause after a dispatch that spent its budget, in which entries are applied and messages are handled.
 const RESUME_AFTER: Duration = Duration::from_millis(1);
+
+/// Interval between checks whether a transfer of large arguments has ended.
+const TRANSFER_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 pub(super) struct Dispatcher {
@@ -29,6 +33,9 @@ pub(super) struct Dispatcher {
     recheck: Vec<ForagerNo>,
     /// The forager at which the last dispatch spent its budget. The next one starts after it.
     spent_at: Option<ForagerNo>,
+    large_arguments: LargeArguments,
+    /// An assignment of the last dispatch waits for its large arguments.
+    awaits_transfer: bool,
 }
 
 impl Dispatcher {
@@ -89,7 +96,7 @@ impl Dispatcher {
 
     /// Time until the next dispatch, if the last one may have left assignments unsent.
     pub(super) fn resumes_in(&self) -> Option<Duration> {
-        self.spent_at.map(|_| RESUME_AFTER)
+        self.spent_at.map(|_| RESUME_AFTER).or(self.awaits_transfer.then_some(TRANSFER_POLL))
     }
 
     /// Queues assignments and cancellations for every forager whose attempts changed. Returns the attempts assigned.
@@ -103,9 +110,12 @@ impl Dispatcher {
     ) -> Vec<AttemptId> {
         let (now, epoch) = (context.clock.now(), context.epoch);
         let recheck = std::mem::take(&mut self.recheck);
+        self.large_arguments.release_idle(connections, now.elapsed);
+        self.awaits_transfer = false;
         context.read(|state| {
             let builder = AssignmentBuilder::new(state, epoch, now.wall);
-            let mut pass = Pass { state, now: now.elapsed, epoch, builder, proposals, assigned: Vec::new() };
+            let large = &mut self.large_arguments;
+            let mut pass = Pass { state, now: now.elapsed, epoch, builder, large, proposals, assigned: Vec::new() };
             let foragers: BTreeMap<ForagerNo, &Forager> = state
                 .foragers_changed_since(self.dispatched)
                 .chain(recheck.iter().filter_map(|forager| state.forager(*forager)))
@@ -118,10 +128,13 @@ impl Dispatcher {
                 if in_flight.touches_forager(no) {
                     self.recheck.push(no); // a proposal may be about to replace it or declare it lost
                 } else if session.incarnation == forager.incarnation {
-                    pass.send_open(forager, held, connection);
+                    let waits = pass.send_open(forager, held, connection);
                     pass.cancel_unknown(forager, held, connection);
                     if pass.builder.is_spent() {
                         self.spent_at.get_or_insert(no);
+                        self.recheck.push(no);
+                    } else if waits {
+                        self.awaits_transfer = true;
                         self.recheck.push(no);
                     }
                 }
@@ -172,13 +185,24 @@ struct Pass<'a> {
     now: Elapsed,
     epoch: Epoch,
     builder: AssignmentBuilder<'a>,
+    large: &'a mut LargeArguments,
     proposals: &'a mut Proposals,
     assigned: Vec<AttemptId>,
 }
 
 impl Pass<'_> {
-    /// Sends the missing assignments and cancellations for the forager's open attempts.
-    fn send_open(&mut self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
+    /// Sends the missing assignments and cancellations for the forager's open attempts. Returns whether an assignment
+    /// waits for its large arguments.
+    fn send_open(
+        &mut self,
+        forager: &Forager,
+        attempts: &mut BTreeMap<AttemptId, Held>,
+        connection: &mut Connection,
+    ) -> bool {
+        let mut waits = false;
+        connection.arguments.keep_reserved_if(|id| {
+            !attempts.contains_key(id) && forager.attempt(id).is_some_and(|attempt| attempt.cancel.is_none())
+        });
         for (&id, attempt) in forager.attempts() {
             if let Some(reason) = attempt.cancel {
                 let held = attempts.entry(id).or_insert(Held::acknowledged(self.now));
@@ -190,8 +214,17 @@ impl Pass<'_> {
             if self.builder.is_spent() || attempts.contains_key(&id) {
                 continue;
             }
-            match self.builder.build(forager.incarnation, id) {
-                Ok(Some(assign)) => {
+            if self.state.has_large_arguments(id.instance) && self.large.must_wait(&connection.arguments, id) {
+                waits = true;
+                continue;
+            }
+            let delivery = match self.builder.build(forager.incarnation, id) {
+                Ok(Some(assign)) => self.large.prepare(connection, id, assign, self.now),
+                Ok(None) => continue,
+                Err(message) => Delivery::Impossible(message),
+            };
+            match delivery {
+                Delivery::Ready(assign) => {
                     if let Some(grace) = self.state.disconnect_grace(id.instance) {
                         connection.offer(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
                     }
@@ -199,14 +232,15 @@ impl Pass<'_> {
                     self.assigned.push(id);
                     attempts.insert(id, Held::sent(self.now));
                 }
-                Ok(None) => {}
-                Err(message) => {
+                Delivery::Waiting => waits = true,
+                Delivery::Impossible(message) => {
                     let outcome = AttemptOutcome::Failed { kind: FailureKind::NotStarted, message };
                     let commands = vec![Command::End { forager: forager.no, attempts: id.into(), outcome }];
                     self.proposals.queue(Item { commands, origin: Origin::Internal });
                 }
             }
         }
+        waits
     }
 
     /// Cancels held attempts whose results the state would not accept.

@@ -17,9 +17,9 @@ use super::connections::Connections;
 use super::context::Context;
 use super::leadership::{Leadership, Loss};
 use super::proposals::Settled;
-use super::{convert, welcome};
+use super::{convert, large_arguments, welcome};
 use crate::proposal_queue::{ProposeFailure, Request};
-use crate::sessions::{MAX_QUEUED_EVENTS, SessionEvent, SessionId};
+use crate::sessions::{ForagerLog, MAX_QUEUED_EVENTS, SessionEvent, SessionId};
 use crate::shared::Shared;
 
 /// Most requests, or session events, that one iteration takes before it proposes and dispatches.
@@ -202,6 +202,7 @@ impl Task {
     fn step_down(&mut self) {
         let Some(leadership) = self.leadership.take() else { return };
         leadership.end();
+        self.connections.iter_mut().for_each(large_arguments::release);
         self.shared.metrics.set_leader_epoch(None);
         if self.shared.replica.has_failed() {
             self.connections.discard_unsent();
@@ -312,10 +313,15 @@ impl Task {
                     self.on_message(id, message);
                 }
             }
-            SessionEvent::LogRequested(forager, attempt, answer) => {
+            SessionEvent::LogRequested(forager, attempt, offset, answer) => {
                 let id = self.leadership.as_ref().and_then(|leadership| leadership.session_of(forager));
                 if let Some(connection) = id.and_then(|id| self.connections.get_mut(id)) {
-                    connection.request_log(convert::attempt_ref(attempt), answer);
+                    connection.request_log(convert::attempt_ref(attempt), offset, answer);
+                }
+            }
+            SessionEvent::LogChunk(id, chunk, _permit) => {
+                if let Some(connection) = self.connections.get_mut(id) {
+                    connection.on_log(chunk.request, ForagerLog::Chunk(chunk));
                 }
             }
         }
@@ -336,7 +342,9 @@ impl Task {
         }
         let Some(connection) = self.connections.get_mut(id) else { return };
         match (message, &mut self.leadership) {
-            (ForagerMessage::Log(log), _) => connection.on_log(&log),
+            (ForagerMessage::Log(log), _) => {
+                connection.on_log(log.request, ForagerLog::Tail(log.found.then_some(log.text)));
+            }
             (message, Some(leadership)) => leadership.on_message(connection, message),
             (ForagerMessage::Hello(_), None) => connection.queue(welcome::from_follower(&self.shared)),
             (ForagerMessage::Heartbeat(heartbeat), None) => {

@@ -1,5 +1,6 @@
 //! The WebSocket of one session.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::FeatureLevel;
@@ -11,10 +12,10 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use super::cluster_headers::cluster_headers;
-use super::{Batch, PermittedName, SessionEvent, SessionId};
+use super::{Batch, PermittedName, SessionEvent, SessionId, Transfer};
 use crate::shared::Shared;
 
 /// Bounds a write to a peer that does not read. The transfer time of the frame is added.
@@ -31,6 +32,9 @@ const FORAGER_FRAME_BYTES: usize = 4 << 20;
 
 /// Batches that go into one write when several wait.
 const MAX_BATCHES: usize = 64;
+
+/// Parts of a transfer that may be under way. They delay a lease renewal by about a second on the slowest supported link.
+const WINDOW_PARTS: u64 = 8;
 
 /// Turns an HTTP connection into a session.
 pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, upgrade: WebSocketUpgrade) -> Response {
@@ -77,10 +81,11 @@ async fn carry(
         return;
     }
     let (sink, stream) = socket.split();
+    let (pongs, received_parts) = watch::channel(0);
     tokio::select! {
         () = outdated => {}
-        () = receive(&shared, id, &name, stream, &replies, format) => {}
-        () = send(&shared, sink, unsent, format) => {}
+        () = receive(&shared, id, &name, stream, &replies, &pongs, format) => {}
+        _ = send(&shared, sink, unsent, received_parts, format) => {}
     }
     shared.sessions.presence.remove(id);
     let _ = shared.sessions.events.send(SessionEvent::Closed(id)).await; // the leader task may have ended
@@ -92,6 +97,7 @@ async fn receive(
     name: &PermittedName,
     mut stream: SplitStream<WebSocket>,
     replies: &mpsc::WeakSender<Batch>,
+    pongs: &watch::Sender<u64>,
     Format { codec, bytes, level }: Format,
 ) {
     let patience = || shared.settings.current().policy.heartbeat.to_std() * SILENT_HEARTBEATS;
@@ -99,7 +105,13 @@ async fn receive(
         let frame = match &message {
             Message::Text(text) => text.as_bytes(),
             Message::Binary(binary) => binary.as_ref(),
-            Message::Ping(_) | Message::Pong(_) => continue,
+            Message::Pong(payload) => {
+                if let Ok(number) = String::from_utf8_lossy(payload).parse() {
+                    pongs.send_replace(number);
+                }
+                continue;
+            }
+            Message::Ping(_) => continue,
             Message::Close(_) => return,
         };
         match codec.decode::<ForagerMessage>(frame, bytes) {
@@ -118,17 +130,19 @@ async fn receive(
                     return;
                 }
             }
-            Err(error) => {
-                if let Some(Extension::Goodbye(goodbye)) = Extension::decode(frame, level) {
-                    if !name.allows(&goodbye.name, shared) {
-                        return;
-                    }
-                    let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await; // the leader task may have ended
-                } else {
-                    tracing::warn!(%error, "cannot decode a frame from a forager; closing the session");
+            Err(error) => match Extension::decode(frame, level) {
+                Some(Extension::LogChunk(chunk)) => {
+                    let share = shared.sessions.reserve(frame.len()).await;
+                    let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, share)).await; // the leader task may have ended
                 }
-                return;
-            }
+                Some(Extension::Goodbye(goodbye)) => {
+                    if name.allows(&goodbye.name, shared) {
+                        let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await; // as above
+                    }
+                    return;
+                }
+                _ => return tracing::warn!(%error, "cannot decode a frame from a forager; closing the session"),
+            },
         }
     }
 }
@@ -146,36 +160,73 @@ fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessag
     acks
 }
 
+/// Writes batches, and the parts of a transfer whenever no batch is waiting. Each part is followed by a numbered ping, and
+/// `received_parts` is the number in the latest pong.
 async fn send(
     shared: &Shared,
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Batch>,
+    mut received_parts: watch::Receiver<u64>,
     Format { codec, .. }: Format,
-) {
+) -> Option<()> {
     let mut batches = Vec::new();
-    while unsent.recv_many(&mut batches, MAX_BATCHES).await > 0 {
-        let extensions: Vec<String> =
-            batches.iter().flat_map(|batch| &batch.extensions).map(Extension::encode).collect();
-        let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
-        shared.faults.delay_canaries(&messages).await;
-        let frames = match codec.encode_small(&messages, FORAGER_FRAME_BYTES) {
-            Ok(frames) => frames,
-            Err(error) => {
-                tracing::error!(%error, "cannot encode a message for a forager; closing the session");
-                return;
-            }
+    let mut transfer: Option<(Arc<Transfer>, usize)> = None;
+    let mut sent_parts: u64 = 0;
+    loop {
+        let has_window = async {
+            received_parts.wait_for(|received| sent_parts.saturating_sub(*received) < WINDOW_PARTS).await.is_ok()
         };
-        for frame in extensions.into_iter().map(Frame::Text).chain(frames) {
-            let timeout = WRITE_TIME + transfer_time(frame.as_bytes().len());
-            let message = match frame {
-                Frame::Text(text) => Message::text(text),
-                Frame::Binary(binary) => Message::binary(binary),
-            };
-            if !matches!(tokio::time::timeout(timeout, sink.send(message)).await, Ok(Ok(()))) {
-                return;
+        let has_batches = tokio::select! {
+            biased;
+            count = unsent.recv_many(&mut batches, MAX_BATCHES) => if count > 0 { true } else { break },
+            true = has_window, if transfer.is_some() => false,
+        };
+        if has_batches {
+            if let Some(latest) = batches.iter_mut().rev().find_map(|batch| batch.transfer.take()) {
+                transfer = Some((latest, 0));
             }
+            write_batches(shared, &mut sink, &mut batches, codec).await?;
+        } else if let Some((current, offset)) = transfer.take() {
+            let part = current.part(offset);
+            let (end, total) = (offset + part.text.len(), part.total);
+            sent_parts += 1;
+            write(&mut sink, Frame::Text(Extension::ArgsPart(part).encode())).await?;
+            tokio::time::timeout(WRITE_TIME, sink.send(Message::Ping(sent_parts.to_string().into())))
+                .await
+                .ok()?
+                .ok()?;
+            transfer = (end < total).then_some((current, end));
         }
     }
     let frame = CloseFrame { code: close_code::NORMAL, reason: "".into() };
-    let _ = tokio::time::timeout(WRITE_TIME, sink.send(Message::Close(Some(frame)))).await; // it is closed either way
+    tokio::time::timeout(WRITE_TIME, sink.send(Message::Close(Some(frame)))).await.ok()?.ok()
+}
+
+/// Returns `None` if the session must close.
+async fn write_batches(
+    shared: &Shared,
+    sink: &mut SplitSink<WebSocket, Message>,
+    batches: &mut Vec<Batch>,
+    codec: Codec,
+) -> Option<()> {
+    let extensions: Vec<String> = batches.iter().flat_map(|batch| &batch.extensions).map(Extension::encode).collect();
+    let messages: Vec<QueenMessage> = batches.drain(..).flat_map(|batch| batch.messages).collect();
+    shared.faults.delay_canaries(&messages).await;
+    let frames = codec
+        .encode_small(&messages, FORAGER_FRAME_BYTES)
+        .inspect_err(|error| tracing::error!(%error, "cannot encode a message for a forager; closing the session"))
+        .ok()?;
+    for frame in extensions.into_iter().map(Frame::Text).chain(frames) {
+        write(sink, frame).await?;
+    }
+    Some(())
+}
+
+async fn write(sink: &mut SplitSink<WebSocket, Message>, frame: Frame) -> Option<()> {
+    let timeout = WRITE_TIME + transfer_time(frame.as_bytes().len());
+    let message = match frame {
+        Frame::Text(text) => Message::text(text),
+        Frame::Binary(binary) => Message::binary(binary),
+    };
+    tokio::time::timeout(timeout, sink.send(message)).await.ok()?.ok()
 }

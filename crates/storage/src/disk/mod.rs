@@ -69,6 +69,11 @@ pub trait Disk: Send + Sync + 'static {
         None
     }
 
+    /// Removes all permissions of group and others from a file or folder. A disk without users does nothing.
+    fn make_private(&self, _path: &Path) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Makes a file of unspecified content take up this many bytes. A disk without a limit does nothing.
     fn allocate(&self, _path: &Path, _bytes: u64) -> Result<(), StorageError> {
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
@@ -99,6 +99,12 @@ impl Disk for SystemDisk {
         let found = statvfs(folder).ok().filter(|found| found.f_blocks > 0)?;
         let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
         Some(DiskSpace { total_bytes: bytes(found.f_blocks), free_bytes: bytes(found.f_bavail) })
+    }
+
+    fn make_private(&self, path: &Path) -> Result<(), StorageError> {
+        let mode = fs::metadata(path).map(|found| found.permissions().mode() & 0o700);
+        let changed = mode.and_then(|mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)));
+        changed.map_err(|error| StorageError::io(path, "restricting the permissions of", error))
     }
 
     fn allocate(&self, path: &Path, bytes: u64) -> Result<(), StorageError> {

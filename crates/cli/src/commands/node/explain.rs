@@ -8,6 +8,7 @@ use clap::Args;
 use super::NodePath;
 use crate::console::Console;
 use crate::escape;
+use crate::excerpt;
 use crate::exit::Exit;
 use crate::hints;
 
@@ -25,8 +26,12 @@ pub(super) struct Explain {
 impl Explain {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let explanation = client.explain(&self.node.graph, &self.node.node).await?;
-        console.result(&explanation, || text(&explanation))?;
+        let mut brief = explanation.clone();
         if explanation.state() == InstanceState::Failed {
+            brief.explanation = excerpt::of_failure(&explanation.explanation, &self.node.graph, &explanation.id);
+        }
+        console.result(&explanation, || text(&brief))?;
+        if explanation.state() == InstanceState::Failed && brief == explanation {
             console.hint(&format!("  its log: antfarm node logs {}", hints::path(&self.node.graph, &explanation.id)));
         }
         Ok(Exit::Done)

@@ -1,38 +1,55 @@
-//! `antfarm node logs`: what an attempt wrote to its standard error.
+//! `antfarm node logs`: prints an attempt's log.
+
+mod follow;
+
+use std::num::NonZeroUsize;
 
 use antfarm_client::Client;
+use antfarm_client::views::AttemptPage;
 use clap::Args;
 use serde_json::json;
 
 use super::NodePath;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
+use crate::{hints, words};
 
-/// Print the tail of an attempt's standard error
+/// Print or follow the log of a node
 ///
-/// The forager that ran the attempt keeps the last 64 KiB. Without --fence, prints the log of the latest attempt.
-/// Control characters are escaped on a terminal, and unchanged in a pipe or file.
+/// The forager that ran the attempt keeps its log on disk: up to 1 MiB, from the beginning and the end. Without --attempt
+/// or --fence, prints the log of the latest attempt. Control characters are escaped on a terminal, and unchanged in a pipe
+/// or file.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-logs.txt"))]
 pub(super) struct Logs {
     /// The node, or one instance of an array node
     #[arg(value_name = "GRAPH/NODE")]
     node: NodePath,
+    /// Number of the attempt; the first is 1
+    #[arg(long, value_name = "N", conflicts_with = "fence")]
+    attempt: Option<NonZeroUsize>,
     /// Fencing token of the attempt; `antfarm node show` lists them
     #[arg(long, value_name = "N")]
     fence: Option<u64>,
+    /// Wait for the node to start, and print new output of this and later attempts until the node ends
+    #[arg(long, short)]
+    follow: bool,
 }
 
 impl Logs {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        if self.follow {
+            return follow::run(self, client, console).await;
+        }
         let NodePath { graph, node } = &self.node;
-        let newest =
-            async || anyhow::Ok(client.attempts(graph, node).await?.attempts.last().map(|newest| newest.fence));
-        let fence = if self.fence.is_some() { self.fence } else { newest().await? };
+        let fence = match self.fence {
+            Some(fence) => Some(fence),
+            None => self.select(&client.attempts(graph, node).await?)?,
+        };
         let Some(fence) = fence else {
             return Err(Stop::refused(format!(
-                "{graph}/{node} was never assigned to a forager, so there is no log; `antfarm node explain \
-                 {graph}/{node}` shows why"
+                "{graph}/{node} was never assigned to a forager, so there is no log; `antfarm node explain {}` shows why",
+                hints::path(graph, node)
             )));
         };
         let log = client.log(graph, node, fence).await?;
@@ -43,8 +60,33 @@ impl Logs {
             console.print_verbatim(&format!("{log}{end}"))?;
         }
         if log.is_empty() {
-            console.say("the attempt wrote nothing to its standard error");
+            console.say("the attempt has logged nothing so far");
         }
         Ok(Exit::Done)
     }
+
+    /// The fence of the attempt that the flags select, or `None` if the node has no attempt yet.
+    fn select(&self, page: &AttemptPage) -> anyhow::Result<Option<u64>> {
+        let (older, node) = (older_count(page), &self.node.node);
+        let found = match (self.fence, self.attempt) {
+            (Some(fence), _) => page.attempts.iter().find(|attempt| attempt.fence == fence),
+            (None, Some(number)) => (number.get() - 1).checked_sub(older).and_then(|at| page.attempts.get(at)),
+            (None, None) => return Ok(page.attempts.last().map(|latest| latest.fence)),
+        };
+        let is_first = self.attempt == Some(NonZeroUsize::MIN);
+        if found.is_some() || (page.attempts.is_empty() && is_first) {
+            return Ok(found.map(|attempt| attempt.fence));
+        }
+        let count = words::count((older + page.attempts.len()) as u64, "attempt");
+        let forgotten =
+            if older > 0 { format!(", and the first {older} are no longer recorded") } else { String::new() };
+        Err(Stop::refused(format!(
+            "no such attempt: {node} has had {count}{forgotten}; `antfarm node show` lists them"
+        )))
+    }
+}
+
+/// The number of attempts before the listed ones.
+fn older_count(page: &AttemptPage) -> usize {
+    page.older.iter().map(|older| older.count as usize).sum()
 }

@@ -222,7 +222,7 @@ async fn tell(
         guarded: start.guarded,
         due: due.borrow_and_update().due(),
     };
-    if begin(&mut control, pipes, &first).await.is_ok() {
+    if begin(&mut control, pipes, first).await.is_ok() {
         while due.changed().await.is_ok() {
             let order = SentryOrder::Due(due.borrow_and_update().due());
             let Ok(frame) = encode(&order) else { break };
@@ -235,8 +235,9 @@ async fn tell(
 }
 
 /// Sends the first word with the program's ends of the pipes, which nobody here has afterwards.
-async fn begin(control: &mut WriteHalf<'_>, pipes: [OwnedFd; DESCRIPTORS], first: &SentryOrder) -> io::Result<()> {
-    let frame = encode(first).map_err(io::Error::other)?;
+async fn begin(control: &mut WriteHalf<'_>, pipes: [OwnedFd; DESCRIPTORS], first: SentryOrder) -> io::Result<()> {
+    let frame = encode(&first).map_err(io::Error::other)?;
+    drop(first);
     let socket = control.as_ref();
     let ends = pipes.each_ref().map(AsFd::as_fd);
     let sent = socket.async_io(Interest::WRITABLE, || send_with(socket, &frame, ends)).await?;

@@ -7,6 +7,7 @@ use antfarm_model::Span;
 use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
+use super::logs::Checkpoint;
 use crate::executor::{Log, StopCause};
 use crate::keeper::Due;
 use crate::keeper::wire::{Ended, Held, Start};
@@ -22,6 +23,7 @@ pub(super) struct Kept {
     pub(super) began: Duration,
     pub(super) program: Option<ProcessMark>,
     pub(super) log: Arc<Log>,
+    pub(super) checkpoint: Checkpoint,
     pub(super) ended: Option<Ended>,
     until: watch::Sender<Until>,
 }
@@ -54,7 +56,20 @@ impl Kept {
         let lease = if start.guarded { lease.extended(grace.to_std()) } else { Due::NEVER };
         let (until, due) = watch::channel(Until { lease, stop: Due::NEVER, cause: None });
         let (mark, guarded) = (start.mark, start.guarded);
-        (Self { mark, guarded, grace, began, program: None, log: Arc::default(), ended: None, until }, due)
+        (
+            Self {
+                mark,
+                guarded,
+                grace,
+                began,
+                program: None,
+                log: Arc::default(),
+                checkpoint: Checkpoint::new(began),
+                ended: None,
+                until,
+            },
+            due,
+        )
     }
 
     pub(super) fn runs(&self) -> bool {

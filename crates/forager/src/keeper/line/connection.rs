@@ -254,7 +254,13 @@ async fn attach(mail: &mut Mail<Tale>) -> Option<Inventory> {
             Tale::Level(level) => inventory.level = FeatureLevel(level),
             Tale::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
             Tale::Attached { lease } => return Some(Inventory { lease, ..inventory }),
-            Tale::Started { .. } | Tale::Ended { .. } | Tale::Log { .. } | Tale::Pong => {}
+            Tale::Started { .. }
+            | Tale::Ended { .. }
+            | Tale::Log { .. }
+            | Tale::LogSlice { .. }
+            | Tale::LogCheckpoint { .. }
+            | Tale::LogStart(_)
+            | Tale::Pong => {}
         }
     }
 }

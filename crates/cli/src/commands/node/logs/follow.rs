@@ -1,0 +1,139 @@
+//! `antfarm node logs --follow`: polls by offset, so any queen can serve the next request and nothing is printed twice.
+
+use std::time::Duration;
+
+use antfarm_client::Client;
+use antfarm_client::api::{AttemptState, InstanceState, LogState};
+use antfarm_client::views::{AttemptPage, AttemptView, LogChunkView};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::{Logs, NodePath, older_count};
+use crate::console::Console;
+use crate::exit::{Exit, Stop};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long to wait for the forager of an attempt that is closed or superseded. Covers a failover and a reload.
+const FORAGER_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) async fn run(logs: &Logs, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+    let mut follower = Follower { client, console, path: &logs.node, is_mid_line: false, notice: "" };
+    let (mut first_fence, mut is_complete) = (None, true);
+    loop {
+        // The state is read first: if it is final, the list that follows has every attempt.
+        let (state, page) = follower.look().await?;
+        if first_fence.is_none() {
+            first_fence = logs.select(&page)?;
+        }
+        let next = first_fence.and_then(|fence| page.attempts.iter().position(|attempt| attempt.fence >= fence));
+        if let Some(at) = next {
+            let attempt = &page.attempts[at];
+            let number = older_count(&page) + at + 1;
+            console.say(&format!("attempt {number} (fence {}) on {}", attempt.fence, attempt.forager));
+            is_complete &= follower.print_attempt(attempt).await?;
+            first_fence = Some(attempt.fence + 1);
+        } else if is_final(state) {
+            console.say(&format!("{} ended: {state}", logs.node.node));
+            return Ok(if is_complete { Exit::Done } else { Exit::Refused });
+        } else {
+            let is_undecided = state == InstanceState::NeedsDecision;
+            follower.notify(if is_undecided { "waiting for `antfarm node decide`" } else { "waiting for an attempt" });
+            console.ensure_open()?;
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+fn is_final(state: InstanceState) -> bool {
+    use InstanceState::{Cancelled, Expired, Failed, Skipped, Succeeded};
+    matches!(state, Succeeded | Failed | Expired | Cancelled | Skipped)
+}
+
+struct Follower<'a> {
+    client: &'a Client,
+    console: &'a Console,
+    path: &'a NodePath,
+    is_mid_line: bool,
+    /// The latest message about waiting, which is not repeated.
+    notice: &'static str,
+}
+
+impl Follower<'_> {
+    async fn look(&self) -> anyhow::Result<(InstanceState, AttemptPage)> {
+        let NodePath { graph, node } = self.path;
+        let state = self.client.explain(graph, node).await?.state();
+        Ok((state, self.client.attempts(graph, node).await?))
+    }
+
+    /// Prints one attempt's log to its end. Returns false if its forager could not be reached for the rest.
+    async fn print_attempt(&mut self, attempt: &AttemptView) -> anyhow::Result<bool> {
+        let NodePath { graph, node } = self.path;
+        let (mut offset, mut reached_at) = (0, Instant::now());
+        let (mut is_closed, mut is_superseded) = (attempt.state() != AttemptState::Open, false);
+        let problem = loop {
+            let Some(chunk) = self.read(attempt.fence, offset).await? else {
+                break Some(format!("attempt {} is no longer recorded", attempt.fence));
+            };
+            self.print(attempt.fence, &chunk)?;
+            offset = chunk.next_offset;
+            let state = chunk.state();
+            if state != LogState::Unreachable {
+                reached_at = Instant::now();
+                if chunk.more {
+                    continue;
+                }
+                // If a closed attempt still runs, its forager was lost, and is stopping it now.
+                if state == LogState::Ended || is_closed {
+                    chunk.detail.inspect(|detail| self.console.say(detail));
+                    break None;
+                }
+            } else if (is_closed || is_superseded) && reached_at.elapsed() >= FORAGER_TIMEOUT {
+                break chunk.detail;
+            }
+            sleep(POLL_INTERVAL).await;
+            let attempts = self.client.attempts(graph, node).await?.attempts;
+            is_closed = !attempts.iter().any(|one| one.fence == attempt.fence && one.state() == AttemptState::Open);
+            is_superseded = attempts.iter().any(|one| one.fence > attempt.fence);
+        };
+        if std::mem::take(&mut self.is_mid_line) {
+            self.console.print_verbatim("\n")?;
+        }
+        self.notice = "";
+        Ok(problem.inspect(|problem| self.console.tell(&format!("antfarm: warning: {problem}"))).is_none())
+    }
+
+    /// Returns `None` if the attempt has dropped out of the instance's history.
+    async fn read(&self, fence: u64, offset: u64) -> anyhow::Result<Option<LogChunkView>> {
+        let NodePath { graph, node } = self.path;
+        match self.client.log_chunk(graph, node, fence, offset).await {
+            Err(error) if error.is_not_found() => {
+                if self.client.attempts(graph, node).await?.attempts.iter().any(|attempt| attempt.fence == fence) {
+                    return Err(Stop::refused("--follow needs queens newer than 0.1.0".to_owned()));
+                }
+                Ok(None)
+            }
+            other => Ok(Some(other?)),
+        }
+    }
+
+    fn print(&mut self, fence: u64, chunk: &LogChunkView) -> anyhow::Result<()> {
+        let (NodePath { graph, node }, log) = (self.path, chunk.marked_text());
+        if log.is_empty() {
+            return Ok(());
+        }
+        if self.console.json() {
+            self.console.result(&json!({"graph": graph, "node": node, "fence": fence, "log": log}), String::new)?;
+        } else {
+            self.is_mid_line = !log.ends_with('\n');
+            self.console.print_verbatim(&log)?;
+        }
+        Ok(self.console.ensure_open()?)
+    }
+
+    fn notify(&mut self, notice: &'static str) {
+        if std::mem::replace(&mut self.notice, notice) != notice {
+            self.console.say(notice);
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! What the keeper sends of a log beyond the 64 KiB that protocol level 1 allows.
+
+use std::time::Duration;
+
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{AttemptRef, LARGEST_LOG_BYTES};
+
+use super::kept::Kept;
+use crate::keeper::wire::Tale;
+
+/// The shortest time before a checkpoint, and between two.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A checkpoint rewrites the whole log, so larger logs get fewer.
+const CHECKPOINT_BYTES_PER_SECOND: usize = 32 << 10;
+
+/// The latest checkpoint of a log.
+pub(super) struct Checkpoint {
+    total: u64,
+    /// The earliest time for the next one, on the monotonic clock.
+    next_at: Duration,
+}
+
+impl Checkpoint {
+    pub(super) fn new(began: Duration) -> Self {
+        Self { total: 0, next_at: began + CHECKPOINT_INTERVAL }
+    }
+}
+
+impl Kept {
+    /// A checkpoint, if one is due and the log has grown.
+    pub(super) fn take_checkpoint(&mut self, attempt: AttemptRef, now: Duration) -> Option<Tale> {
+        let log = self.log.buffer();
+        if !self.runs() || now < self.checkpoint.next_at || log.total() == self.checkpoint.total {
+            return None;
+        }
+        let pause = Duration::from_secs((log.kept_bytes() / CHECKPOINT_BYTES_PER_SECOND) as u64);
+        self.checkpoint = Checkpoint { total: log.total(), next_at: now + pause.max(CHECKPOINT_INTERVAL) };
+        Some(Tale::LogCheckpoint { attempt, snapshot: log.snapshot(0) })
+    }
+
+    /// The messages that report the end, if there is one.
+    pub(super) fn end_tales(&self, attempt: AttemptRef, level: FeatureLevel) -> impl Iterator<Item = Tale> + use<> {
+        let log = self.log.buffer();
+        let has_start = !self.runs() && level >= FeatureLevel::V2 && log.kept_bytes() > LARGEST_LOG_BYTES;
+        let start = has_start.then(|| Tale::LogStart(log.snapshot(LARGEST_LOG_BYTES)));
+        start.into_iter().chain(self.ended.clone().map(|ended| Tale::Ended { attempt, ended }))
+    }
+}

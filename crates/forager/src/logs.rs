@@ -1,0 +1,200 @@
+//! The log store: keeps the logs of attempts on disk, without ever making the event loop wait for it.
+//!
+//! ```text
+//!  keeper ── snapshots ──▶ foreman ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
+//! ```
+//!
+//! A log stays in memory until it is written. If that fails it stays longer, within the same bound.
+
+mod content;
+mod files;
+#[cfg(test)]
+mod tests;
+mod unsaved;
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_protocol::AttemptRef;
+use antfarm_storage::Disk;
+use tokio::sync::{Notify, mpsc, oneshot};
+
+use crate::executor::{Happening, Happenings};
+use crate::session::SessionNo;
+pub(crate) use content::{Buffer, Slice, Snapshot};
+use files::Files;
+use unsaved::{Entry, Unsaved};
+
+/// Reads that wait for the disk. Further ones get no reply.
+const MAX_READS: usize = 64;
+
+/// The longest interval between checks for expired logs.
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
+
+/// How long a stopping forager waits for its last logs to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A failing disk is logged at most this often.
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The bounds of the store.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Retention {
+    pub(crate) max_bytes: u64,
+    pub(crate) max_age: Duration,
+}
+
+/// The state of the attempt that a snapshot was taken from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// Stored like a failure, because the snapshot is needed only if the attempt is interrupted.
+    Running,
+    Succeeded,
+    /// Any other end. The keeper holds the attempt until [`LogStore::take_settled`] has returned it.
+    Failed,
+}
+
+/// A queen's request for a log.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Request {
+    pub(crate) session: SessionNo,
+    pub(crate) number: u64,
+    /// `None` asks for the end of the log, in a reply of protocol level 1.
+    pub(crate) offset: Option<u64>,
+}
+
+/// The handle to the store. Only [`close`](Self::close) waits.
+pub(crate) struct LogStore {
+    env: Env,
+    shared: Arc<Shared>,
+    reads: mpsc::Sender<(AttemptRef, Request)>,
+    closed: oneshot::Receiver<()>,
+}
+
+#[derive(Default)]
+struct Shared {
+    unsaved: Mutex<Unsaved>,
+    has_work: Notify,
+}
+
+impl Shared {
+    fn unsaved(&self) -> MutexGuard<'_, Unsaved> {
+        self.unsaved.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LogStore {
+    /// Starts the worker, which loads the directory in the background.
+    pub(crate) fn open(env: &Env, disk: Arc<dyn Disk>, data: &Path, retention: Retention, replies: Happenings) -> Self {
+        let (shared, (reads, requested), (done, closed)) =
+            (Arc::default(), mpsc::channel(MAX_READS), oneshot::channel());
+        let files = Arc::new(Mutex::new(Files::new(disk, data.join("logs"), retention)));
+        let worker =
+            Worker { env: env.clone(), shared: Arc::clone(&shared), files, retention, replies, warned_at: None };
+        env.spawn(async move {
+            worker.run(requested).await;
+            let _ = done.send(()); // the forager may have stopped waiting
+        });
+        Self { env: env.clone(), shared, reads, closed }
+    }
+
+    /// Stores a log in place of an earlier snapshot of the same attempt.
+    pub(crate) fn save(&self, attempt: AttemptRef, snapshot: Snapshot, stage: Stage) {
+        let entry = Entry { attempt, snapshot: Arc::new(snapshot), stage, saved_ms: self.env.wall_ms() };
+        self.shared.unsaved().push(entry);
+        self.shared.has_work.notify_one();
+    }
+
+    /// Returns a slice that is in memory. Otherwise the reply follows as [`Happening::StoredLog`].
+    pub(crate) fn read(&self, attempt: AttemptRef, request: Request) -> Option<Slice> {
+        let slice = self.shared.unsaved().find(&attempt).map(|snapshot| snapshot.slice(request.offset));
+        if slice.is_none() {
+            let _ = self.reads.try_send((attempt, request)); // the queen's request then times out
+        }
+        slice
+    }
+
+    /// The failed attempts whose logs were written or given up since the last call.
+    pub(crate) fn take_settled(&self) -> Vec<AttemptRef> {
+        self.shared.unsaved().take_settled()
+    }
+
+    /// Writes the remaining logs, and returns the last settled attempts.
+    pub(crate) async fn close(self) -> Vec<AttemptRef> {
+        drop(self.reads);
+        if tokio::time::timeout(FLUSH_TIMEOUT, self.closed).await.is_err() {
+            tracing::warn!("the disk is too slow; some attempt logs were not written");
+        }
+        self.shared.unsaved().take_settled()
+    }
+}
+
+/// Does all disk access, one operation at a time.
+struct Worker {
+    env: Env,
+    shared: Arc<Shared>,
+    files: Arc<Mutex<Files>>,
+    retention: Retention,
+    replies: Happenings,
+    warned_at: Option<Duration>,
+}
+
+impl Worker {
+    async fn run(mut self, mut reads: mpsc::Receiver<(AttemptRef, Request)>) {
+        if let Err(error) = self.with_files(|files, _| files.load()).await {
+            tracing::warn!(%error, "cannot list the stored attempt logs");
+        }
+        let mut expiry = tokio::time::interval(self.retention.max_age.clamp(Duration::from_secs(1), EXPIRY_INTERVAL));
+        expiry.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            let read = tokio::select! {
+                biased;
+                _ = expiry.tick() => {
+                    let oldest_ms = self.with_files(Files::expire).await;
+                    self.shared.unsaved().expire(oldest_ms);
+                    None
+                }
+                read = reads.recv() => if read.is_some() { read } else { break },
+                () = self.shared.has_work.notified() => None,
+            };
+            self.write().await;
+            if let Some((attempt, request)) = read {
+                let slice = self.with_files(move |files, now| files.read(&attempt, request.offset, now)).await;
+                let _ = self.replies.try_send((attempt, Happening::StoredLog { request, slice })); // as in `read`
+            }
+        }
+        self.write().await;
+    }
+
+    async fn write(&mut self) {
+        let batch = self.shared.unsaved().unwritten();
+        if batch.is_empty() {
+            return;
+        }
+        let shared = Arc::clone(&self.shared);
+        let write_all = move |files: &mut Files, _| {
+            let mut last_error = None;
+            for entry in batch {
+                let written = files.write(&entry);
+                shared.unsaved().settle(&entry, written.is_ok());
+                last_error = written.err().or(last_error);
+            }
+            last_error
+        };
+        let (error, now) = (self.with_files(write_all).await, self.env.monotonic());
+        if let Some(error) = error.filter(|_| self.retention.max_bytes > 0)
+            && self.warned_at.is_none_or(|at| now >= at + WARNING_INTERVAL)
+        {
+            self.warned_at = Some(now);
+            tracing::warn!(%error, "cannot store an attempt log; keeping recent logs in memory");
+        }
+    }
+
+    /// Runs `work` with the wall time, on a thread that may block.
+    async fn with_files<T: Send + 'static>(&self, work: impl FnOnce(&mut Files, u64) -> T + Send + 'static) -> T {
+        let (files, now_ms) = (Arc::clone(&self.files), self.env.wall_ms());
+        self.env.blocking(move || work(&mut files.lock().unwrap_or_else(PoisonError::into_inner), now_ms)).await
+    }
+}

@@ -1,0 +1,134 @@
+//! What is kept of one log: its beginning, its end, and the number of bytes between them.
+//!
+//! An offset is a position in everything that the program wrote, so it stays valid when bytes are dropped.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use antfarm_protocol::{LARGEST_LOG_BYTES, LogChunk};
+use serde::{Deserialize, Serialize};
+
+pub(super) const HEAD_BYTES: usize = 256 << 10;
+pub(super) const TAIL_BYTES: usize = 768 << 10;
+
+/// A log that is being written.
+#[derive(Debug, Default)]
+pub(crate) struct Buffer {
+    head: Vec<u8>,
+    omitted: u64,
+    tail: VecDeque<u8>,
+}
+
+/// A log at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Snapshot {
+    /// The head, then the tail.
+    pub(super) bytes: Vec<u8>,
+    pub(super) head_len: usize,
+    pub(super) omitted: u64,
+}
+
+/// Up to [`LARGEST_LOG_BYTES`] consecutive bytes of a log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Slice {
+    pub(crate) start: u64,
+    pub(crate) bytes: Vec<u8>,
+    /// The offset of the end of the log.
+    pub(crate) total: u64,
+}
+
+impl Buffer {
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
+        let room = if self.omitted == 0 { HEAD_BYTES.saturating_sub(self.head.len()) } else { 0 };
+        let (first, rest) = bytes.split_at(room.min(bytes.len()));
+        self.head.extend_from_slice(first);
+        let (skipped, rest) = rest.split_at(rest.len().saturating_sub(TAIL_BYTES));
+        let excess = (self.tail.len() + rest.len()).saturating_sub(TAIL_BYTES);
+        self.tail.drain(..excess);
+        self.tail.extend(rest);
+        self.omitted = self.omitted.saturating_add((skipped.len() + excess) as u64);
+    }
+
+    /// Puts an earlier part in front of a log that has no omission yet.
+    pub(crate) fn prepend(&mut self, Snapshot { mut bytes, head_len, omitted }: Snapshot) {
+        let tail = bytes.split_off(head_len.min(bytes.len())).into();
+        let later = std::mem::replace(self, Self { head: bytes, omitted, tail });
+        self.push(&later.snapshot(0).bytes);
+    }
+
+    /// The number of bytes that were pushed.
+    pub(crate) fn total(&self) -> u64 {
+        self.omitted.saturating_add(self.kept_bytes() as u64)
+    }
+
+    pub(crate) fn kept_bytes(&self) -> usize {
+        self.head.len() + self.tail.len()
+    }
+
+    /// The slice at `offset`, or the last one.
+    pub(crate) fn slice(&self, offset: Option<u64>) -> Slice {
+        let (start, range) = locate(self.head.len(), self.omitted, self.kept_bytes(), offset);
+        Slice { start, bytes: self.copy(range), total: self.total() }
+    }
+
+    /// Everything except the last `without` bytes, which are at most [`LARGEST_LOG_BYTES`].
+    pub(crate) fn snapshot(&self, without: usize) -> Snapshot {
+        let bytes = self.copy(0..self.kept_bytes().saturating_sub(without));
+        Snapshot { head_len: self.head.len().min(bytes.len()), omitted: self.omitted, bytes }
+    }
+
+    fn copy(&self, mut range: Range<usize>) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(range.len());
+        let (front, back) = self.tail.as_slices();
+        for part in [&self.head[..], front, back] {
+            bytes.extend_from_slice(&part[range.start.min(part.len())..range.end.min(part.len())]);
+            range = range.start.saturating_sub(part.len())..range.end.saturating_sub(part.len());
+        }
+        bytes
+    }
+}
+
+impl Snapshot {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes.is_empty()
+    }
+
+    /// The slice at `offset`, or the last one.
+    pub(super) fn slice(&self, offset: Option<u64>) -> Slice {
+        let (start, range) = locate(self.head_len.min(self.bytes.len()), self.omitted, self.bytes.len(), offset);
+        Slice { start, bytes: self.bytes[range].to_vec(), total: self.omitted.saturating_add(self.bytes.len() as u64) }
+    }
+}
+
+/// Returns the offset of the first kept byte from `offset` on, and the slice's position among the `kept` bytes.
+fn locate(head: usize, omitted: u64, kept: usize, offset: Option<u64>) -> (u64, Range<usize>) {
+    let gap = if omitted == 0 { 0 } else { head };
+    let last = || omitted.saturating_add(kept.saturating_sub(LARGEST_LOG_BYTES).max(gap) as u64);
+    let offset = offset.unwrap_or_else(last);
+    let clamp = |position: u64| usize::try_from(position).map_or(kept, |position| position.min(kept));
+    if offset < gap as u64 {
+        return (offset, clamp(offset)..gap.min(clamp(offset) + LARGEST_LOG_BYTES));
+    }
+    let first = clamp(offset.saturating_sub(omitted)).max(gap);
+    (omitted.saturating_add(first as u64), first..kept.min(first + LARGEST_LOG_BYTES))
+}
+
+impl Slice {
+    /// The reply to a read at `offset`. A character or a CRLF that the next chunk may complete is left to that chunk.
+    pub(crate) fn into_chunk(mut self, request: u64, offset: u64, running: bool) -> LogChunk {
+        let more = self.start.saturating_add(self.bytes.len() as u64) < self.total;
+        if if more { self.bytes.len() == LARGEST_LOG_BYTES } else { running } {
+            let invalid = self.bytes.utf8_chunks().last().map_or(0, |chunk| chunk.invalid().len());
+            self.bytes.truncate(self.bytes.len() - invalid.max(usize::from(self.bytes.ends_with(b"\r"))));
+        }
+        LogChunk {
+            request,
+            found: true,
+            running,
+            omitted: self.start.saturating_sub(offset),
+            next: offset.max(self.start.saturating_add(self.bytes.len() as u64)),
+            text: String::from_utf8_lossy(&self.bytes).into_owned(),
+            more,
+        }
+    }
+}

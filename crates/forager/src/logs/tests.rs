@@ -1,0 +1,148 @@
+//! Offsets, retention, and what a bad disk can and cannot do.
+
+use antfarm_model::{Fence, GraphNo, NodeNo};
+use antfarm_protocol::LARGEST_LOG_BYTES;
+use antfarm_storage::{MemoryDisk, SystemDisk};
+
+use super::content::{HEAD_BYTES, TAIL_BYTES};
+use super::files::BLOCK_BYTES;
+use super::*;
+
+const RETENTION: Retention = Retention { max_bytes: 8 * BLOCK_BYTES, max_age: Duration::from_secs(10) };
+
+fn attempt(fence: u64) -> AttemptRef {
+    AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(fence) }
+}
+
+fn buffer(bytes: &[u8]) -> Buffer {
+    let mut buffer = Buffer::default();
+    bytes.chunks(10_007).for_each(|piece| buffer.push(piece));
+    buffer
+}
+
+/// The log of attempt `fence`, saved at that millisecond.
+fn entry(fence: u64, stage: Stage) -> Entry {
+    let snapshot = Arc::new(buffer(fence.to_string().as_bytes()).snapshot(0));
+    Entry { attempt: attempt(fence), snapshot, stage, saved_ms: fence }
+}
+
+fn open(disk: &MemoryDisk, retention: Retention) -> Files {
+    let mut files = Files::new(Arc::new(disk.clone()), "/f/logs".into(), retention);
+    files.load().expect("memory can be listed");
+    files
+}
+
+fn stored(files: &Files, now_ms: u64) -> Vec<u64> {
+    (0..200).filter(|fence| files.read(&attempt(*fence), Some(0), now_ms).is_some()).collect()
+}
+
+/// Reads chunks as a client does, and marks omissions.
+fn read_all(slice: impl Fn(u64) -> Slice) -> String {
+    let (mut text, mut offset) = (String::new(), 0);
+    loop {
+        let chunk = slice(offset).into_chunk(0, offset, false);
+        text.extend((chunk.omitted > 0).then(|| format!("<{}>", chunk.omitted)));
+        text.push_str(&chunk.text);
+        offset = chunk.next;
+        if !chunk.more {
+            return text;
+        }
+    }
+}
+
+#[test]
+fn a_long_log_keeps_its_beginning_and_its_end_and_counts_the_rest() {
+    let text: String = (0..200_000).flat_map(|number: u32| [number.to_string(), "\n".to_owned()]).collect();
+    let whole = HEAD_BYTES + TAIL_BYTES;
+    for len in [0, 1, LARGEST_LOG_BYTES, LARGEST_LOG_BYTES + 1, HEAD_BYTES + 1, whole, whole + 1, text.len()] {
+        let text = &text[..len];
+        let expected = match len.saturating_sub(whole) {
+            0 => text.to_owned(),
+            omitted => format!("{}<{omitted}>{}", &text[..HEAD_BYTES], &text[len - TAIL_BYTES..]),
+        };
+        let (log, last) = (buffer(text.as_bytes()), &text.as_bytes()[len.saturating_sub(LARGEST_LOG_BYTES)..]);
+        assert!(read_all(|offset| log.slice(Some(offset))) == expected, "{len} bytes");
+        assert!(log.slice(None).bytes == last, "{len} bytes");
+        assert!(log.slice(Some(u64::MAX)).bytes.is_empty());
+        // The keeper sends the last slice separately.
+        let mut joined = buffer(last);
+        joined.prepend(log.snapshot(last.len()));
+        let joined = joined.snapshot(0);
+        assert!(read_all(|offset| joined.slice(Some(offset))) == expected, "{len} bytes");
+    }
+}
+
+#[test]
+fn a_character_is_never_split_between_chunks() {
+    let text = "€".repeat(LARGEST_LOG_BYTES);
+    let log = buffer(text.as_bytes());
+    assert!(read_all(|offset| log.slice(Some(offset))) == text);
+    let unfinished = |running| buffer(b"a\xe2\x82").slice(Some(0)).into_chunk(0, 0, running);
+    assert_eq!((unfinished(true).text.as_str(), unfinished(true).next, unfinished(true).more), ("a", 1, false));
+    assert_eq!((unfinished(false).text.as_str(), unfinished(false).next), ("a\u{fffd}", 3));
+}
+
+#[test]
+fn failures_outlast_any_number_of_successes_and_a_restart() {
+    let disk = MemoryDisk::new();
+    let mut files = open(&disk, RETENTION);
+    for fence in 0..100 {
+        let stage = if fence == 3 { Stage::Failed } else { Stage::Succeeded };
+        files.write(&entry(fence, Stage::Running)).expect("it fits");
+        files.write(&entry(fence, stage)).expect("it fits");
+    }
+    let mut files = open(&disk, RETENTION);
+    assert_eq!(stored(&files, 100), [3, 94, 95, 96, 97, 98, 99]);
+    for fence in 100..110 {
+        files.write(&entry(fence, Stage::Failed)).expect("it fits");
+    }
+    files.write(&entry(110, Stage::Succeeded)).expect("failures leave room");
+    assert_eq!(stored(&files, 110), [99, 104, 105, 106, 107, 108, 109, 110]);
+    assert_eq!(disk.list(Path::new("/f/logs")).expect("it exists").len(), 8);
+}
+
+#[test]
+fn age_and_a_lowered_limit_delete_logs_but_no_other_files() {
+    let (disk, folder) = (MemoryDisk::new(), Path::new("/f/logs"));
+    let mut files = open(&disk, RETENTION);
+    for (fence, stage) in [(1, Stage::Failed), (2, Stage::Failed), (3, Stage::Succeeded)] {
+        files.write(&entry(fence, stage)).expect("it fits");
+    }
+    let names = ["1-2-3-1-1-1-1-0.failed", "1-2-3-2-2-1-1-0.failed", "1-2-3-3-3-1-1-0.succeeded"];
+    assert_eq!(disk.list(folder).expect("it exists"), names, "later versions read these names");
+    let others = ["1-2-3-4-5-6-7-8.bak", "notes"];
+    for name in others {
+        disk.create(&folder.join(name)).expect("memory takes everything");
+    }
+    assert_eq!(stored(&files, 10_002), [2, 3]);
+    let mut files = open(&disk, Retention { max_bytes: BLOCK_BYTES, ..RETENTION });
+    files.expire(10_002);
+    assert_eq!(stored(&files, 0), [2]);
+    files.expire(10_003);
+    assert_eq!(disk.list(folder).expect("it exists"), others);
+}
+
+#[test]
+fn memory_is_bounded_while_the_disk_hangs_and_drops_successes_first() {
+    let (mut unsaved, count) = (Unsaved::default(), unsaved::MAX_ENTRIES as u64);
+    unsaved.push(entry(0, Stage::Failed));
+    (1..=count).for_each(|fence| unsaved.push(entry(fence, Stage::Succeeded)));
+    assert_eq!([0, 1, 2].map(|fence| unsaved.find(&attempt(fence)).is_some()), [true, false, true]);
+    assert_eq!(unsaved.take_settled(), []);
+    (1..=count).for_each(|fence| unsaved.push(entry(count + fence, Stage::Failed)));
+    assert_eq!(unsaved.take_settled(), [attempt(0)], "the keeper does not hold it for ever");
+}
+
+#[test]
+fn a_deleted_directory_comes_back_private() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let data = tempfile::tempdir().expect("a temporary directory");
+    let folder = data.path().join("logs");
+    let mut files = Files::new(Arc::new(SystemDisk), folder.clone(), RETENTION);
+    files.write(&entry(1, Stage::Failed)).expect("it fits");
+    std::fs::remove_dir_all(&folder).expect("it exists");
+    files.write(&entry(2, Stage::Failed)).expect("it fits");
+    assert_eq!(stored(&files, 2), [2]);
+    let mode = |path: &Path| std::fs::metadata(path).expect("it exists").permissions().mode() & 0o777;
+    assert_eq!([mode(&folder), mode(&folder.join("1-2-3-2-2-1-1-0.failed"))], [0o700, 0o600]);
+}

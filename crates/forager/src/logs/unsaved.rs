@@ -1,0 +1,78 @@
+//! Logs that are not on disk: those that wait to be written, and those that could not be.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use antfarm_protocol::AttemptRef;
+
+use super::{Snapshot, Stage};
+
+pub(super) const MAX_ENTRIES: usize = 4_096;
+const MAX_BYTES: usize = 64 << 20;
+
+#[derive(Clone)]
+pub(super) struct Entry {
+    pub(super) attempt: AttemptRef,
+    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) stage: Stage,
+    /// Wall time.
+    pub(super) saved_ms: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Unsaved {
+    /// Oldest first, each with whether writing it has failed.
+    entries: VecDeque<(Entry, bool)>,
+    bytes: usize,
+    settled: Vec<AttemptRef>,
+}
+
+impl Unsaved {
+    /// When it is full, drops the oldest success, or else the oldest log.
+    pub(super) fn push(&mut self, entry: Entry) {
+        if let Some(at) = self.entries.iter().position(|(earlier, _)| earlier.attempt == entry.attempt) {
+            self.remove(at);
+        }
+        self.bytes += entry.snapshot.bytes.len();
+        self.entries.push_back((entry, false));
+        while self.entries.len() > MAX_ENTRIES || self.bytes > MAX_BYTES {
+            self.remove(self.entries.iter().position(|(entry, _)| entry.stage == Stage::Succeeded).unwrap_or(0));
+        }
+    }
+
+    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Snapshot> {
+        self.entries.iter().find(|(entry, _)| entry.attempt == *attempt).map(|(entry, _)| &*entry.snapshot)
+    }
+
+    pub(super) fn unwritten(&self) -> Vec<Entry> {
+        self.entries.iter().filter(|(_, has_failed)| !has_failed).map(|(entry, _)| entry.clone()).collect()
+    }
+
+    /// Records the result of a write, unless a newer snapshot has replaced the entry. A failed write is not repeated.
+    pub(super) fn settle(&mut self, entry: &Entry, is_written: bool) {
+        let Some(at) = self.entries.iter().position(|(other, _)| Arc::ptr_eq(&other.snapshot, &entry.snapshot)) else {
+            return;
+        };
+        if is_written {
+            return self.remove(at);
+        }
+        self.entries[at].1 = true;
+        self.settled.extend((entry.stage == Stage::Failed).then_some(entry.attempt));
+    }
+
+    pub(super) fn expire(&mut self, oldest_ms: u64) {
+        while self.entries.front().is_some_and(|(entry, _)| entry.saved_ms < oldest_ms) {
+            self.remove(0);
+        }
+    }
+
+    pub(super) fn take_settled(&mut self) -> Vec<AttemptRef> {
+        std::mem::take(&mut self.settled)
+    }
+
+    fn remove(&mut self, at: usize) {
+        let Some((entry, was_settled)) = self.entries.remove(at) else { return };
+        self.bytes -= entry.snapshot.bytes.len();
+        self.settled.extend((entry.stage == Stage::Failed && !was_settled).then_some(entry.attempt));
+    }
+}

@@ -1,0 +1,83 @@
+//! Reassembles arguments that arrive in parts, and puts them into the assignments that refer to them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_protocol::{ArgsPart, AttemptRef, JsonText, MAX_MESSAGES, QueenMessage};
+
+/// The arguments that one session holds.
+#[derive(Default)]
+pub(super) struct LargeArguments {
+    partial: String,
+    complete: Option<JsonText>,
+    /// For each attempt, how many of its next assignments use them.
+    users: BTreeMap<AttemptRef, usize>,
+}
+
+/// The queen broke the protocol.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum TransferError {
+    #[error("a part of large arguments is out of order")]
+    OutOfOrder,
+    #[error("large arguments are not valid JSON")]
+    NotJson,
+    #[error("an assignment refers to arguments that were not sent")]
+    NotSent,
+    #[error("too many assignments were announced and not sent")]
+    TooManyUsers,
+}
+
+impl LargeArguments {
+    pub(super) fn add(&mut self, ArgsPart { offset, total, text }: &ArgsPart) -> Result<(), TransferError> {
+        if *offset == 0 {
+            (self.partial, self.complete) = (String::new(), None);
+        }
+        if *offset != self.partial.len() || offset + text.len() > *total {
+            return Err(TransferError::OutOfOrder);
+        }
+        self.partial.push_str(text);
+        if self.partial.len() == *total && *total > 0 {
+            self.complete = Some(JsonText::new(std::mem::take(&mut self.partial)).map_err(|_| TransferError::NotJson)?);
+        }
+        Ok(())
+    }
+
+    pub(super) fn expect(&mut self, attempt: AttemptRef) -> Result<(), TransferError> {
+        *self.users.entry(attempt).or_default() += 1;
+        if self.users.len() > MAX_MESSAGES { Err(TransferError::TooManyUsers) } else { Ok(()) }
+    }
+
+    /// All attempts share one copy of the text.
+    pub(super) fn fill_in(&mut self, messages: &mut [QueenMessage]) -> Result<(), TransferError> {
+        for message in messages {
+            if let QueenMessage::Assign(assign) = message
+                && let Some(count) = self.users.remove(&assign.attempt)
+            {
+                self.users.extend((count > 1).then(|| (assign.attempt, count - 1)));
+                Arc::make_mut(&mut assign.work).args = self.complete.clone().ok_or(TransferError::NotSent)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_count_only_in_order_and_a_new_transfer_replaces_an_unfinished_one() {
+        let mut arguments = LargeArguments::default();
+        let mut add = |offset, total, text: &str| {
+            let added = arguments.add(&ArgsPart { offset, total, text: text.to_owned() });
+            added.map(|()| arguments.complete.as_ref().map(|args| args.as_str().to_owned()))
+        };
+        assert_eq!(add(0, 9, "[7,"), Ok(None));
+        assert_eq!(add(0, 5, "[1,"), Ok(None));
+        assert_eq!(add(3, 5, "2]"), Ok(Some("[1,2]".to_owned())));
+        assert_eq!(add(0, 0, ""), Ok(None));
+        assert_eq!(add(3, 5, "2]"), Err(TransferError::OutOfOrder));
+        assert_eq!(add(0, 1, "12"), Err(TransferError::OutOfOrder));
+        assert_eq!(add(0, 1, "["), Err(TransferError::NotJson));
+    }
+}

@@ -1,0 +1,128 @@
+//! Delivers arguments over 1 MiB ahead of their assignments.
+//!
+//! A session holds one set of arguments, which serves every attempt with the same text. An assignment waits until its
+//! transfer is complete, so it is never reordered with a cancellation, and `assign_timeout` does not count the transfer.
+
+use std::sync::{Arc, Weak};
+
+use antfarm_model::{Elapsed, FeatureLevel, Span};
+use antfarm_protocol::{Assign, Extension, JsonText, UseArgs, Work};
+use antfarm_scheduler::{AttemptId, GraphRecord};
+
+use super::connections::{Connection, Connections};
+use crate::sessions::Transfer;
+
+/// No further transfer starts while the arguments in use take this much memory. Unused ones are cached up to this size.
+const MAX_BYTES: usize = 128 << 20;
+
+/// Queen and forager release arguments that no assignment has used for this long.
+const MAX_IDLE: Span = Span(10_000);
+
+/// The largest arguments that surely fit into the 4 MiB frame of protocol level 1.
+const LEVEL_1_BYTES: usize = 3 << 20;
+
+/// The arguments that sessions hold or receive, each stored once, least recently used first.
+#[derive(Default)]
+pub(super) struct LargeArguments(Vec<(Arc<JsonText>, Elapsed)>);
+
+/// The arguments that one session holds or receives.
+#[derive(Default)]
+pub(super) struct SessionArguments {
+    args: Option<Weak<JsonText>>,
+    transfer: Weak<Transfer>,
+    /// The attempt that waits for them. Until it is sent, they are neither replaced nor evicted.
+    reserved: Option<(AttemptId, Arc<JsonText>)>,
+}
+
+pub(super) enum Delivery {
+    /// Queue this assignment now.
+    Ready(Assign),
+    /// Try again soon.
+    Waiting,
+    /// The attempt fails with this message.
+    Impossible(Arc<str>),
+}
+
+impl LargeArguments {
+    /// Whether an attempt with large arguments must wait. Checking this first saves rendering them.
+    pub(super) fn must_wait(&self, session: &SessionArguments, id: AttemptId) -> bool {
+        let in_use = self.0.iter().filter(|(args, _)| Arc::strong_count(args) > 1);
+        session.transfer.strong_count() > 0
+            || match &session.reserved {
+                Some((owner, _)) => *owner != id,
+                None => in_use.map(|(args, _)| args.as_str().len()).sum::<usize>() >= MAX_BYTES,
+            }
+    }
+
+    /// Starts a transfer if the assignment needs one.
+    pub(super) fn prepare(
+        &mut self,
+        connection: &mut Connection,
+        id: AttemptId,
+        assign: Assign,
+        now: Elapsed,
+    ) -> Delivery {
+        let bytes = assign.work.args.as_str().len();
+        let is_level_1 = connection.level() == FeatureLevel::V1;
+        if bytes <= if is_level_1 { LEVEL_1_BYTES } else { GraphRecord::MAX_ARGS_BYTES } {
+            return Delivery::Ready(assign);
+        }
+        if is_level_1 {
+            // Placement avoids this, unless the forager was rolled back after it got the attempt.
+            let why = format!("arguments of {bytes} bytes need a forager newer than 0.1.0");
+            return Delivery::Impossible(why.into());
+        }
+        if self.must_wait(&connection.arguments, id) {
+            return Delivery::Waiting;
+        }
+        let args = self.intern(&assign.work.args, now);
+        let shared = Arc::downgrade(&args);
+        if connection.arguments.args.as_ref().is_some_and(|held| held.ptr_eq(&shared)) {
+            connection.arguments.reserved = None;
+            connection.offer(Extension::UseArgs(UseArgs { attempt: assign.attempt }));
+            let work = Arc::new(Work { args: JsonText::null(), ..Work::clone(&assign.work) });
+            return Delivery::Ready(Assign { work, ..assign });
+        }
+        let transfer = connection.start_transfer(Transfer { args: Some(Arc::clone(&args)) });
+        connection.arguments = SessionArguments { args: Some(shared), transfer, reserved: Some((id, args)) };
+        Delivery::Waiting
+    }
+
+    /// Drops idle arguments, here and on the foragers.
+    pub(super) fn release_idle(&mut self, connections: &mut Connections, now: Elapsed) {
+        let before = self.0.len();
+        self.0.retain(|(args, used_at)| Arc::strong_count(args) > 1 || now.since(*used_at) < MAX_IDLE);
+        if self.0.len() < before {
+            let is_dropped = |args: &Weak<JsonText>| args.strong_count() == 0;
+            let stale = connections.iter_mut().filter(|one| one.arguments.args.as_ref().is_some_and(is_dropped));
+            stale.for_each(release);
+        }
+    }
+
+    fn intern(&mut self, text: &JsonText, now: Elapsed) -> Arc<JsonText> {
+        let known = self.0.iter().position(|(args, _)| **args == *text);
+        let args = known.map_or_else(|| Arc::new(text.clone()), |at| self.0.remove(at).0);
+        self.0.push((Arc::clone(&args), now));
+        let mut bytes: usize = self.0.iter().map(|(args, _)| args.as_str().len()).sum();
+        self.0.retain(|(args, _)| {
+            let is_evicted = bytes > MAX_BYTES && Arc::strong_count(args) == 1;
+            bytes -= if is_evicted { args.as_str().len() } else { 0 };
+            !is_evicted
+        });
+        args
+    }
+}
+
+impl SessionArguments {
+    /// Ends the reservation unless its attempt still waits to be sent.
+    pub(super) fn keep_reserved_if(&mut self, is_unsent: impl FnOnce(&AttemptId) -> bool) {
+        self.reserved.take_if(|(id, _)| !is_unsent(id));
+    }
+}
+
+/// Makes a forager drop the arguments that it holds or is receiving.
+pub(super) fn release(connection: &mut Connection) {
+    if std::mem::take(&mut connection.arguments).args.is_some() {
+        connection.start_transfer(Transfer { args: None });
+    }
+}

@@ -25,7 +25,7 @@ fn log(cluster: &Cluster, arguments: &str) -> String {
 fn logs_of_failures_outlast_later_successes_and_restarts() {
     let shard = r#"echo "shard $ANTFARM_ARRAY_INDEX" >&2
         if [ $ANTFARM_ARRAY_INDEX = 3 ]; then echo "THE CAUSE" >&2; seq -f "  at frame %g" 500 >&2; exit 1; fi"#;
-    let cluster = Cluster::spec().foragers(1).forager_settings("logs.max_bytes = 262144").script("shard", shard);
+    let cluster = Cluster::spec().foragers(1).forager_settings("logs.max_bytes = '256KiB'").script("shard", shard);
     let cluster = cluster.script("hang", "echo 'waiting for the lock' >&2; sleep 60").start();
     cluster.put_tool("shard", ONCE);
     cluster.put_tool("hang", r#"{"cost_class": "cpu", "effects": "pure", "retries": 0, "timeout": "3s"}"#);

@@ -25,8 +25,8 @@ use crate::search::Search;
 use crate::transport::{Ask, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView,
-    GraphPage, GraphView, LeaderView, LogChunkView, NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition, ToolDefinitionPage,
-    ToolPage, ToolView, Transferred, Upgraded,
+    GraphPage, GraphView, LeaderView, LogChunkView, NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition,
+    ToolDefinitionPage, ToolPage, ToolView, Transferred, Upgraded,
 };
 
 pub(crate) const JSON: &str = "application/json";

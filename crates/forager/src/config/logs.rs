@@ -1,6 +1,6 @@
 //! The `[logs]` section.
 
-use antfarm_model::Span;
+use antfarm_model::{Size, Span};
 use serde::{Deserialize, Serialize};
 
 use super::fields;
@@ -12,7 +12,7 @@ use crate::logs::Retention;
 #[non_exhaustive]
 pub struct ForagerLogs {
     /// The disk space of all logs together. With 0, recent logs are kept in memory only.
-    pub max_bytes: u64,
+    pub max_bytes: Size,
     /// How long a log is kept after its attempt has ended.
     #[serde(with = "fields::span")]
     pub max_age: Span,
@@ -20,7 +20,7 @@ pub struct ForagerLogs {
 
 impl Default for ForagerLogs {
     fn default() -> Self {
-        Self { max_bytes: 512 << 20, max_age: Span::from_secs(7 * 24 * 3_600) }
+        Self { max_bytes: Size(512 << 20), max_age: Span::from_secs(7 * 24 * 3_600) }
     }
 }
 
@@ -31,6 +31,22 @@ impl ForagerLogs {
     }
 
     pub(crate) fn retention(self) -> Retention {
-        Retention { max_bytes: self.max_bytes, max_age: self.max_age.to_std() }
+        Retention { max_bytes: self.max_bytes.0, max_age: self.max_age.to_std() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::ForagerConfig;
+
+    #[test]
+    fn the_section_survives_printing_and_a_misspelled_key_is_named() {
+        let parse =
+            |rest| ForagerConfig::parse_with_options(&format!("name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\n{rest}"));
+        let (config, options) = parse("[logs]\nmax_bytes = '2GiB'").expect("it is valid");
+        assert_eq!((options.logs.max_bytes.0, options.logs.max_age.to_string().as_str()), (2 << 30, "7d"));
+        let printed = config.print_with_options(&options).expect("it is UTF-8");
+        assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options)));
+        assert!(parse("[logs]\nmax_size = '1GiB'").is_err_and(|error| error.to_string().contains("max_size")));
     }
 }

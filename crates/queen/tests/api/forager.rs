@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 
 use antfarm_env::{Net, Stream};
-use antfarm_model::{Epoch, Incarnation, Name};
+use antfarm_model::{Epoch, FeatureLevel, Incarnation, Name};
 use antfarm_protocol::{
-    Codec, ForagerMessage, Frame, Heartbeat, HeartbeatAck, Hello, Load, QueenMessage, Refused, Welcome,
+    Codec, Extension, ForagerMessage, Frame, Heartbeat, HeartbeatAck, Hello, Load, QueenMessage, Refused, Welcome,
 };
 use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::time::timeout;
@@ -64,11 +64,17 @@ impl Forager {
 
     /// Opens a session with a queen.
     pub(crate) async fn connect_to(cluster: &Cluster, queen: usize) -> Self {
+        Self::connect_at_level(cluster, queen, FeatureLevel::V1).await
+    }
+
+    /// Above level 1, read with [`frame`](Self::frame).
+    pub(crate) async fn connect_at_level(cluster: &Cluster, queen: usize, level: FeatureLevel) -> Self {
         let address = http(queen);
         let stream = Net::new(cluster.network.clone()).connect(&address).await.expect("a queen listens");
         let mut request = format!("ws://{address}/v1/forager").into_client_request().expect("it is valid");
         let subprotocol = HeaderValue::from_static(Codec::Binary.subprotocol());
         request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
+        request.headers_mut().insert(antfarm_protocol::headers::LEVEL, level.0.into());
         let (socket, _) = tokio_tungstenite::client_async(request, stream).await.expect("a queen speaks WebSocket");
         Self { socket, heard: VecDeque::new(), beats: 0 }
     }
@@ -100,6 +106,22 @@ impl Forager {
             }
         }
         self.heard.pop_front().expect("there is one")
+    }
+
+    /// The next frame that is an extension or has messages.
+    pub(crate) async fn frame(&mut self) -> (Option<Extension>, Vec<QueenMessage>) {
+        loop {
+            match timeout(PATIENCE, self.socket.next()).await.expect("the queen sends something") {
+                Some(Ok(Message::Binary(bytes))) => {
+                    return (None, Codec::Binary.decode(&bytes, FRAME_BYTES).expect("a frame"));
+                }
+                Some(Ok(Message::Text(text))) => {
+                    return (Extension::decode(text.as_bytes(), FeatureLevel::LATEST), Vec::new());
+                }
+                Some(Ok(Message::Ping(_))) => {}
+                other => panic!("no frame, but {other:?}"),
+            }
+        }
     }
 
     /// Waits until the queen closes the session.

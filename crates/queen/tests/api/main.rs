@@ -12,6 +12,7 @@ mod deadlines;
 mod drills;
 mod events;
 mod failures;
+mod fan_in;
 mod fan_out;
 mod forager;
 mod leases;

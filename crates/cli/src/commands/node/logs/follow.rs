@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use antfarm_client::Client;
 use antfarm_client::api::{AttemptState, InstanceState, LogState};
 use antfarm_client::views::{AttemptPage, AttemptView, LogChunkView};
+use antfarm_client::{Client, ClientError};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -62,7 +62,18 @@ struct Follower<'a> {
 impl Follower<'_> {
     async fn look(&self) -> anyhow::Result<(InstanceState, AttemptPage)> {
         let NodePath { graph, node } = self.path;
-        let state = self.client.explain(graph, node).await?.state();
+        let mut explained = self.client.explain(graph, node).await;
+        if explained.as_ref().is_err_and(ClientError::is_not_found)
+            && let Some((name, _)) = node.split_once('[')
+        {
+            // A `for_each` node has no instances until its list is known.
+            let whole = self.client.node(graph, name).await?;
+            if whole.instances.is_none() && whole.state() == InstanceState::Waiting {
+                return Ok((InstanceState::Waiting, AttemptPage { attempts: Vec::new(), older: Vec::new() }));
+            }
+            explained = self.client.explain(graph, node).await;
+        }
+        let state = explained?.state();
         Ok((state, self.client.attempts(graph, node).await?))
     }
 

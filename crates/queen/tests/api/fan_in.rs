@@ -1,0 +1,83 @@
+//! Large arguments reach a slow forager once and in parts, and level 1 explains its limit.
+
+use std::time::Duration;
+
+use antfarm_model::{Epoch, FeatureLevel};
+use antfarm_protocol::{Accept, Extension, Heartbeat, Hello, JsonText, Load, Outcome, QueenMessage, TaskResult};
+use serde_json::json;
+
+use crate::cluster::{Cluster, tick};
+use crate::forager::{Forager, hello};
+
+const COPIES: usize = 70;
+
+/// Runs `part` on a forager of level 1. Three instances of `all` then have 4.2 MB of arguments, which this returns.
+async fn fan_in(cluster: &Cluster) -> (Forager, String) {
+    let (mut old, _) = Forager::registered(cluster, hello("old")).await;
+    let all = json!({"tool": "echo", "array": {"count": 3}, "args": vec![json!({"$ref": "part"}); COPIES]});
+    let graph = json!({"id": "g", "nodes": {"part": {"tool": "echo"}, "all": all}});
+    cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
+    let assign =
+        old.until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await;
+    let part = json!("€".repeat(20_000));
+    let result = JsonText::new(part.to_string()).expect("it is JSON");
+    old.say(TaskResult { attempt: assign.attempt, outcome: Outcome::Succeeded { result } }).await;
+    while cluster.client().graph("g").await.expect("it exists").nodes.waiting > 0 {
+        tick().await;
+    }
+    (old, json!(vec![part; COPIES]).to_string())
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut old, expected) = fan_in(&cluster).await;
+    let (_, before) = old.beat().await;
+    assert!(!before.iter().any(|message| matches!(message, QueenMessage::Assign(_))));
+    let explained = cluster.client().explain("g", "all[0]").await.expect("it exists");
+    assert_eq!(explained.foragers[0].obstacle, "outdated");
+
+    let mut forager = Forager::connect_at_level(&cluster, 1, FeatureLevel::V2).await;
+    forager.say(Hello { slots: 3, epoch_seen: old.beat().await.0.epoch.expect("it leads"), ..hello("new") }).await;
+    let (mut received, mut announced, mut assigned) = (String::new(), 0, 0);
+    let (mut sent, mut acknowledged) = (0, 0);
+    loop {
+        let (extension, messages) = forager.frame().await;
+        if let Some(Extension::ArgsPart(part)) = &extension {
+            if part.total == 0 {
+                break; // released after it was idle
+            }
+            assert_eq!(part.offset, received.len(), "it is sent once");
+            received.push_str(&part.text);
+            assert!(sent - acknowledged <= 8, "heartbeat {acknowledged} is the last one answered, of {sent}");
+        }
+        announced += usize::from(matches!(extension, Some(Extension::UseArgs(_))));
+        let mut may_beat = extension.is_some();
+        for message in messages {
+            if let QueenMessage::HeartbeatAck(ack) = message {
+                (acknowledged, may_beat) = (ack.sequence, assigned == 3);
+            } else if let QueenMessage::Assign(assign) = message {
+                assigned += 1;
+                assert!(received == expected && assigned <= announced && assign.work.args.as_str() == "null");
+                forager.say(Accept { attempts: vec![assign.attempt] }).await;
+                may_beat = true;
+            }
+        }
+        if may_beat {
+            tokio::time::sleep(Duration::from_millis(105)).await; // a part at 5 Mbit/s
+            sent += 1;
+            forager
+                .say(Heartbeat { epoch_seen: Epoch(0), sequence: sent, load: Load::default(), running_digest: 0 })
+                .await;
+        }
+    }
+    assert_eq!((announced, assigned), (3, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_failure_at_level_1_names_the_upgrade_and_the_setting() {
+    let cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
+    fan_in(&cluster).await;
+    let reason = cluster.client().graph("g").await.expect("it exists").troubles[0].reason.clone().expect("it failed");
+    assert!(reason.contains("`antfarm cluster upgrade`") && reason.contains("limits.args_bytes"), "{reason}");
+}

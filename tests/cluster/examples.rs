@@ -97,7 +97,7 @@ fn a_failing_branch_keeps_nothing_back_but_what_needs_it() {
     let dev = dev();
     let ended = run(&dev, "failing-branch.yaml").exits(1);
     assert!(ended.stdout.contains("4 of 6 nodes succeeded, 1 failed, 1 skipped"), "{}", ended.stdout);
-    assert!(ended.stderr.contains("antfarm submit --id failing-branch-2"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("antfarm graph retry failing-branch"), "{}", ended.stderr);
     for (node, file) in [("readme-report", "README.md"), ("changelog-report", "CHANGELOG.md")] {
         let lines = fs::read_to_string(root().join(file)).expect("a page").lines().count();
         assert_eq!(result(&dev, "failing-branch", node), json!({"lines": lines}));

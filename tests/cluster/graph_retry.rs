@@ -38,7 +38,8 @@ fn a_failed_graph_alerts_and_is_retried_through_a_failover_without_repeating_its
 
     let refused = cluster.antfarm(&["graph", "retry", "g", "--from", "mail"]).exits(4);
     assert!(refused.stderr.contains("had their effect: mail; "), "{}", refused.stderr);
-    let _ = cluster.antfarm(&["graph", "retry", "g", "--from", "mail", "--repeat-irrevocable", "--wait"]).exits(0);
+    // `upload` reads its list again and gets new instances, so its first attempt fails again.
+    let _ = cluster.antfarm(&["graph", "retry", "g", "--from", "mail", "--repeat-irrevocable", "--wait"]).exits(1);
     let again = result("mail");
     assert!(again[1] == mail[1] && again[2].as_u64() > mail[2].as_u64(), "{mail} then {again}");
     leader.start();

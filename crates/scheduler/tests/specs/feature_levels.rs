@@ -65,7 +65,7 @@ fn an_unknown_version_is_an_error_wherever_it_appears() {
     assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: unknown.clone() }));
     let check = |command| entry(vec![command]).check_supported(FeatureLevel::LATEST);
     assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(3) }), Err(unknown));
-    for version in [2, 3] {
+    for version in [3, 4] {
         let bytes: Arc<[u8]> = [3, version, 0, 9].into();
         let upload = |part| Command::Upload { upload: 1, part, bytes: bytes.clone(), parts: 2 };
         for command in [Command::Submit(GraphSource::Inline(bytes.clone())), upload(0)] {

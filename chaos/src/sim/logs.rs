@@ -16,16 +16,16 @@ use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
 const LEADS: &str = "became leader";
 
 /// A forager says so when it has learnt of an epoch and can forget it no more.
-const LEARNT: &str = "an epoch is kept";
+const LEARNT: &str = "epoch persisted";
 
 /// A queen says so when she has answered a candidate.
-const VOTED: &str = "a candidate has this member's vote";
+const VOTED: &str = "vote granted";
 
 /// A queen says so when she has applied one.
-const CONFIGURED: &str = "a configuration is applied";
+const CONFIGURED: &str = "membership applied";
 
 /// A queen says so when she loads what another one has sent.
-const INSTALLED: &str = "a snapshot of another member takes the place of the state";
+const INSTALLED: &str = "installing a snapshot";
 
 /// A leader says so when she answers a heartbeat.
 const GRANTED: &str = "lease granted";
@@ -40,9 +40,9 @@ const SENT: &str = "sending assignment";
 const REGRESSED: &str = "follower lost acknowledged entries";
 
 /// Foragers say so.
-const BEGINS: &str = "an attempt begins";
-const ENDED: &str = "an attempt has ended";
-const FORGOTTEN: &str = "an end is forgotten";
+const BEGINS: &str = "attempt started";
+const ENDED: &str = "attempt ended";
+const FORGOTTEN: &str = "result acknowledged";
 
 /// Hears what our crates say.
 pub(super) struct Listener(pub(super) Chronicle);

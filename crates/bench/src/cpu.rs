@@ -17,7 +17,7 @@ struct Process {
 
 impl CpuTimes {
     pub(super) fn now() -> anyhow::Result<Self> {
-        let entries = fs::read_dir("/proc").context("the processes of this machine cannot be seen")?;
+        let entries = fs::read_dir("/proc").context("cannot list processes")?;
         let processes = entries.filter_map(|entry| {
             let entry = entry.ok()?;
             let id = entry.file_name().to_str()?.parse().ok()?;

@@ -167,10 +167,10 @@ impl Failover {
         sleep(farm.env.jitter(ANY_MOMENT)).await;
         let at = self.mode.strike(farm, leader).await?;
         let sighting = timeout(RECOVERS_WITHIN, farm.sightings.above(term)).await;
-        let sighting = sighting.context("no forager received anything of another leader")?;
+        let sighting = sighting.context("no forager received an assignment from a new leader")?;
         self.mode.mend(farm, leader).await?;
         let acked = timeout(RECOVERS_WITHIN, writer.acked_after(sighting.at)).await;
-        acked.context("no queen answered a client that writes")?;
+        acked.context("no queen acknowledged a write")?;
         let gap = longest_gap(&writer.writes(), &(at..SystemClocks::monotonic())).unwrap_or_default();
         let ended = farm.client.watch_submitted(submitted).ended().await?;
         ensure!(ended.state == "succeeded", "graph {} is {}", ended.id, ended.state);

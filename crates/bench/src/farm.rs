@@ -71,8 +71,8 @@ impl Farm {
         let Shape { queens, foragers, slots, prefetch, log, relayed, secure } = shape;
         let env = Env::new(SystemEnvironment::current());
         let folder = tempfile::Builder::new().prefix("antfarm-bench-").tempdir();
-        let folder = folder.context("a temporary folder cannot be made")?;
-        let dir = folder.path().canonicalize().context("the temporary folder has no path")?;
+        let folder = folder.context("cannot create a temporary directory")?;
+        let dir = folder.path().canonicalize().context("cannot resolve the temporary directory")?;
         let layout = Layout { dir, queens, foragers, slots, prefetch, base_port: 0, relayed, engine: None, secure };
         let layout = layout.on_free_ports(&env)?;
         let relays = if relayed {
@@ -129,7 +129,7 @@ impl Farm {
 
     /// Waits until one leads, all others follow it and have what was committed, and all foragers are ready.
     pub(super) async fn whole(&self) -> anyhow::Result<Whole> {
-        let mut why = anyhow::anyhow!("nothing was seen of it");
+        let mut why = anyhow::anyhow!("no status received");
         let looking = async {
             loop {
                 match self.look().await {
@@ -140,21 +140,21 @@ impl Farm {
             }
         };
         let whole = timeout(WHOLE_WITHIN, looking).await.ok();
-        whole.ok_or(why).with_context(|| format!("the cluster is not whole after {} s", WHOLE_WITHIN.as_secs()))
+        whole.ok_or(why).with_context(|| format!("the cluster is not healthy after {} s", WHOLE_WITHIN.as_secs()))
     }
 
     async fn look(&self) -> anyhow::Result<Whole> {
         let each = self.client.cluster_of_each().await;
         let each: Vec<ClusterView> = each.into_iter().flatten().collect();
-        ensure!(each.len() == self.queens.len(), "{} of {} queens answer", each.len(), self.queens.len());
-        let (leader, term) = (each[0].leader.context("nobody leads")?, each[0].term);
+        ensure!(each.len() == self.queens.len(), "{} of {} queens respond", each.len(), self.queens.len());
+        let (leader, term) = (each[0].leader.context("no leader")?, each[0].term);
         ensure!(
             each.iter().all(|view| (view.leader, view.term) == (Some(leader), term)),
             "they follow different leaders"
         );
         let cluster = self.client.cluster().await?;
         let members = &cluster.members;
-        ensure!(members.iter().all(|member| member.reachable), "a queen cannot be reached by the leader");
+        ensure!(members.iter().all(|member| member.reachable), "the leader cannot reach a queen");
         let foragers = self.client.foragers(&Page::first()).await?.foragers;
         let ready = foragers.iter().filter(|forager| forager.state == "ready").count();
         ensure!(ready == self.foragers.len(), "{ready} of {} foragers are ready", self.foragers.len());
@@ -162,7 +162,7 @@ impl Farm {
     }
 
     pub(super) fn signal(&self, queen: u64, signal: Signal) -> anyhow::Result<()> {
-        self.queen(queen)?.1.as_ref().context("the queen does not run")?.signal(signal)
+        self.queen(queen)?.1.as_ref().context("the queen is not running")?.signal(signal)
     }
 
     /// Cuts a queen off from the others, or nobody. The cluster must be relayed.

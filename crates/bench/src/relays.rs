@@ -32,8 +32,7 @@ impl Relays {
         let isolated = watch::Sender::new(None);
         let mut tasks = JoinSet::new();
         for (member, (reached, listens)) in (1..).zip(addresses) {
-            let listener =
-                TcpListener::bind(reached).await.with_context(|| format!("{reached} cannot be listened at"))?;
+            let listener = TcpListener::bind(reached).await.with_context(|| format!("cannot listen on {reached}"))?;
             tasks.spawn(relay(listener, member, listens.clone(), isolated.subscribe()));
         }
         Ok(Self { isolated, _tasks: tasks })

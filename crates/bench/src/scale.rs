@@ -86,16 +86,15 @@ impl Scale {
         let resident = farm.queen_pids().into_iter().map(|pid| Ok(f64::from(resident_kib(pid)?) * 1_024.0));
         let resident = resident.collect::<anyhow::Result<_>>()?;
 
-        console.progress("the log is filled until every queen has written a snapshot");
-        timeout(DONE_WITHIN, cause_snapshots(&farm)).await.context("a queen writes no snapshot")??;
+        console.progress("filling the log until every queen has written a snapshot");
+        timeout(DONE_WITHIN, cause_snapshots(&farm)).await.context("a queen wrote no snapshot")??;
         let longest = of_each(&farm, "antfarm_apply_longest_seconds").await?;
         let elections = farm.whole().await?.term - first.term;
 
         let mut restarts = Vec::new();
         for queen in 1..=u64::from(shape.queens) {
-            console.progress(&format!("queen {queen} is killed and started again"));
-            let took =
-                timeout(DONE_WITHIN, restart(&mut farm, queen)).await.context("a queen does not come back")??;
+            console.progress(&format!("killing and restarting queen {queen}"));
+            let took = timeout(DONE_WITHIN, restart(&mut farm, queen)).await.context("a queen did not restart")??;
             restarts.push(took.as_secs_f64());
         }
         farm.stop().await;

@@ -53,9 +53,9 @@ impl Usage {
 
 /// The resident memory of a process.
 pub(super) fn resident_kib(pid: i32) -> anyhow::Result<u32> {
-    let text = fs::read_to_string(format!("/proc/{pid}/status")).context("the size of a process cannot be read")?;
+    let text = fs::read_to_string(format!("/proc/{pid}/status")).context("cannot read the memory use of a process")?;
     let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("its status has no VmRSS")?;
-    line.trim().trim_end_matches(" kB").parse().context("its VmRSS is no number of kB")
+    line.trim().trim_end_matches(" kB").parse().context("its VmRSS is not a number of kB")
 }
 
 /// A queen's metrics.
@@ -67,7 +67,7 @@ pub(super) async fn metrics(client: &Client) -> anyhow::Result<String> {
 pub(super) fn value(page: &str, name: &str) -> anyhow::Result<f64> {
     let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     let value = value.with_context(|| format!("a queen has no metric {name}"))?;
-    value.parse().with_context(|| format!("the metric {name} is no number"))
+    value.parse().with_context(|| format!("the metric {name} is not a number"))
 }
 
 #[cfg(test)]

@@ -106,9 +106,9 @@ fn parse(line: &str, highest: &mut u64) -> Option<(u64, Kind)> {
     let epoch: u64 = field("epoch")?.parse().ok()?;
     let seen = *highest;
     *highest = seen.max(epoch);
-    if line.contains("the first assignment of an epoch") {
+    if line.contains("first assignment from this leader") {
         Some((epoch, Kind::FirstAssignment))
-    } else if line.contains("ignored: a lower epoch") {
+    } else if line.contains("rejected a message with a stale epoch") {
         let message = field("kind")?.trim_matches('"').to_owned();
         Some((epoch, Kind::Rejected { message, seen: field("seen")?.parse().ok()? }))
     } else {
@@ -125,9 +125,9 @@ mod tests {
         let mut highest = 0;
         let lines = [
             "1 TRACE antfarm_assignments: assignment accepted epoch=6",
-            "2 INFO hear: a new leader epoch=7",
-            "3 INFO hear: the first assignment of an epoch epoch=7",
-            r#"4 WARN hear: ignored: a lower epoch kind="task.assign" epoch=6 seen=7"#,
+            "2 INFO hear: new leader epoch=7",
+            "3 INFO hear: first assignment from this leader epoch=7",
+            r#"4 WARN hear: rejected a message with a stale epoch kind="task.assign" epoch=6 seen=7"#,
             "5 TRACE antfarm_assignments: assignment accepted epoch=6",
         ];
         let rejected = Kind::Rejected { message: "task.assign".to_owned(), seen: 7 };

@@ -113,7 +113,7 @@ impl StateMachine {
                 self.checkpoints.on_applied(entry.elapsed);
                 self.lineage.set_uid(self.feed.read(antfarm_scheduler::State::cluster_uid));
                 self.drafting.follow(position.index, &entry);
-                self.held_up(began, if waited > LONG { "a graph was being read" } else { "an entry was applied" });
+                self.held_up(began, if waited > LONG { "decoding a graph" } else { "applying an entry" });
                 if !removed.is_empty() {
                     self.free(removed);
                 }
@@ -165,7 +165,7 @@ impl StateMachine {
             let gone = before.nodes().map(|(id, _)| *id).filter(|id| !still(id)).map(MemberId);
             self.feed.skip_membership(position, gone);
             let voters: Vec<u64> = self.membership.voter_ids().collect();
-            tracing::debug!(index = position.index.0, ?voters, "a configuration is applied");
+            tracing::debug!(index = position.index.0, ?voters, "membership applied");
         }
     }
 
@@ -241,7 +241,7 @@ impl RaftStateMachine<Types> for StateMachine {
             SnapshotContent::Skipped => return Err(io::Error::other("a skipped snapshot cannot be installed")),
             SnapshotContent::Received(writer) => {
                 let last = meta.last_log_id.map_or(0, |last| last.index);
-                tracing::debug!(last, "a snapshot of another member takes the place of the state");
+                tracing::debug!(last, "installing a snapshot");
                 self.env.blocking(move || writer.finish()).await.map_err(io::Error::other)?
             }
         };

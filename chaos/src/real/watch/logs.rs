@@ -12,7 +12,7 @@ const LEADS: &str = "became leader epoch=";
 const LEAVES: &str = "lost leadership";
 
 /// A forager says so when it learns of an epoch.
-const LEARNT: &str = "a new leader epoch=";
+const LEARNT: &str = "new leader epoch=";
 
 /// A leader logs this, followed by the member's id, when a follower has lost entries.
 const REGRESSED: &str = "replicating them again member=";

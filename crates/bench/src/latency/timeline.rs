@@ -22,9 +22,9 @@ pub(super) type Moments = BTreeMap<Instance, Duration>;
 
 /// Reads when a log says that instances are `ready`, or that they were `called`.
 pub(super) fn read(log: &Path, what: &str, moments: &mut Moments) -> anyhow::Result<()> {
-    let file = File::open(log).with_context(|| format!("{} cannot be read", log.display()))?;
+    let file = File::open(log).with_context(|| format!("cannot read {}", log.display()))?;
     for line in BufReader::new(file).lines() {
-        let line = line.with_context(|| format!("{} cannot be read", log.display()))?;
+        let line = line.with_context(|| format!("cannot read {}", log.display()))?;
         if let Some((instance, at)) = moment(&line, what) {
             moments.entry(instance).or_insert(at);
         }

@@ -202,9 +202,9 @@ fn count(logs: &[PathBuf]) -> anyhow::Result<Calls> {
 }
 
 fn counted(log: &Path) -> anyhow::Result<Calls> {
-    let text = fs::read_to_string(log).with_context(|| format!("{} cannot be read", log.display()))?;
+    let text = fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
     let said = text.lines().rev().find_map(said);
-    said.with_context(|| format!("{} does not say how often tools were called", log.display()))
+    said.with_context(|| format!("{} has no count of tool calls", log.display()))
 }
 
 /// What the last line of a forager's log says.

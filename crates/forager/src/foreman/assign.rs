@@ -105,7 +105,7 @@ impl Foreman {
             let tool =
                 self.parts.tools.find(&assign.work.tool).expect("it was found when the attempt was taken").clone();
             let may_overlap = assign.work.effects.may_overlap();
-            tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "an attempt begins");
+            tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.note_call(&attempt);
             let parts = &mut self.parts;
             let grace = parts.graces.get(&attempt).copied().unwrap_or_default();

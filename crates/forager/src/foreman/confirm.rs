@@ -15,7 +15,7 @@ impl Foreman {
             return Ok(());
         }
         for attempt in &forgotten {
-            tracing::debug!(%attempt, "an end is forgotten");
+            tracing::debug!(%attempt, "result acknowledged");
         }
         self.parts.journal.note(&Record::Forgotten(forgotten))
     }

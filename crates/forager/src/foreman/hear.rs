@@ -21,7 +21,7 @@ impl Foreman {
             match epoch.cmp(&self.parts.epoch.seen()) {
                 Ordering::Less if !planted(Bug::LowerEpochHeard) => {
                     self.stale_messages += 1;
-                    tracing::warn!(kind = message.type_name(), %epoch, seen = %self.parts.epoch.seen(), "ignored: a lower epoch");
+                    tracing::warn!(kind = message.type_name(), %epoch, seen = %self.parts.epoch.seen(), "rejected a message with a stale epoch");
                     return Ok(());
                 }
                 Ordering::Less | Ordering::Equal => {}
@@ -32,7 +32,7 @@ impl Foreman {
         let (addressee, own) = (message.addressee(), self.parts.identity.incarnation());
         if addressee.is_some() && addressee != own {
             self.stale_messages += 1;
-            tracing::warn!(kind = message.type_name(), ?addressee, ?own, "ignored: addressed to another incarnation");
+            tracing::warn!(kind = message.type_name(), ?addressee, ?own, "ignored a message for another incarnation");
             return Ok(());
         }
         match message {
@@ -50,7 +50,7 @@ impl Foreman {
                 Ok(())
             }
             QueenMessage::Refused(refused) => {
-                tracing::warn!(queen = ?self.parts.sessions.address(session), reason = %refused.reason, "refused");
+                tracing::warn!(queen = ?self.parts.sessions.address(session), reason = %refused.reason, "the queen refused the registration");
                 self.parts.sessions.drop_session(session);
                 Ok(())
             }
@@ -62,16 +62,16 @@ impl Foreman {
         tracing::trace!(target: "antfarm_assignments", %epoch, "assignment accepted"); // read by drills
         if epoch > self.assigned {
             self.assigned = epoch;
-            tracing::info!(%epoch, "the first assignment of an epoch");
+            tracing::info!(%epoch, "first assignment from this leader");
         }
     }
 
     /// A higher epoch is on disk before anything follows from it. What is held unstarted stays, until the new leader sends
     /// it again: [`Foreman::begin_held`] compares its epoch.
     fn learn(&mut self, epoch: Epoch) -> Result<(), StorageError> {
-        tracing::info!(%epoch, "a new leader");
+        tracing::info!(%epoch, "new leader");
         self.parts.epoch.raise(epoch)?;
-        tracing::debug!(%epoch, "an epoch is kept");
+        tracing::debug!(%epoch, "epoch persisted");
         self.parts.sessions.follow_nobody();
         Ok(())
     }

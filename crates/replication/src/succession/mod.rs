@@ -202,7 +202,7 @@ impl Succession {
         tracing::info!(
             term = view.vote.leader_id.term,
             former,
-            stating,
+            reports = stating,
             "campaigning: a quorum reports that the leader is down"
         );
         self.campaigns.on_proof(&view.vote);

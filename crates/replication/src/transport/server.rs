@@ -264,7 +264,7 @@ impl Handler {
                 let (term, candidate) = (request.vote.leader_id.term, request.vote.leader_id.voted_for);
                 let answer = self.voter.vote(request).await.map_err(io::Error::other)?;
                 if answer.vote_granted {
-                    tracing::debug!(term, candidate, "a candidate has this member's vote");
+                    tracing::debug!(term, candidate, "vote granted");
                 }
                 Response::Vote(convert::vote_answer_to_wire(&answer))
             }

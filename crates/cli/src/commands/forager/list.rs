@@ -31,7 +31,7 @@ impl List {
             });
         }
         let revoked = if self.active { Vec::new() } else { client.revoked_foragers().await? };
-        let mut table = Table::new(&["forager", "state", "slots", "free", "running", "heard", "tools"]);
+        let mut table = Table::new(&["forager", "state", "slots", "free", "running", "heartbeat", "tools"]);
         for forager in &foragers {
             let open = &forager.open_attempts;
             table.row([

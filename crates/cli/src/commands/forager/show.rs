@@ -44,7 +44,10 @@ fn summary(forager: &ForagerView, revoked: Option<&RevokedForager>) -> String {
         ("incarnation", forager.incarnation.to_string()),
         ("slots", format!("{}, {} free{limits}", forager.slots, forager.free_slots)),
         ("open", format!("{} cpu, {} io, {} model", open.cpu, open.io, open.model)),
-        ("heard", forager.heard_ms_ago.map_or_else(|| "not by this leader".to_owned(), |ms| format!("{ms} ms ago"))),
+        (
+            "heartbeat",
+            forager.heard_ms_ago.map_or_else(|| "none to this leader".to_owned(), |ms| format!("{ms} ms ago")),
+        ),
         ("rejects", forager.rejects.to_string()),
         ("tools", forager.tools.join(", ")),
     ];

@@ -36,6 +36,8 @@ pub(crate) mod restores;
 mod run;
 mod seeds;
 mod settings;
+#[cfg(test)]
+mod shell;
 mod sink;
 mod slow;
 #[cfg(test)]

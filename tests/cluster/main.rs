@@ -52,6 +52,7 @@ mod monitoring;
 mod no_cluster;
 mod no_quorum;
 mod ordinary_hosts;
+mod ordinary_programs;
 mod output;
 mod packages;
 mod pause;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use antfarm_forager::{Forager, ForagerConfig, Host as ForagerHost, Keeping, SimulatedKeeper, Status};
+use antfarm_forager::{Forager, ForagerConfig, ForagerOptions, Host as ForagerHost, Keeping, SimulatedKeeper, Status};
 use antfarm_model::FeatureLevel;
 use antfarm_queen::{Queen, QueenConfig, QueenHandle};
 use antfarm_storage::MemoryEngine;
@@ -65,6 +65,8 @@ pub(super) struct Machine {
     dismissed: AtomicBool,
     /// The next start of a queen uses a build of feature level 1.
     old_build: AtomicBool,
+    /// A forager that starts runs shell commands.
+    pub(super) allow_shell: AtomicBool,
 }
 
 type Handle = Arc<Mutex<Option<Arc<QueenHandle>>>>;
@@ -142,6 +144,7 @@ impl Machine {
             status: Arc::default(),
             dismissed,
             old_build: AtomicBool::new(false),
+            allow_shell: AtomicBool::new(false),
         }
     }
 
@@ -339,8 +342,10 @@ impl Machine {
         let boot_id = format!("{}-{}", self.name, state.boots).into();
         let host = ForagerHost { boot_id, keeper: Keeping::Simulated(state.keeper.clone()) };
         let (life_number, shown) = (life.number(), self.status.clone());
+        let mut options = ForagerOptions::default();
+        options.allow_shell = self.allow_shell.load(Ordering::Relaxed);
         life.spawn(Box::pin(async move {
-            let why = match Forager::start(env, disk, net, host, config).await {
+            let why = match Forager::start_with_options(env, disk, net, host, (config, options)).await {
                 Ok(forager) => {
                     *shown.lock().unwrap_or_else(PoisonError::into_inner) = Some(forager.watch());
                     match forager.wait().await {

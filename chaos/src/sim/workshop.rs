@@ -37,7 +37,8 @@ impl Workshop for Programs {
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>> {
         let (forager, sink, env) = (self.forager.clone(), self.sink.clone(), self.env.clone());
         Box::pin(async move {
-            let name = call.command.first().map_or("", String::as_str);
+            // A shell command is the last argument of its shell.
+            let name = call.command.last().map_or("", String::as_str);
             let Some(program) = PROGRAMS.iter().find(|program| program.name == name) else {
                 return ProgramEnd { code: 127, output: String::new() };
             };

@@ -93,7 +93,7 @@ impl Farm {
         let ledgers = layout.ledgers();
         std::fs::create_dir_all(&ledgers).context("cannot create a directory for ledgers")?;
         let sightings = Sightings::default();
-        let foragers = layout.write_foragers(tools)?.into_iter().map(|spec| {
+        let foragers = layout.write_foragers(tools, None)?.into_iter().map(|spec| {
             let running = if let Some(log) = log { spec.start_logging(log)? } else { sightings.start(&spec, LOG)? };
             Ok((spec, running))
         });

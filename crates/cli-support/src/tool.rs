@@ -1,5 +1,6 @@
 //! A tool as a tools file defines it.
 
+use antfarm_forager::ProgramOptions;
 use antfarm_model::{Manifest, Span};
 
 /// A tool: what the cluster must know of it, and what a forager runs for it.
@@ -11,4 +12,6 @@ pub struct Tool {
     pub disconnect_grace: Option<Span>,
     /// The program and its arguments; none, if the file only describes the tool.
     pub command: Option<Vec<String>>,
+    /// The keys beside `command`.
+    pub options: ProgramOptions,
 }

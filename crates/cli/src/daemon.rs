@@ -119,7 +119,7 @@ impl ConfigText {
         let (config, options) =
             ForagerConfig::parse_with_options(&self.overridden()?).map_err(|why| self.faulty(&why))?;
         let (config, options) = (config.resolved_in(&self.directory()), options.resolved_in(&self.directory()));
-        config.check().map_err(|why| self.faulty(&why))?;
+        config.check_with_options(&options).map_err(|why| self.faulty(&why))?;
         if let Some(files) = options.tls_files() {
             let (cluster, identity) =
                 (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));

@@ -3,18 +3,25 @@
 use std::env;
 use std::path::Path;
 
+use antfarm_forager::ProgramOptions;
 use rustix::fs::{Access, access};
 
 use crate::tools_file::{Tool, faulty};
 
 /// Checks that every program can be run on this machine; tells of all that cannot. `name` is the file of the tools.
 pub(crate) fn can_be_run(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
-    let fault = |tool: &Tool| {
-        let program = tool.command.as_ref()?.first()?;
-        let why = check(program).err()?;
-        Some(format!("tools.{}.command: {why}", tool.manifest.name))
-    };
-    let faults: Vec<String> = tools.iter().filter_map(fault).collect();
+    let mut faults = Vec::new();
+    for Tool { manifest, command, options, .. } in tools {
+        let mut problems = options.unusable_paths();
+        if let Some(program) = command.iter().flatten().next() {
+            // A tool with its own PATH is looked up there when it starts.
+            let is_checked = program.contains('/') || !options.env.contains_key("PATH");
+            problems.extend(check(program).err().filter(|_| is_checked).map(|why| format!("command: {why}")));
+        } else if *options != ProgramOptions::default() {
+            problems.push("command: is missing, but other keys describe how to run it".to_owned());
+        }
+        faults.extend(problems.iter().map(|problem| format!("tools.{}.{problem}", manifest.name)));
+    }
     if faults.is_empty() { Ok(()) } else { Err(faulty(name, &faults)) }
 }
 

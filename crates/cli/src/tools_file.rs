@@ -1,11 +1,12 @@
 //! A file of tools: the manifest of each, and the command that runs it.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub(crate) use antfarm_cli_support::Tool;
+use antfarm_forager::{ProgramOptions, Template};
 use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace};
-use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name};
+use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat};
 use serde::Deserialize;
 
 use crate::exit::Stop;
@@ -30,6 +31,17 @@ struct ToolsDocument {
 #[serde(deny_unknown_fields)]
 struct ToolDocument {
     command: Option<Vec<String>>,
+    #[serde(default)]
+    argv: Vec<Template>,
+    #[serde(default)]
+    output: OutputFormat,
+    cwd: Option<PathBuf>,
+    #[serde(default)]
+    env: BTreeMap<String, String>,
+    #[serde(default)]
+    secret_env: BTreeMap<String, PathBuf>,
+    #[serde(default)]
+    no_retry_exit_codes: Vec<i32>,
     cost_class: CostClass,
     #[serde(default)]
     effects: EffectClass,
@@ -46,6 +58,7 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let mut tools = parse(&text).map_err(|faults| faulty(&name, &faults))?;
     let folder = path.parent().unwrap_or(Path::new(""));
     for tool in &mut tools {
+        tool.options.resolve(folder);
         if let Some(program) = tool.command.as_mut().and_then(|command| command.first_mut()) {
             *program = beside(folder, program)
                 .map_err(|why| faulty(&name, &[format!("tools.{}.command: {why}", tool.manifest.name)]))?;
@@ -83,7 +96,9 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
 
 fn convert(document: ManifestDocument, grace: Option<&str>) -> Result<Tool, Vec<Fault>> {
     match (disconnect_grace(grace, document.effects), Manifest::try_from(document)) {
-        (Ok(disconnect_grace), Ok(manifest)) => Ok(Tool { manifest, disconnect_grace, command: None }),
+        (Ok(disconnect_grace), Ok(manifest)) => {
+            Ok(Tool { manifest, disconnect_grace, command: None, options: ProgramOptions::default() })
+        }
         (grace, manifest) => Err(manifest.err().into_iter().flatten().chain(grace.err()).collect()),
     }
 }
@@ -107,6 +122,11 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     if tool.command.as_ref().is_some_and(Vec::is_empty) {
         faults.push(format!("tools.{name}.command: is empty; its first word is the program"));
     }
+    let mut options = ProgramOptions::default();
+    (options.argv, options.output, options.cwd) = (tool.argv, tool.output, tool.cwd);
+    (options.env, options.secret_env) = (tool.env, tool.secret_env);
+    options.no_retry_exit_codes = tool.no_retry_exit_codes;
+    faults.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
     let mut document = ManifestDocument::from(&Manifest::new(stand_in(), tool.cost_class));
     name.clone_into(&mut document.name);
     document.effects = tool.effects;
@@ -114,7 +134,7 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     document.timeout = tool.timeout.unwrap_or(document.timeout);
     document.retries = tool.retries.unwrap_or(document.retries);
     match convert(document, tool.disconnect_grace.as_deref()) {
-        Ok(checked) if faults.is_empty() => Ok(Tool { command: tool.command, ..checked }),
+        Ok(checked) if faults.is_empty() => Ok(Tool { command: tool.command, options, ..checked }),
         Ok(_) => Err(faults),
         Err(more) => {
             faults.extend(more.iter().map(|fault| format!("tools.{name}.{}: {}", fault.path, fault.message)));

@@ -3,7 +3,9 @@
 mod fields;
 mod logs;
 mod options;
+mod program;
 mod queen_address;
+mod template;
 mod tool;
 
 use std::collections::BTreeMap;
@@ -14,8 +16,12 @@ use serde::{Deserialize, Serialize};
 
 pub use logs::ForagerLogs;
 pub use options::{ForagerOptions, ForagerTls};
+pub use program::ProgramOptions;
 pub use queen_address::{InvalidQueenAddress, QueenAddress};
+pub use template::{InvalidTemplate, Template};
 pub use tool::ToolProgram;
+
+pub(crate) use template::{Field, Form, Part};
 
 use crate::executor::BUILT_IN;
 

@@ -1,11 +1,13 @@
 //! Running tools: built-in ones in this process, programs under the keeper.
 
+mod arguments;
 mod built_in;
 mod exit;
 mod job;
 mod log;
 mod program;
 mod run;
+mod secret;
 mod stop;
 mod tools;
 #[cfg(test)]
@@ -13,16 +15,17 @@ mod trial;
 
 use std::sync::Arc;
 
-use antfarm_protocol::{AttemptRef, Outcome};
+use antfarm_protocol::{AttemptRef, FailureKind, Outcome};
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use built_in::BUILT_IN;
-pub(crate) use exit::end_of;
+pub(crate) use exit::{ExitRules, end_of};
 pub(crate) use job::{Job, ResultLimit, Surroundings};
 pub(crate) use log::Log;
 pub(crate) use run::Run;
+pub(crate) use secret::read_secret;
 pub(crate) use stop::{Stop, StopCause, StopSignal};
-pub(crate) use tools::{Tool, Tools};
+pub(crate) use tools::{Program, Tool, Tools};
 
 use crate::logs::{Request, Slice, Snapshot};
 use crate::process::ProcessMark;
@@ -69,10 +72,19 @@ pub(crate) type Happenings = mpsc::Sender<(AttemptRef, Happening)>;
 pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happenings: Happenings) -> Run {
     let attempt = job.assign.attempt;
     match tool {
-        Tool::Program(program) => {
-            surroundings.keeper.start(program::start(&program, &job, surroundings.result_bytes.bytes()), job.grace);
-            Run::kept(attempt, surroundings.keeper.clone())
-        }
+        Tool::Program(program) => match program::prepare(&program, &job, surroundings.result_bytes.bytes()) {
+            Ok((start, options)) => {
+                surroundings.keeper.start(start, options, job.grace);
+                Run::kept(attempt, surroundings.keeper.clone())
+            }
+            Err(error) => {
+                let end = End::Itself(exit::failure(FailureKind::NotStarted, error.to_string()));
+                surroundings.env.spawn(async move {
+                    let _ = happenings.send((attempt, Happening::Ended { end, log: None })).await; // the foreman may be gone
+                });
+                Run::built_in(oneshot::channel().0)
+            }
+        },
         Tool::BuiltIn(tool) => {
             let (stop, stopped) = oneshot::channel();
             let around = Arc::clone(surroundings);

@@ -82,7 +82,7 @@ impl Forager {
         mut config: ForagerConfig,
         options: ForagerOptions,
     ) -> Result<ForagerHandle, StartError> {
-        config.check()?;
+        config.check_with_options(&options)?;
         let net = session::secure(&env, net, &config, &options);
         let net = net.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
         let data =
@@ -114,7 +114,7 @@ impl Forager {
         };
         let found = match found {
             // Whoever has programs should hear now, and not from each of them, that there can be no keeper.
-            None if !config.tools.is_empty() => Some(keeper::start(&line).await?),
+            None if !config.tools.is_empty() || options.allow_shell => Some(keeper::start(&line).await?),
             found => found,
         };
         if let Some(keeper) = found.as_ref().and_then(keeper::Connection::process) {
@@ -152,7 +152,7 @@ impl Forager {
             reachability: std::sync::Mutex::default(),
         };
         let foreman = Foreman::new(Parts {
-            tools: Tools::of(&config),
+            tools: Tools::of(&config, &options, level),
             around: Arc::new(around),
             happenings,
             folder,

@@ -105,6 +105,20 @@ fn process_marks_and_queen_addresses() {
 }
 
 #[test]
+fn argument_templates() {
+    Target::new(FOLDER, "argument_templates")
+        .samples(["--out={{ a.0 }}.gz", "{{ files... }}", "{{{{ {{ . }}"])
+        .tokens(&["{{", "}}", "{", ".", "...", " "])
+        // Five bytes of text can be a part with two strings.
+        .takes(GROWTH * 16)
+        .dense(|elements| "{{a}}".repeat(elements).into())
+        .run(
+            |bytes| std::str::from_utf8(bytes).ok()?.parse::<crate::Template>().ok(),
+            |bytes, template| assert_eq!(template.to_string().as_bytes(), bytes),
+        );
+}
+
+#[test]
 fn configurations_of_foragers() {
     Target::new(FOLDER, "configurations_of_foragers")
         .sample("name = \"f\"\nqueens = [\"127.0.0.1:7070\"]\ndata_dir = \"d\"\n[tools.count]\ncommand = [\"wc\", \"-w\"]\n")

@@ -36,7 +36,7 @@ pub use simulated::{ProgramCall, ProgramEnd, SimulatedKeeper, Workshop};
 
 pub(crate) use due::{Due, Suspension};
 pub(crate) use line::{Connection, Keeper, Surroundings, find, start};
-pub(crate) use wire::{Ended, Exit, Start};
+pub(crate) use wire::{Ended, Exit, SIGKILL, Start, StartOptions};
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

@@ -17,6 +17,7 @@ mod instance_name;
 mod limits;
 mod manifest;
 pub mod pointer;
+mod program;
 mod render;
 mod rfc3339;
 mod size;
@@ -35,6 +36,9 @@ pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogInd
 pub use instance_name::{InstanceName, InvalidInstanceName};
 pub use limits::Limits;
 pub use manifest::{Backoff, CostClass, EffectClass, Manifest};
+pub use program::{
+    InvalidVariable, MAX_ARGUMENT_BYTES, OutputFormat, PERMANENT_FAILURE, SHELL_TOOL, check_variable_name,
+};
 pub use render::{Referent, RenderError, Results, render};
 pub use rfc3339::InvalidTime;
 pub use size::{InvalidSize, Size};

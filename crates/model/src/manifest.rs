@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Name, Span};
+use crate::{Name, SHELL_TOOL, Span};
 
 /// How dear a tool is; each class has a queue of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -149,6 +149,12 @@ impl Manifest {
             retries: Self::DEFAULT_RETRIES,
             backoff: Backoff::default(),
         }
+    }
+
+    /// The manifest of [`SHELL_TOOL`] until an operator declares another: `cpu`, `guarded`, one hour, no retries.
+    pub fn shell() -> Self {
+        let name = Name::new(SHELL_TOOL).expect("a valid name");
+        Self { timeout: Span::from_secs(3_600), retries: 0, ..Self::new(name, CostClass::Cpu) }
     }
 
     /// The manifests of the tools that every forager has built in.

@@ -1,11 +1,11 @@
 //! The replicated state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
-    CostClass, Elapsed, Epoch, FeatureLevel, Fence, ForagerNo, GraphNo, LogIndex, Manifest, MemberId, Name, ToolNo,
-    WallTime,
+    CostClass, Elapsed, Epoch, FeatureLevel, Fence, ForagerNo, GraphNo, LogIndex, Manifest, MemberId, Name, SHELL_TOOL,
+    ToolNo, WallTime,
 };
 
 use crate::access::Access;
@@ -282,15 +282,16 @@ impl State {
         })
     }
 
-    /// The manifest of a tool.
+    /// The manifest of a tool. From feature level 2, the shell tool has a default one, which is not stored.
     pub fn manifest(&self, name: &str) -> Option<&Manifest> {
-        let tool = self.index.tools.get(name)?;
-        self.core.tools.get(tool)?.manifest.as_deref()
+        static SHELL: LazyLock<Manifest> = LazyLock::new(Manifest::shell);
+        let declared = self.index.tools.get(name).and_then(|tool| self.core.tools.get(tool)?.manifest.as_deref());
+        declared.or_else(|| (name == SHELL_TOOL && self.feature_level() >= FeatureLevel::V2).then(|| &*SHELL))
     }
 
-    /// All manifests, by name.
+    /// All manifests, by name. The shell tool's default is among them while a forager offers it or a graph uses it.
     pub fn manifests(&self) -> impl Iterator<Item = &Manifest> {
-        self.index.tools.values().filter_map(|tool| self.core.tools.get(tool)?.manifest.as_deref())
+        self.index.tools.keys().filter_map(|name| self.manifest(name.as_str()))
     }
 
     /// The name of a tool.

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use antfarm_cli_support::Tool;
 use antfarm_forager::Calls;
+use antfarm_forager::ProgramOptions;
 use antfarm_model::{CostClass, EffectClass, GraphNo, Manifest, Name, NodeNo};
 use anyhow::Context;
 use clap::ValueEnum;
@@ -70,7 +71,8 @@ impl Pattern {
         }
         let name = Name::new(PROGRAM).context("it has the form of a name")?;
         let manifest = Manifest { effects: EffectClass::Pure, ..Manifest::new(name, CostClass::Cpu) };
-        Ok(vec![Tool { manifest, disconnect_grace: None, command: Some(vec!["/bin/true".to_owned()]) }])
+        let command = Some(vec!["/bin/true".to_owned()]);
+        Ok(vec![Tool { manifest, disconnect_grace: None, command, options: ProgramOptions::default() }])
     }
 
     /// Graphs with about so many nodes in all: a chain is never cut, and no graph is empty.

@@ -4,12 +4,12 @@ use std::fs;
 use std::io;
 use std::net::TcpListener;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use antfarm_client::Client;
 use antfarm_env::{Env, Identity};
-use antfarm_forager::{ForagerConfig, ForagerOptions, ToolProgram};
+use antfarm_forager::{ForagerConfig, ForagerOptions, ProgramOptions, ToolProgram};
 use antfarm_model::{MemberId, Name};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use antfarm_tls::Subject;
@@ -232,11 +232,11 @@ impl Layout {
         queens.collect()
     }
 
-    /// Writes the foragers' configurations.
-    pub fn write_foragers(&self, tools: &[Tool]) -> anyhow::Result<Vec<Spec>> {
+    /// Writes the foragers' configurations. With `shell_cwd`, they run shell commands in that directory.
+    pub fn write_foragers(&self, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<Vec<Spec>> {
         let foragers = (1..=self.foragers).map(|forager| {
             let name = format!("forager-{forager}");
-            let config = self.forager(&name, tools)?;
+            let config = self.forager(&name, tools, shell_cwd)?;
             self.write("forager", name, &config)
         });
         foragers.collect()
@@ -256,16 +256,19 @@ impl Layout {
         }
     }
 
-    fn forager(&self, name: &str, tools: &[Tool]) -> anyhow::Result<String> {
+    fn forager(&self, name: &str, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<String> {
         let queens = (1..=self.queens).map(|queen| self.http(queen).parse()).collect::<Result<_, _>>()?;
         let mut config = ForagerConfig::new(Name::new(name)?, queens, self.folder(name).join("data"));
         config.slots = self.slots;
         config.prefetch = self.prefetch;
         let commands = tools.iter().filter_map(|tool| Some((tool.manifest.name.clone(), tool.command.clone()?)));
         config.tools = commands.map(|(name, command)| (name, ToolProgram { command })).collect();
-        config.check().map_err(|why| Stop::usage(why.to_string()))?;
         let mut options = if self.secure { secure_forager() } else { ForagerOptions::default() };
         options.append_dirs = self.secure.then(|| vec![self.ledgers()]);
+        (options.allow_shell, options.shell_cwd) = (shell_cwd.is_some(), shell_cwd.map(Path::to_owned));
+        let programs = tools.iter().filter(|tool| tool.options != ProgramOptions::default());
+        options.programs = programs.map(|tool| (tool.manifest.name.clone(), tool.options.clone())).collect();
+        config.check_with_options(&options).map_err(|why| Stop::usage(why.to_string()))?;
         Ok(config.print_with_options(&options)?)
     }
 

@@ -84,6 +84,10 @@ prefetch = 0
 kill_grace = "2s"
 # Enable the built-in tools: noop, echo, sleep, fail, spin, append. (default true)
 builtin_tools = true
+# Run the `run` commands of nodes. Anyone who may submit graphs can then run anything as this user. (default false)
+# allow_shell = true
+# Working directory of those commands. Unset gives each attempt an empty one.
+# shell_cwd = "/srv/jobs"
 # Directories below which the built-in `append` may write. Unset means none with [tls], and all without.
 # append_dirs = ["/var/lib/antfarm/ledgers"]
 
@@ -104,6 +108,17 @@ builtin_tools = true
 # Tool commands: a program (absolute path, path relative to this file, or name in PATH), then its arguments.
 # [tools.clean]
 # command = ["/usr/local/bin/clean", "--json"]
+# Further arguments, filled from the node's args.
+# argv = ["--", "{{ file }}"]
+# How standard output becomes the result: "json", "text", "lines" or "log". (default "json")
+# output = "log"
+# Working directory. Unset gives each attempt an empty one.
+# cwd = "/srv/data"
+# Environment variables, and those whose values are read from files and masked in all output.
+# env = { TZ = "UTC" }
+# secret_env = { API_TOKEN = "/etc/antfarm/api-token" }
+# Exit statuses that fail the node without a retry.
+# no_retry_exit_codes = [2]
 "#;
 
 impl Config {
@@ -126,7 +141,11 @@ impl Config {
                             console.say(&format!("warning: {warning}"));
                         }
                     }
-                    Role::Forager => drop(text.forager()?),
+                    Role::Forager => {
+                        for problem in text.forager()?.1.unusable_paths() {
+                            console.say(&format!("warning: {problem}"));
+                        }
+                    }
                 }
                 let text = format!("{}: valid\n", check.file.display());
                 console.result(&json!({"file": check.file, "valid": true}), || text)?;

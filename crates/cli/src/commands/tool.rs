@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use antfarm_client::api::ForagerState;
 use antfarm_client::views::ToolDefinition;
 use antfarm_client::{Client, Page};
+use antfarm_model::SHELL_TOOL;
 use antfarm_model::document::ManifestDocument;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -156,6 +157,9 @@ impl Apply {
         let is_nowhere = |tool: &&ManifestDocument| !foragers.iter().any(|forager| forager.tools.contains(&tool.name));
         let nowhere = applied.iter().map(|tool| &tool.manifest).filter(is_nowhere).map(|tool| {
             let name = &tool.name;
+            if name == SHELL_TOOL {
+                return "  no forager allows shell commands yet: set `allow_shell = true` on one".to_owned();
+            }
             format!(
                 "  no forager has {name} yet: add [tools.{name}] to a forager's configuration, or start one that has it"
             )

@@ -16,6 +16,7 @@ use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::DEFAULT_PREFETCH;
+use antfarm_model::SHELL_TOOL;
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -71,6 +72,9 @@ pub(crate) struct Dev {
     /// Tools file (TOML); manifests are applied to the cluster, and commands to all foragers
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
+    /// Let nodes with `run` execute shell commands, in the current directory
+    #[arg(long)]
+    allow_shell: bool,
     /// Start from this backup; its open graphs are paused
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
@@ -100,6 +104,7 @@ impl Dev {
         let read =
             |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?);
         let submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
+        self.check_shell(&submissions)?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
         let folder = Folder::open(self.dir.as_deref())?;
         let layout = Layout {
@@ -115,6 +120,23 @@ impl Dev {
         };
         layout.check()?;
         daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))
+    }
+
+    /// Refuses a graph whose `run` nodes would wait forever.
+    fn check_shell(&self, submissions: &[Submission]) -> anyhow::Result<()> {
+        if self.allow_shell || self.foragers == 0 {
+            return Ok(());
+        }
+        for (file, submission) in self.exec.iter().zip(submissions) {
+            if let Some(node) = submission.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL) {
+                return Err(Stop::usage(format!(
+                    "{}: the node {} runs a shell command; add --allow-shell, which sets `allow_shell` on the foragers",
+                    file.display(),
+                    node.id
+                )));
+            }
+        }
+        Ok(())
     }
 
     async fn run_cluster(
@@ -133,7 +155,10 @@ impl Dev {
             quiet: false,
             interrupts: interrupts.clone(),
         };
-        let (queen_specs, forager_specs) = (layout.write_queens(&env)?, layout.write_foragers(tools)?);
+        let shell_cwd = self.allow_shell.then(std::env::current_dir).transpose();
+        let shell_cwd = shell_cwd.context("--allow-shell: cannot resolve the current directory")?;
+        let queen_specs = layout.write_queens(&env)?;
+        let forager_specs = layout.write_foragers(tools, shell_cwd.as_deref())?;
         if let Some(backup) = backup {
             backup.restore_local(&queen_specs[0].config, console).await?;
         }

@@ -1,21 +1,32 @@
 //! Keys of the configuration file that [`ForagerConfig`] cannot hold.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use antfarm_model::TokenSecret;
+use antfarm_model::{Name, SHELL_TOOL, TokenSecret};
 use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::{ConfigError, ForagerConfig, ForagerLogs};
+use super::program::ProgramsDocument;
+use super::{ConfigError, ForagerConfig, ForagerLogs, ProgramOptions};
 
-const KEYS: [&str; 3] = ["append_dirs", "logs", "tls"];
+const KEYS: [&str; 5] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "tls"];
 
 /// Further settings of a forager. Callers build `ForagerConfig` with literals, so new keys go here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ForagerOptions {
+    /// Whether it runs the `run` commands of nodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_shell: bool,
+    /// The working directory of those commands. Without it, each attempt gets an empty one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shell_cwd: Option<PathBuf>,
+    /// The keys beside `command`, for the tools that have any.
+    #[serde(skip)]
+    pub programs: BTreeMap<Name, ProgramOptions>,
     /// The directories below which the built-in `append` may write. `None` means nowhere with TLS, and anywhere without.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_dirs: Option<Vec<PathBuf>>,
@@ -48,10 +59,21 @@ impl ForagerOptions {
     #[must_use]
     pub fn resolved_in(mut self, directory: &Path) -> Self {
         let files = self.tls.iter_mut().flat_map(|tls| [&mut tls.ca, &mut tls.cert, &mut tls.key]).flatten();
-        for path in files.chain(self.append_dirs.iter_mut().flatten()) {
+        for path in files.chain(self.append_dirs.iter_mut().flatten()).chain(&mut self.shell_cwd) {
             *path = directory.join(&path);
         }
+        self.programs.values_mut().for_each(|program| program.resolve(directory));
         self
+    }
+
+    /// The working directories and secret files that cannot be used on this machine now, each as `KEY: MESSAGE`.
+    pub fn unusable_paths(&self) -> Vec<String> {
+        let shell = self.shell_cwd.iter().filter(|cwd| self.allow_shell && !cwd.is_dir());
+        let shell = shell.map(|cwd| format!("shell_cwd: {} is not a directory", cwd.display()));
+        let programs = self.programs.iter().flat_map(|(name, program)| {
+            program.unusable_paths().into_iter().map(move |problem| format!("tools.{name}.{problem}"))
+        });
+        shell.chain(programs).collect()
     }
 
     /// The TLS files, if the forager has a certificate.
@@ -72,8 +94,16 @@ impl ForagerConfig {
         let invalid = |error: toml::de::Error| ConfigError::Toml(error.to_string());
         let mut table: Table = text.parse().map_err(invalid)?;
         let options: Table = KEYS.iter().filter_map(|key| Some(((*key).to_owned(), table.remove(*key)?))).collect();
-        let has_options = !options.is_empty();
-        let options: ForagerOptions = options.try_into().map_err(invalid)?;
+        let mut has_options = !options.is_empty();
+        let mut options: ForagerOptions = options.try_into().map_err(invalid)?;
+        options.programs = toml::from_str::<ProgramsDocument>(text).map_err(invalid)?.tools;
+        options.programs.retain(|_, program| *program != ProgramOptions::default());
+        let tools = table.get_mut("tools").and_then(Value::as_table_mut).into_iter().flatten();
+        for tool in tools.filter_map(|(_, tool)| tool.as_table_mut()) {
+            for key in ProgramOptions::KEYS {
+                has_options |= tool.remove(key).is_some();
+            }
+        }
         let (wrong, remedy) = if options.tls.is_some() {
             ("http://", "with [tls], write https://")
         } else {
@@ -95,14 +125,40 @@ impl ForagerConfig {
         Ok((config, options))
     }
 
+    /// Like [`ForagerConfig::check`], but also checks the options.
+    pub fn check_with_options(&self, options: &ForagerOptions) -> Result<(), ConfigError> {
+        match self.check() {
+            Err(ConfigError::NoTools) if options.allow_shell => {}
+            checked => checked?,
+        }
+        if self.tools.contains_key(SHELL_TOOL) {
+            return Err(ConfigError::Toml(format!("the tool name {SHELL_TOOL} is reserved; set `allow_shell = true`")));
+        }
+        for (name, program) in &options.programs {
+            if !self.tools.contains_key(name) {
+                return Err(ConfigError::NoCommand(name.clone()));
+            }
+            if let Some(error) = program.errors().first() {
+                return Err(ConfigError::Toml(format!("tools.{name}.{error}")));
+            }
+        }
+        Ok(())
+    }
+
     /// The TOML that [`ForagerConfig::parse_with_options`] reads. Fails if a path is not UTF-8.
     pub fn print_with_options(&self, options: &ForagerOptions) -> Result<String, ConfigError> {
         let invalid = |error: toml::ser::Error| ConfigError::Toml(error.to_string());
-        if (&options.append_dirs, &options.tls) == (&None, &None) && options.logs.is_default() {
+        let keys = Table::try_from(options).map_err(invalid)?;
+        if keys.is_empty() && options.programs.is_empty() {
             return toml::to_string(self).map_err(invalid);
         }
         let mut table = Table::try_from(self).map_err(invalid)?;
-        table.extend(Table::try_from(options).map_err(invalid)?);
+        table.extend(keys);
+        for (name, program) in &options.programs {
+            if let Some(tool) = table["tools"].get_mut(name.as_str()).and_then(Value::as_table_mut) {
+                tool.extend(Table::try_from(program).map_err(invalid)?);
+            }
+        }
         if options.tls.is_some() {
             table["queens"] = self.queens.iter().map(|queen| format!("https://{queen}")).collect::<Vec<_>>().into();
         }
@@ -131,6 +187,38 @@ mod tests {
             |rest| parse("", rest).expect("it is valid").1.resolved_in(Path::new("/e")).append_confinement();
         assert_eq!(confinement(""), None);
         assert_eq!(confinement("append_dirs = ['x']"), Some(vec!["/e/x".into()]));
+    }
+
+    #[test]
+    fn the_keys_beside_command_survive_printing() {
+        let text = "allow_shell = true\nshell_cwd = 'jobs'\n[tools.plain]\ncommand = ['a']\n[tools.zip]\n\
+                    command = ['gzip']\nargv = ['{{ file }}']\noutput = 'log'\ncwd = 'in'\nenv = { TZ = 'UTC' }\n\
+                    secret_env = { KEY = 'key' }\nno_retry_exit_codes = [2]";
+        let (config, options) = parse("", text).expect("it is valid");
+        let printed = config.print_with_options(&options).expect("it is UTF-8");
+        assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
+        let problems = options.resolved_in(Path::new("/none")).unusable_paths().join("\n");
+        for key in ["shell_cwd: /none/jobs", "tools.zip.cwd: /none/in", "tools.zip.secret_env.KEY: /none/key"] {
+            assert!(problems.contains(key), "{problems}");
+        }
+    }
+
+    #[test]
+    fn invalid_keys_beside_command_are_refused() {
+        let check = |text: &str| parse("", text).and_then(|(config, options)| config.check_with_options(&options));
+        assert_eq!(check("builtin_tools = false\nallow_shell = true"), Ok(()));
+        for (keys, cause) in [
+            ("argv = ['{{ a']", "line 6"),
+            ("output = 'txt'", "`text`"),
+            ("secrets = 1", "`secret_env`"),
+            ("env = { ANTFARM_FENCE = '1' }", "tools.t.env.ANTFARM_FENCE"),
+            ("env = { A = '1' }\nsecret_env = { A = 'a' }", "also in secret_env"),
+            ("no_retry_exit_codes = [0]", "not 0"),
+            ("[tools.'antfarm.shell']\ncommand = ['a']", "reserved"),
+        ] {
+            let error = check(&format!("[tools.t]\ncommand = ['a']\n{keys}")).expect_err(keys).to_string();
+            assert!(error.contains(cause), "{keys}: {error}");
+        }
     }
 
     #[test]

@@ -129,7 +129,7 @@ fn failed(kind: FailureKind, message: impl Into<Arc<str>>) -> Outcome {
     Outcome::Failed { kind, message: message.into() }
 }
 
-pub(super) fn too_large(limit: usize) -> Outcome {
+fn too_large(limit: usize) -> Outcome {
     let message = format!(
         "the result is larger than {limit} bytes: store it elsewhere and return its location, or raise limits.result_bytes"
     );

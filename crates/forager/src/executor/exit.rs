@@ -1,12 +1,14 @@
-//! What the end of a program comes to.
+//! Turns a program's exit status and output into the outcome of its attempt.
 
 use std::sync::Arc;
 
-use antfarm_protocol::{FailureKind, JsonText, Outcome};
+use antfarm_model::{OutputFormat, PERMANENT_FAILURE};
+use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use crate::executor::built_in::too_large;
 use crate::executor::{End, Log};
-use crate::keeper::{Ended, Exit};
+use crate::keeper::{Ended, Exit, SIGKILL};
 
 /// `EX_TEMPFAIL`: failed, and worth a retry.
 const TEMPORARY: i32 = 75;
@@ -14,63 +16,141 @@ const TEMPORARY: i32 = 75;
 /// Refused by the target's fence.
 const FENCED: i32 = 76;
 
-/// So much of the end of the standard error stands in the failure.
+/// The status with which a shell reports that its child was killed by SIGKILL.
+const CHILD_KILLED: i32 = 128 + SIGKILL;
+
+const FOREIGN_KILL: &str =
+    "not sent by Antfarm; the usual cause is that the machine or its control group ran out of memory";
+
+/// So much of the end of the log is in a failure's message.
 const MESSAGE_BYTES: usize = 4 << 10;
 
 /// Enough of an output to recognise it by.
 const EXCERPT_CHARACTERS: usize = 80;
 
-/// How a run ended, and what it wrote to its standard error.
-pub(crate) fn end_of(ended: Ended, result_bytes: usize) -> (End, Arc<Log>) {
+/// Separates standard error from standard output in the log of a failed program.
+const STDOUT_HEADING: &str = "--- standard output ---\n";
+
+/// How to interpret an exit. The keeper holds it, so that it also applies after the forager restarts. Frozen.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExitRules {
+    pub(crate) output: OutputFormat,
+    pub(crate) no_retry_exit_codes: Vec<i32>,
+    /// Whether `output` is a field of the node instead of a key of the tool.
+    pub(crate) is_shell: bool,
+}
+
+/// How a run ended, and its log: standard error, then standard output unless that became the result.
+pub(crate) fn end_of(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> (End, Arc<Log>) {
     let log = Arc::new(Log::default());
     log.push(&ended.log);
-    let stopped = ended.stopped;
-    let exited = matches!(ended.exit, Exit::Code(_));
-    let own = outcome(ended, result_bytes, &log);
-    let end = match stopped {
-        Some(cause) => End::Stopped { cause, own: exited.then_some(own) },
+    let own = outcome(ended, rules, result_bytes);
+    if !matches!(own, Outcome::Succeeded { .. }) {
+        append_output(&log, ended);
+    }
+    let end = match ended.stopped {
+        Some(cause) => End::Stopped { cause, own: matches!(ended.exit, Exit::Code(_)).then_some(own) },
         None => End::Itself(own),
     };
     (end, log)
 }
 
-fn outcome(ended: Ended, result_bytes: usize, log: &Log) -> Outcome {
-    match ended.exit {
-        Exit::Code(0) if ended.too_large => too_large(result_bytes),
-        Exit::Code(0) => result(&ended.output, log),
-        Exit::Code(TEMPORARY) => failed(FailureKind::Temporary, "exit code 75 (temporary)", log),
-        Exit::Code(FENCED) => failed(FailureKind::Fenced, "exit code 76 (refused by the target's fence)", log),
-        Exit::Code(code) => failed(FailureKind::Exit, &format!("exit code {code}"), log),
-        Exit::Signal(signal) => failed(FailureKind::Signal, &format!("ended by signal {signal}"), log),
-        Exit::NotStarted(why) => Outcome::Failed { kind: FailureKind::NotStarted, message: why.into() },
-        Exit::Unseen => Outcome::Interrupted,
-    }
-}
-
-fn result(output: &[u8], log: &Log) -> Outcome {
-    let excerpt = || String::from_utf8_lossy(output).chars().take(EXCERPT_CHARACTERS).collect::<String>();
-    match std::str::from_utf8(output).map(str::trim).map(|text| if text.is_empty() { "null" } else { text }) {
-        Err(_) => failed(FailureKind::BadResult, &format!("its standard output is not UTF-8: {:?}", excerpt()), log),
-        Ok(text) => match JsonText::new(text) {
-            Ok(result) => Outcome::Succeeded { result },
-            Err(error) => failed(
-                FailureKind::BadResult,
-                &format!(
-                    "its standard output must be one JSON value (a text in double quotes; what is for people belongs on \
-                     standard error); {error}: {:?}",
-                    excerpt()
-                ),
-                log,
-            ),
-        },
-    }
-}
-
-fn failed(kind: FailureKind, what: &str, log: &Log) -> Outcome {
-    let tail = log.tail(MESSAGE_BYTES);
-    let tail = tail.trim_end();
-    let mut message = if tail.is_empty() { what.to_owned() } else { format!("{what}: {tail}") };
-    // What is no UTF-8 has grown by its replacement.
-    message.truncate(message.floor_char_boundary(2 * MESSAGE_BYTES - EXCERPT_CHARACTERS));
+/// A failure whose message fits the protocol, with room for a note from the leader.
+pub(super) fn failure(kind: FailureKind, mut message: String) -> Outcome {
+    message.truncate(message.floor_char_boundary(2 * MESSAGE_BYTES - 256));
     Outcome::Failed { kind, message: message.into() }
+}
+
+fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
+    let is_foreign = ended.stopped.is_none();
+    let (kind, mut what) = match &ended.exit {
+        Exit::Code(0) => match result(ended, rules, result_bytes) {
+            Ok(result) => return Outcome::Succeeded { result },
+            Err((kind, what)) => return failure(kind, with_tail(what, &ended.log)),
+        },
+        Exit::Code(TEMPORARY) => (FailureKind::Temporary, "exit code 75 (temporary)".to_owned()),
+        Exit::Code(FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
+        Exit::Code(CHILD_KILLED) if is_foreign => {
+            (FailureKind::Exit, format!("exit code 137 (a child process got SIGKILL, {FOREIGN_KILL})"))
+        }
+        Exit::Code(code) => (FailureKind::Exit, format!("exit code {code}")),
+        Exit::Signal(SIGKILL) => (FailureKind::Signal, format!("ended by signal 9 (SIGKILL, {FOREIGN_KILL})")),
+        Exit::Signal(signal) => (FailureKind::Signal, format!("ended by signal {signal}")),
+        Exit::NotStarted(why) => return failure(FailureKind::NotStarted, why.clone()),
+        Exit::Unseen => return Outcome::Interrupted,
+    };
+    if matches!(ended.exit, Exit::Code(code) if rules.no_retry_exit_codes.contains(&code)) {
+        what.insert_str(0, PERMANENT_FAILURE);
+    }
+    let printed = if ended.log.trim_ascii().is_empty() { &ended.output } else { &ended.log };
+    failure(kind, with_tail(what, printed))
+}
+
+/// The result of a program that exited with status 0.
+fn result(ended: &Ended, rules: &ExitRules, limit: usize) -> Result<JsonText, (FailureKind, String)> {
+    let set = |value| if rules.is_shell { format!("`output: {value}`") } else { format!("`output = \"{value}\"`") };
+    let too_large = || {
+        let message = format!(
+            "the program succeeded, but its result is larger than {limit} bytes; set {} if the output is not needed as a \
+             result, store it elsewhere and print its location, or raise limits.result_bytes",
+            set("log")
+        );
+        (FailureKind::ResultTooLarge, message)
+    };
+    let unusable = |problem: &str, remedy: &str| {
+        let excerpt: String = String::from_utf8_lossy(&ended.output).chars().take(EXCERPT_CHARACTERS).collect();
+        let message = format!("the program succeeded, but its standard output {excerpt:?} {problem}; set {remedy}");
+        (FailureKind::BadResult, message)
+    };
+    if rules.output == OutputFormat::Log {
+        return Ok(JsonText::null());
+    }
+    if ended.too_large {
+        return Err(too_large());
+    }
+    let text = std::str::from_utf8(&ended.output);
+    let text = text.map_err(|_| unusable("is not UTF-8", &format!("{} to treat it as a log", set("log"))))?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let json = if rules.output == OutputFormat::Text {
+        let line = text.strip_suffix('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
+        Value::from(line.unwrap_or(text)).to_string()
+    } else if rules.output == OutputFormat::Lines {
+        text.lines().collect::<Value>().to_string()
+    } else {
+        Some(text.trim()).filter(|text| !text.is_empty()).unwrap_or("null").to_owned()
+    };
+    if json.len() > limit && rules.output != OutputFormat::Json {
+        return Err(too_large());
+    }
+    JsonText::new(json).map_err(|error| {
+        let remedy =
+            format!("{} for a string, {} for a list or {} for no result", set("text"), set("lines"), set("log"));
+        let error = error.to_string();
+        let cause = error.split_once(": ").map_or(&*error, |(_, cause)| cause);
+        unusable(&format!("is not one JSON value ({cause})"), &remedy)
+    })
+}
+
+fn with_tail(what: String, printed: &[u8]) -> String {
+    let tail = String::from_utf8_lossy(last(printed, MESSAGE_BYTES));
+    let tail = tail.trim_end();
+    if tail.is_empty() { what } else { format!("{what}: {tail}") }
+}
+
+/// Standard output may displace at most half of the last 64 KiB, which is all that a 0.1.0 queen shows.
+fn append_output(log: &Log, ended: &Ended) {
+    if ended.output.is_empty() {
+        return;
+    }
+    let mut room = LARGEST_LOG_BYTES;
+    if !ended.log.is_empty() {
+        let heading = format!("{}{STDOUT_HEADING}", if ended.log.ends_with(b"\n") { "" } else { "\n" });
+        log.push(heading.as_bytes());
+        room -= ended.log.len().min(LARGEST_LOG_BYTES / 2) + heading.len();
+    }
+    log.push(last(&ended.output, room));
+}
+
+fn last(bytes: &[u8], count: usize) -> &[u8] {
+    &bytes[bytes.len().saturating_sub(count)..]
 }

@@ -14,12 +14,6 @@ impl Log {
         self.buffer().push(bytes);
     }
 
-    /// The last `bytes` of it, at most 64 KiB; what is no UTF-8 is replaced.
-    pub(crate) fn tail(&self, bytes: usize) -> String {
-        let last = self.bytes();
-        String::from_utf8_lossy(&last[last.len().saturating_sub(bytes)..]).into_owned()
-    }
-
     /// The last 64 KiB.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         self.buffer().slice(None).bytes

@@ -1,24 +1,73 @@
-//! Tools that are programs, and what one is told besides its arguments.
+//! Prepares the command line, environment and input of a program.
 
+use std::path::PathBuf;
+
+use antfarm_model::{EffectClass, OutputFormat, PERMANENT_FAILURE};
 use antfarm_protocol::Assign;
 
-use crate::config::ToolProgram;
-use crate::executor::Job;
-use crate::keeper::Start;
+use crate::executor::arguments::{ArgumentError, ShellCall, fill};
+use crate::executor::secret::{SecretError, read_secret};
+use crate::executor::{ExitRules, Job, Program};
+use crate::keeper::{Start, StartOptions};
 use crate::process::MARK_VARIABLE;
 
-/// What the keeper is told to run.
-pub(super) fn start(program: &ToolProgram, job: &Job, result_bytes: usize) -> Start {
+/// `-e` fails a script of several lines at the first command that fails.
+const SHELL: [&str; 4] = ["/bin/sh", "-e", "-c", "--"];
+
+/// Why a program cannot be started.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PrepareError {
+    #[error("{PERMANENT_FAILURE}{0}")]
+    Arguments(#[from] ArgumentError),
+    /// Retried, because the file may appear, or exist on another forager.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+}
+
+/// What the keeper is told to run. Secrets are read for each attempt, so that a changed file takes effect.
+pub(super) fn prepare(
+    program: &Program,
+    job: &Job,
+    result_bytes: usize,
+) -> Result<(Start, StartOptions), PrepareError> {
     let Job { assign, mark, .. } = job;
-    Start {
+    let json = assign.work.args.as_str();
+    let mut start = Start {
         attempt: assign.attempt,
         mark: *mark,
-        guarded: assign.work.effects == antfarm_model::EffectClass::Guarded,
-        command: program.command.clone(),
+        guarded: assign.work.effects == EffectClass::Guarded,
+        command: Vec::new(),
         environment: environment(assign, *mark),
-        input: assign.work.args.as_str().to_owned(),
+        input: String::new(),
         output_bytes: result_bytes as u64,
-    }
+    };
+    // The keeper may have been started in another directory.
+    let absolute = |cwd: &PathBuf| std::path::absolute(cwd).unwrap_or_else(|_| cwd.clone());
+    let options = match program {
+        Program::Configured { command, options } => {
+            start.command = command.iter().cloned().chain(fill(&options.argv, json)?).collect();
+            start.environment.extend(options.env.clone());
+            json.clone_into(&mut start.input);
+            for (name, file) in &options.secret_env {
+                start.environment.push((name.clone(), read_secret(name, file)?));
+            }
+            let no_retry_exit_codes = options.no_retry_exit_codes.clone();
+            StartOptions {
+                cwd: options.cwd.as_ref().map(absolute),
+                secret_variables: options.secret_env.keys().cloned().collect(),
+                rules: ExitRules { output: options.output, no_retry_exit_codes, is_shell: false },
+            }
+        }
+        Program::Shell { cwd } => {
+            let call = ShellCall::parse(json)?;
+            start.environment.extend(call.variables()?);
+            let output = call.output.unwrap_or(OutputFormat::Log);
+            start.command = SHELL.map(str::to_owned).into_iter().chain([call.run]).collect();
+            let rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
+            StartOptions { cwd: cwd.as_ref().map(absolute), secret_variables: Vec::new(), rules }
+        }
+    };
+    Ok((start, options))
 }
 
 fn environment(assign: &Assign, mark: u64) -> Vec<(String, String)> {

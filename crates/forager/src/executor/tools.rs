@@ -1,11 +1,12 @@
 //! The tools that a forager has.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use antfarm_model::Name;
+use antfarm_model::{FeatureLevel, Manifest, Name};
 
-use crate::config::{ForagerConfig, ToolProgram};
+use crate::config::{ForagerConfig, ForagerOptions, ProgramOptions};
 use crate::executor::built_in::{BUILT_IN, BuiltIn};
 
 /// A tool, found.
@@ -14,7 +15,27 @@ pub(crate) enum Tool {
     /// A part of the forager.
     BuiltIn(BuiltIn),
     /// A program.
-    Program(Arc<ToolProgram>),
+    Program(Arc<Program>),
+}
+
+/// A tool that runs under the keeper.
+#[derive(Debug)]
+pub(crate) enum Program {
+    /// A `[tools.NAME]` table.
+    Configured { command: Vec<String>, options: ProgramOptions },
+    /// The command of a node with `run`.
+    Shell { cwd: Option<PathBuf> },
+}
+
+impl Program {
+    /// The keeper level that it needs. The forager alone handles `argv` and `env`.
+    fn keeper_level(&self) -> FeatureLevel {
+        let Self::Configured { options, .. } = self else { return FeatureLevel::V2 };
+        let mut rest = options.clone();
+        rest.argv.clear();
+        rest.env.clear();
+        if rest == ProgramOptions::default() { FeatureLevel::V1 } else { FeatureLevel::V2 }
+    }
 }
 
 /// The tools by name.
@@ -22,12 +43,23 @@ pub(crate) enum Tool {
 pub(crate) struct Tools(BTreeMap<Name, Tool>);
 
 impl Tools {
-    /// Those of a configuration that was checked.
-    pub(crate) fn of(config: &ForagerConfig) -> Self {
+    /// Those of a checked configuration that a keeper of this level can run.
+    pub(crate) fn of(config: &ForagerConfig, options: &ForagerOptions, keeper: FeatureLevel) -> Self {
         let built_in = BUILT_IN.iter().filter(|_| config.builtin_tools);
         let built_in = built_in.filter_map(|name| Some((Name::new(name).ok()?, Tool::BuiltIn(BuiltIn::named(name)?))));
-        let programs = config.tools.iter();
-        let programs = programs.map(|(name, program)| (name.clone(), Tool::Program(Arc::new(program.clone()))));
+        let configured = config.tools.iter().map(|(name, program)| {
+            let options = options.programs.get(name).cloned().unwrap_or_default();
+            (name.clone(), Program::Configured { command: program.command.clone(), options })
+        });
+        let shell =
+            options.allow_shell.then(|| (Manifest::shell().name, Program::Shell { cwd: options.shell_cwd.clone() }));
+        let programs = configured.chain(shell).filter_map(|(name, program)| {
+            if program.keeper_level() > keeper {
+                tracing::warn!(tool = %name, "the keeper is too old for this tool; restart the forager while idle to offer it");
+                return None;
+            }
+            Some((name, Tool::Program(Arc::new(program))))
+        });
         Self(built_in.chain(programs).collect())
     }
 

@@ -141,7 +141,7 @@ impl Going<'_> {
     pub(super) async fn end(&mut self) -> (End, String) {
         loop {
             if let Happening::Ended { end, log } = self.trial.next().await {
-                return (end, log.map_or_else(String::new, |log| log.tail(usize::MAX)));
+                return (end, log.map_or_else(String::new, |log| String::from_utf8_lossy(&log.bytes()).into_owned()));
             }
         }
     }

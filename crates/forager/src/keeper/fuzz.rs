@@ -50,12 +50,12 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
 
 #[test]
 fn orders_to_keepers() {
-    fuzz::<Order>("orders_to_keepers", &golden::ORDERS);
+    fuzz::<Order>("orders_to_keepers", &[&golden::ORDERS[..], &[golden::START_WITH_OPTIONS]].concat());
 }
 
 #[test]
 fn tales_of_keepers() {
-    fuzz::<Tale>("tales_of_keepers", &golden::TALES);
+    fuzz::<Tale>("tales_of_keepers", &[&golden::TALES[..], &[golden::RULES]].concat());
 }
 
 #[test]

@@ -23,10 +23,10 @@ use futures_util::future::BoxFuture;
 use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::{mpsc, watch};
 
-use crate::executor::{Log, StopCause};
+use crate::executor::{ExitRules, Log, StopCause};
 use crate::keeper::mail::Mail;
 use crate::keeper::simulated::Workshop;
-use crate::keeper::wire::{Ended, Environment, LEVEL_VARIABLE, Order, Start, Tale};
+use crate::keeper::wire::{Ended, Environment, LEVEL_VARIABLE, Order, Start, StartOptions, Tale};
 use crate::keeper::{Due, FOLDER, KeeperError, Suspension, WORK_FOLDER, spare_mark};
 use crate::process::{Held, ProcessMark, open_files};
 use attend::{Attended, Report, attend};
@@ -226,6 +226,9 @@ impl House {
             for (attempt, kept) in self.attempts.iter().filter(|(_, kept)| kept.grace > Span(0)) {
                 tell(&mut forager, &Tale::Grace { attempt: *attempt, grace_ms: kept.grace.0 });
             }
+            for (attempt, kept) in self.attempts.iter().filter(|(_, kept)| kept.rules != ExitRules::default()) {
+                tell(&mut forager, &Tale::Rules { attempt: *attempt, rules: kept.rules.clone() });
+            }
         }
         self.environment = environment.into();
         let holds = self.attempts.iter().map(|(attempt, kept)| Tale::Holds(kept.held(*attempt)));
@@ -241,8 +244,9 @@ impl House {
         match order {
             Order::Attach { .. } => {} // it has
             Order::Lease(lease) => self.take_lease(lease),
-            Order::Start(start) => self.start(start, Span(0)),
-            Order::StartWithGrace { start, grace_ms } => self.start(start, Span(grace_ms)),
+            Order::Start(start) => self.start(start, StartOptions::default(), Span(0)),
+            Order::StartWithGrace { start, grace_ms } => self.start(start, StartOptions::default(), Span(grace_ms)),
+            Order::StartWithOptions { start, grace_ms, options } => self.start(start, options, Span(grace_ms)),
             Order::Stop { attempt, grace_ms, cause } => {
                 let due = Due::within(Duration::from_millis(grace_ms), self.env.boot_time());
                 if let Some(kept) = self.attempts.get_mut(&attempt) {
@@ -277,12 +281,12 @@ impl House {
         self.attempts.values_mut().filter(|kept| kept.guarded).for_each(|kept| kept.lease_until(lease));
     }
 
-    fn start(&mut self, start: Start, grace: Span) {
+    fn start(&mut self, start: Start, options: StartOptions, grace: Span) {
         let attempt = start.attempt;
         if self.attempts.contains_key(&attempt) {
             return;
         }
-        let (kept, due) = Kept::new(&start, grace, self.lease, self.env.monotonic());
+        let (kept, due) = Kept::new(&start, options.rules.clone(), grace, self.lease, self.env.monotonic());
         let log = Arc::clone(&kept.log);
         self.attempts.insert(attempt, kept);
         if self.attempts.len() > MAX_ATTEMPTS {
@@ -293,10 +297,10 @@ impl House {
             let why = "its lease was over before it began".to_owned();
             return self.report(attempt, Report::Ended(Ended::never_began(why, Some(StopCause::Interrupted))));
         }
-        self.run(start, log, due);
+        self.run(start, options, log, due);
     }
 
-    fn run(&self, start: Start, log: Arc<Log>, due: watch::Receiver<Until>) {
+    fn run(&self, start: Start, options: StartOptions, log: Arc<Log>, due: watch::Receiver<Until>) {
         let (env, reports) = (self.env.clone(), self.reports.clone());
         match &self.trade {
             Trade::Programs { folders, mark } => {
@@ -305,7 +309,8 @@ impl House {
                 // What is guarded has a sentry of its own, which a forager finds without its keeper.
                 let mark = if start.guarded { start.mark } else { *mark };
                 let spares = self.spares.clone();
-                let attended = Attended { env, folders, environment, sentries, spares, mark, reports, log, due };
+                let attended =
+                    Attended { env, folders, environment, sentries, spares, mark, reports, log, due, options };
                 let work = (start, attended);
                 let left = if work.0.guarded { Some(work) } else { self.spares.give(work) };
                 if let Some(work) = left {

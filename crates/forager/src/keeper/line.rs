@@ -14,8 +14,8 @@ use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-use crate::executor::{Happening, Happenings, ResultLimit, StopCause, end_of};
-use crate::keeper::wire::{Ended, Exit, Order, Start, Tale};
+use crate::executor::{ExitRules, Happening, Happenings, ResultLimit, StopCause, end_of};
+use crate::keeper::wire::{Ended, Exit, Order, Start, StartOptions, Tale};
 use crate::keeper::{Due, Keeping};
 use crate::logs::{Request, Slice, Snapshot};
 use crate::process::{Leftover, ProcessMark};
@@ -60,9 +60,9 @@ pub(crate) struct Keeper {
     lease: Arc<watch::Sender<Due>>,
 }
 
-#[derive(Debug)]
+/// Not `Debug`, because a start holds secrets.
 enum Errand {
-    Start(Start, Span),
+    Start(Box<(Start, StartOptions)>, Span),
     Stop { attempt: AttemptRef, grace: Duration, cause: StopCause },
     Forget(Vec<AttemptRef>),
     Log { attempt: AttemptRef, request: Request },
@@ -80,11 +80,13 @@ impl Keeper {
         let held = found.iter().flat_map(|found| &found.inventory.held);
         let programs = held.map(|held| {
             let grace = found.as_ref().and_then(|found| found.inventory.graces.get(&held.attempt)).copied();
+            let rules = found.as_ref().and_then(|found| found.inventory.rules.get(&held.attempt)).cloned();
             let program = Program {
                 mark: held.mark,
                 grace: grace.unwrap_or_default(),
                 guarded: held.guarded,
                 process: held.program,
+                rules: rules.unwrap_or_default(),
             };
             (held.attempt, program)
         });
@@ -106,8 +108,8 @@ impl Keeper {
     }
 
     /// Runs a program. Its end follows as a happening, whatever becomes of it.
-    pub(crate) fn start(&self, start: Start, grace: Span) {
-        self.run(Errand::Start(start, grace));
+    pub(crate) fn start(&self, start: Start, options: StartOptions, grace: Span) {
+        self.run(Errand::Start(Box::new((start, options)), grace));
     }
 
     /// Ends a program.
@@ -141,8 +143,8 @@ impl Keeper {
 
     fn run(&self, errand: Errand) {
         // A line ends only with its runtime, or after its last errand.
-        if let Err(mpsc::error::TrySendError::Full(errand)) = self.errands.try_send(errand) {
-            tracing::error!(?errand, "a request to the keeper was not run; this is a bug");
+        if let Err(mpsc::error::TrySendError::Full(_)) = self.errands.try_send(errand) {
+            tracing::error!("a request to the keeper was not run; this is a bug");
         }
     }
 }
@@ -154,6 +156,7 @@ struct Program {
     /// By how much it may outlive the lease.
     grace: Span,
     process: Option<ProcessMark>,
+    rules: ExitRules,
 }
 
 /// A log that a queen asked for.
@@ -232,7 +235,7 @@ impl Line {
     /// Hands back who waits for the end, if that is the errand.
     async fn run_errand(&mut self, errand: Errand) -> Option<oneshot::Sender<()>> {
         match errand {
-            Errand::Start(start, grace) => self.start(start, grace).await,
+            Errand::Start(start, grace) => self.start(*start, grace).await,
             Errand::Stop { attempt, grace, cause } => {
                 let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
                 self.tell(&Order::Stop { attempt, grace_ms, cause });
@@ -257,7 +260,7 @@ impl Line {
         None
     }
 
-    async fn start(&mut self, start: Start, grace: Span) {
+    async fn start(&mut self, (start, options): (Start, StartOptions), grace: Span) {
         let attempt = start.attempt;
         if self.connection.is_none() {
             match connection::start(&self.around).await {
@@ -268,9 +271,15 @@ impl Line {
             }
         }
         self.tell_lease();
-        let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None };
+        let rules = options.rules.clone();
+        let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None, rules };
         let Some(connection) = &mut self.connection else { return };
-        let order = if grace > Span(0) && connection.inventory.level >= FeatureLevel::V2 {
+        let order = if options != StartOptions::default() {
+            if connection.inventory.level < FeatureLevel::V2 {
+                return self.never_began(attempt, "the keeper is too old for this tool".to_owned()).await;
+            }
+            Order::StartWithOptions { start, grace_ms: grace.0, options }
+        } else if grace > Span(0) && connection.inventory.level >= FeatureLevel::V2 {
             Order::StartWithGrace { start, grace_ms: grace.0 }
         } else {
             Order::Start(start)
@@ -283,7 +292,7 @@ impl Line {
     }
 
     async fn never_began(&mut self, attempt: AttemptRef, why: String) {
-        self.ended(attempt, Ended::never_began(why, None)).await;
+        self.ended(attempt, &Ended::never_began(why, None), &ExitRules::default()).await;
     }
 
     fn tell_lease(&mut self) {
@@ -309,8 +318,8 @@ impl Line {
                 self.happens(attempt, Happening::Process(process)).await;
             }
             Tale::Ended { attempt, ended } => {
-                self.programs.remove(&attempt);
-                self.ended(attempt, ended).await;
+                let rules = self.programs.remove(&attempt).map(|program| program.rules).unwrap_or_default();
+                self.ended(attempt, &ended, &rules).await;
             }
             Tale::Log { request, text } => {
                 if let Some(asked) = self.logs.remove(&request) {
@@ -325,12 +334,17 @@ impl Line {
             }
             Tale::LogCheckpoint { attempt, snapshot } => self.happens(attempt, Happening::Checkpoint(snapshot)).await,
             Tale::LogStart(snapshot) => self.log_start = Some(snapshot),
-            Tale::Pong | Tale::Level(_) | Tale::Grace { .. } | Tale::Holds(_) | Tale::Attached { .. } => {}
+            Tale::Pong
+            | Tale::Rules { .. }
+            | Tale::Level(_)
+            | Tale::Grace { .. }
+            | Tale::Holds(_)
+            | Tale::Attached { .. } => {}
         }
     }
 
-    async fn ended(&mut self, attempt: AttemptRef, ended: Ended) {
-        let (end, log) = end_of(ended, self.around.result_bytes.bytes());
+    async fn ended(&mut self, attempt: AttemptRef, ended: &Ended, rules: &ExitRules) {
+        let (end, log) = end_of(ended, rules, self.around.result_bytes.bytes());
         if let Some(start) = self.log_start.take() {
             log.buffer().prepend(start);
         }
@@ -376,7 +390,7 @@ impl Line {
         for attempt in programs.into_keys() {
             let (exit, stopped) = (Exit::Unseen, Some(StopCause::Interrupted));
             let ended = Ended::silent(exit, stopped);
-            self.ended(attempt, ended).await;
+            self.ended(attempt, &ended, &ExitRules::default()).await;
         }
     }
 

@@ -4,6 +4,7 @@
 //! It waits on few things and does few: a message of its keeper, the end of the program, the moment in which the program
 //! has to be dead. It allocates little, has one thread, and waits for nobody.
 
+mod oom;
 mod program;
 mod reap;
 mod timer;
@@ -22,6 +23,7 @@ use crate::keeper::frame::{Inbox, encode};
 use crate::keeper::wire::{Exit, SentryOrder, SentryTale};
 use crate::keeper::{Due, Suspension};
 use crate::process::{Group, Pauses, ProcessMark, kill_below, open_files};
+use oom::OomScore;
 use program::Program;
 use reap::Children;
 use timer::Timer;
@@ -46,13 +48,14 @@ pub fn run_sentry() -> io::Result<()> {
     let mut inbox = Inbox::default();
     let timer = Timer::new()?;
     let is_alone = alone();
+    let oom_score = OomScore::open();
     // A keeper that is gone, or closes the connection, wants nothing to be run.
     while let Some((program, guarded, due)) = next(&mut control, &mut inbox)? {
         control.wait_when_reading(false);
         let (exit, stopped) = if SystemClocks::boot_time() >= due.stop_at {
             (Exit::NotStarted("its time was over before it began".to_owned()), true)
         } else {
-            match is_alone.clone().and_then(|()| program.spawn()) {
+            match is_alone.clone().and_then(|()| oom_score.raised(|| program.spawn())) {
                 Ok(program) => guard(program, &mut control, &mut inbox, &timer, guarded, due),
                 Err(message) => (Exit::NotStarted(message), false),
             }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
-use crate::executor::StopCause;
+use crate::executor::{ExitRules, StopCause};
 use crate::keeper::Due;
 use crate::logs::{Slice, Snapshot};
 use crate::process::ProcessMark;
@@ -17,6 +17,9 @@ pub(crate) type Environment = Vec<(CString, CString)>;
 /// The variable in [`Order::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it there, but would
 /// close the connection on an unknown message.
 pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
+
+/// The number of that signal in [`Exit::Signal`].
+pub(crate) const SIGKILL: i32 = 9;
 
 /// From a forager to its keeper.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +62,8 @@ pub(crate) enum Order {
     StartWithGrace { start: Start, grace_ms: u64 },
     /// Like `Log`, from an offset. Needs level 2.
     ReadLog { request: u64, attempt: AttemptRef, offset: u64 },
+    /// Like `StartWithGrace`, for a program with options. Needs level 2.
+    StartWithOptions { start: Start, grace_ms: u64, options: StartOptions },
 }
 
 /// A program to be run.
@@ -78,6 +83,16 @@ pub(crate) struct Start {
     pub(crate) input: String,
     /// So much of its standard output is kept; of more only that it was more.
     pub(crate) output_bytes: u64,
+}
+
+/// What level 2 adds to a [`Start`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StartOptions {
+    /// The working directory, instead of an empty one.
+    pub(crate) cwd: Option<PathBuf>,
+    /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
+    pub(crate) secret_variables: Vec<String>,
+    pub(crate) rules: ExitRules,
 }
 
 /// From a keeper to the forager that is attached.
@@ -123,6 +138,8 @@ pub(crate) enum Tale {
     LogCheckpoint { attempt: AttemptRef, snapshot: Snapshot },
     /// The part of a long log before [`Ended::log`]. Directly precedes its `Ended`. Needs level 2.
     LogStart(Snapshot),
+    /// The rules of a held attempt that has other than the default ones, sent before `Attached`. Needs level 2.
+    Rules { attempt: AttemptRef, rules: ExitRules },
 }
 
 /// An attempt that a keeper has.
@@ -147,7 +164,7 @@ pub(crate) struct Ended {
     pub(crate) exit: Exit,
     /// It was asked to, and why.
     pub(crate) stopped: Option<StopCause>,
-    /// Its standard output; empty if it was too large.
+    /// Its standard output. If that was too large, its end, or nothing from a 0.1.0 keeper.
     pub(crate) output: Vec<u8>,
     /// It wrote more than is kept.
     pub(crate) too_large: bool,
@@ -246,6 +263,10 @@ mod tests {
         ProcessMark { id: 7, started_ticks: 9 }
     }
 
+    fn rules() -> ExitRules {
+        ExitRules { output: antfarm_model::OutputFormat::Lines, no_retry_exit_codes: vec![2], is_shell: true }
+    }
+
     fn due() -> Due {
         Due { stop_at: Duration::from_nanos(5), kill_at: Duration::from_nanos(6) }
     }
@@ -264,6 +285,11 @@ mod tests {
         check(
             &[Order::StartWithGrace { start: start.clone(), grace_ms: 12 }],
             &["140000000108010203040a01010161010162016301640b0c"],
+        );
+        let options = StartOptions { cwd: Some("/w".into()), secret_variables: vec!["b".into()], rules: rules() };
+        check(
+            &[Order::StartWithOptions { start: start.clone(), grace_ms: 12, options }],
+            &[golden::START_WITH_OPTIONS],
         );
         let attempts = vec![attempt()];
         let orders = [
@@ -296,6 +322,7 @@ mod tests {
             Tale::Pong,
         ];
         check(&tales, &golden::TALES);
+        check(&[Tale::Rules { attempt: attempt(), rules: rules() }], &[golden::RULES]);
         check(
             &[Tale::Level(2), Tale::Grace { attempt: attempt(), grace_ms: 12 }],
             &["03000000010602", "070000000107010203040c"],
@@ -321,6 +348,11 @@ mod tests {
 /// Every message, as its frame stands in hexadecimal digits.
 #[cfg(test)]
 pub(super) mod golden {
+    pub(in crate::keeper) const START_WITH_OPTIONS: &str =
+        "1f000000010a010203040a01010161010162016301640b0c01022f7701016202010401";
+
+    pub(in crate::keeper) const RULES: &str = "0a000000010b0102030402010401";
+
     pub(in crate::keeper) const ORDERS: [&str; 8] = [
         "0700000001000101650166",
         "0400000001010506",

@@ -2,8 +2,9 @@
 
 use std::fmt::{Display, Write as _};
 
-use crate::{Args, Dependency, Graph, InstanceName, Node, OnDeadline, OnFailure, Reference};
+use crate::{Args, Dependency, Graph, InstanceName, Node, OnDeadline, OnFailure, Reference, SHELL_TOOL};
 
+use super::graph::run;
 use super::{json_string, literal};
 
 impl Graph {
@@ -41,10 +42,18 @@ impl Graph {
 
     fn write_node(&self, json: &mut String, node: &Node) {
         json_string::write(json, node.id.as_str());
-        json.push_str(":{\"tool\":");
+        json.push_str(":{");
+        let start = json.len();
+        json.push_str("\"tool\":");
         json_string::write(json, node.tool.as_str());
         json.push_str(",\"args\":");
+        let args = json.len();
         self.write_args(json, &node.args);
+        if node.tool.as_str() == SHELL_TOOL
+            && let Some(fields) = run::node_fields(&json[args..])
+        {
+            json.replace_range(start.., &fields);
+        }
         if !node.after.is_empty() {
             json.push_str(",\"after\":[");
             for (number, dependency) in node.after.iter().enumerate() {

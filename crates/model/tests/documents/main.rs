@@ -13,6 +13,7 @@ mod literals;
 mod manifests;
 mod ndjson;
 mod params;
+mod run;
 mod warnings;
 mod yaml;
 

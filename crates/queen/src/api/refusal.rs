@@ -1,6 +1,6 @@
 //! What a refusal of the state machine, or a proposal without an answer, means to a client.
 
-use antfarm_model::Fault;
+use antfarm_model::{Fault, FeatureLevel, SHELL_TOOL};
 use antfarm_scheduler::Refusal;
 
 use super::problem::{Kind, Problem};
@@ -10,6 +10,11 @@ impl From<Refusal> for Problem {
     fn from(refusal: Refusal) -> Self {
         let detail = refusal.to_string();
         match refusal {
+            // From level 2, the shell tool always has a manifest.
+            Refusal::UnknownTools(names) if names.iter().any(|name| name.as_str() == SHELL_TOOL) => {
+                let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 };
+                Self::new(Kind::FeatureLevelTooLow, format!("the graph has a node with `run`: {refusal}"))
+            }
             Refusal::UnknownTools(names) => {
                 let message = |name| format!("the tool {name} has no manifest: declare it with `antfarm tool apply`");
                 let fault = |name| Fault { path: "nodes".into(), position: None, message: message(name) };

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
-use antfarm_model::{Fault, Graph, Limits, Name, WallTime, Workflow};
+use antfarm_model::{Fault, Graph, Limits, Name, SHELL_TOOL, ToolNo, WallTime, Workflow};
 use antfarm_planted::{Bug, planted};
-use antfarm_scheduler::GraphSource;
+use antfarm_scheduler::{ForagerState, GraphSource};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -50,7 +50,8 @@ pub(super) async fn submit(
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.read_large(read).await? };
-    let Readable { id, bytes, demand, warnings } = read.map_err(Problem::invalid)?;
+    let Readable { id, bytes, demand, mut warnings, run_node } = read.map_err(Problem::invalid)?;
+    warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY);
     let new = if planted(Bug::AckBeforeCommit) {
@@ -104,6 +105,18 @@ impl Api {
         self.shared.replica.read(|state| state.manifests().map(|tool| tool.name.to_string()).collect())
     }
 
+    /// A warning if `node` would wait because no forager allows shell commands.
+    fn shell_warning(&self, node: &Name) -> Option<Fault> {
+        let is_offered = self.shared.replica.read(|state| {
+            let is_shell = |tool: &ToolNo| state.tool_name(*tool).is_some_and(|name| name.as_str() == SHELL_TOOL);
+            let mut present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
+            present.any(|forager| forager.tools.iter().any(is_shell))
+        });
+        let message = "no forager allows shell commands, so the node waits; set `allow_shell = true` on a forager, or use \
+                       `antfarm dev --allow-shell`";
+        (!is_offered).then(|| Fault { path: format!("nodes.{node}.run"), position: None, message: message.to_owned() })
+    }
+
     /// Reads a large graph when it is its turn, on a thread that may be held up.
     pub(super) async fn read_large<T: Send + 'static>(
         &self,
@@ -124,6 +137,8 @@ pub(super) struct Readable {
     demand: Demand,
     /// What speaks against it all the same.
     warnings: Vec<Fault>,
+    /// The first node with `run`.
+    run_node: Option<Name>,
 }
 
 /// A graph; or everything that is wrong with it, unknown tools among it.
@@ -141,7 +156,15 @@ pub(super) fn read(
         Ok(workflow) if uses_only(&workflow.graph, known) || was_removed(&workflow) => {
             let bytes = GraphSource::encode_workflow(&workflow);
             let demand = Demand::of_graph(&workflow.graph, bytes.len());
-            Ok(Readable { id: workflow.graph.id.to_string(), bytes, demand, warnings: workflow.warnings(now) })
+            let run_node = workflow.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
+            let run_node = run_node.map(|node| node.id.clone());
+            Ok(Readable {
+                id: workflow.graph.id.to_string(),
+                bytes,
+                demand,
+                warnings: workflow.warnings(now),
+                run_node,
+            })
         }
         Ok(Workflow { graph, .. }) => {
             let located = tree().map(|tree| unknown_in_tree(&tree, known)).filter(|faults| !faults.is_empty());
@@ -159,9 +182,9 @@ fn uses_only(graph: &Graph, known: &[String]) -> bool {
     graph.nodes.iter().all(|node| is_known(node.tool.as_str(), known))
 }
 
-/// `known` is in order.
+/// `known` is in order. For the shell tool, `apply` decides by the feature level.
 fn is_known(tool: &str, known: &[String]) -> bool {
-    known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
+    tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
 }
 
 fn unknown_in_graph(graph: &Graph, known: &[String]) -> Vec<Fault> {

@@ -24,7 +24,7 @@ use super::outages::Outages;
 use super::outbox::Outbox;
 use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
-use super::results::{Confirm, ResultTracker, enforce_size_limit};
+use super::results::{Confirm, ResultTracker, enforce_size_limit, note_feature_level};
 use super::sessions::{ActiveSessions, Session};
 use super::{convert, welcome};
 use crate::config::Size;
@@ -255,6 +255,7 @@ impl Foragers {
                 let attempts = convert::attempt_id(attempt).into();
                 let limit = Size(self.context.settings.limits.result_bytes.into());
                 let outcome = enforce_size_limit(convert::outcome(outcome), limit);
+                let outcome = note_feature_level(&self.context, outcome);
                 self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
             }
             ForagerMessage::Cancelled(Cancelled { attempt, started }) => {

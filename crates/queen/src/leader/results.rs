@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::ForagerNo;
+use antfarm_model::{FeatureLevel, ForagerNo};
 use antfarm_protocol::AttemptRef;
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind};
 
@@ -114,6 +114,18 @@ pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> Attemp
     {
         let message = format!("the forager sent a result of {} bytes, and at most {limit} are accepted", result.len());
         return AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message: message.into() };
+    }
+    outcome
+}
+
+/// Explains why a permanent failure is still retried at feature level 1.
+pub(super) fn note_feature_level(context: &Context, outcome: AttemptOutcome) -> AttemptOutcome {
+    if outcome.is_permanent_failure()
+        && context.read(|state| state.feature_level() < FeatureLevel::V2)
+        && let AttemptOutcome::Failed { kind, message } = outcome
+    {
+        let note = "feature level 1 retries even this failure; run `antfarm cluster upgrade` to stop that";
+        return AttemptOutcome::Failed { kind, message: format!("{message}\n({note})").into() };
     }
     outcome
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::ForagerNo;
+use antfarm_model::{FeatureLevel, ForagerNo, PERMANENT_FAILURE};
 use antfarm_planted::{Bug, planted};
 
 use super::Answer;
@@ -86,7 +86,7 @@ impl Step<'_> {
             }
             AttemptOutcome::Failed { kind, message } => {
                 let retryable = !irrevocable || matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
-                self.fail_attempt(instance, retryable, Arc::clone(message));
+                self.fail_attempt(instance, retryable && !self.is_permanent(outcome), Arc::clone(message));
             }
             AttemptOutcome::Cancelled { started: false } if irrevocable && attempt.started_at.is_some() => {
                 self.need_decision(instance, Self::fate_of(Ending::Cancelled).into()); // it said before that it ran
@@ -119,6 +119,11 @@ impl Step<'_> {
         }
     }
 
+    /// Whether a failure must not be retried. Level 1 retried these, and its logs must replay unchanged.
+    pub(super) fn is_permanent(&self, outcome: &AttemptOutcome) -> bool {
+        outcome.is_permanent_failure() && self.state.feature_level() >= FeatureLevel::V2
+    }
+
     /// Whether the instance is ready again, or another attempt at it is open: then this one's end decides nothing.
     fn is_attempted_elsewhere(&self, id: AttemptId) -> bool {
         self.instance(id.instance)
@@ -147,7 +152,7 @@ impl Step<'_> {
                 last.ending = Ending::Failed(*kind);
                 last.message = Some(Arc::clone(message));
                 let retryable = matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
-                self.fail_attempt(id.instance, retryable, Arc::clone(message));
+                self.fail_attempt(id.instance, retryable && !self.is_permanent(outcome), Arc::clone(message));
             }
             AttemptOutcome::Cancelled { started: false } => {
                 last.ending = Ending::Cancelled;
@@ -169,6 +174,14 @@ impl Step<'_> {
         }
         self.succeed(&Instances::one(id.instance), result, Some((forager, id.fence)));
         true
+    }
+}
+
+impl AttemptOutcome {
+    /// Whether the program succeeded with unusable output, or the forager marked the failure as permanent.
+    pub fn is_permanent_failure(&self) -> bool {
+        let Self::Failed { kind, message } = self else { return false };
+        matches!(kind, FailureKind::BadResult | FailureKind::ResultTooLarge) || message.starts_with(PERMANENT_FAILURE)
     }
 }
 

@@ -34,12 +34,14 @@ impl Step<'_> {
     ) {
         let Some(tool) = self.shape(instance.graph).map(|shape| shape.tool(instance.node).tool) else { return };
         let open_for = self.elapsed().since(attempt.started_at.unwrap_or(attempt.assigned_at));
+        // A permanent failure would happen on any forager.
+        let is_permanent = self.is_permanent(outcome);
         let suspicious = self.change_forager(forager, |record| match outcome {
             AttemptOutcome::Succeeded { .. } => {
                 record.standing.note_success();
                 false
             }
-            AttemptOutcome::Failed { kind: FailureKind::Exit | FailureKind::NotStarted, .. } => {
+            AttemptOutcome::Failed { kind: FailureKind::Exit | FailureKind::NotStarted, .. } if !is_permanent => {
                 record.standing.note_end();
                 record.tools.contains(&tool) && record.standing.note_failure(tool, instance, open_for)
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, Name};
+use antfarm_model::{GraphNo, Manifest, Name};
 
 use super::Answer;
 use super::step::Step;
@@ -72,9 +72,16 @@ impl Step<'_> {
         }
         let Content { digest, outline, counts, progress, instances, ready, roots, later, gates } = content;
         let state = &mut *self.state;
-        let mut shape = outline.using(|name| state.tool_use(name)).map_err(Refusal::UnknownTools)?;
+        // Only the shell tool can have a manifest before it has a number. It gets the next one.
+        let unnumbered = |name: &str| Some(ToolUse::new(state.core.next_tool, state.manifest(name)?));
+        let mut shape =
+            outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).map_err(Refusal::UnknownTools)?;
         shape.set_anchor(Anchor { submitted_at: state.core.wall, retried_at: None });
         let shape = Arc::new(shape);
+        if shape.tools().iter().any(|used| used.tool == state.core.next_tool) {
+            self.tool_no(&Manifest::shell().name);
+        }
+        let state = &mut *self.state;
         let no = state.core.next_graph;
         state.core.next_graph = GraphNo(no.0 + 1);
         state.core.leases.add_graph(no, &shape);

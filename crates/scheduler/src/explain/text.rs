@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use antfarm_model::{EffectClass, Name, Span, When};
+use antfarm_model::{EffectClass, Name, SHELL_TOOL, Span, When};
 
 use super::words::{Many, Rough};
 use super::{Cause, Explanation, Obstacle, Reason};
@@ -83,7 +83,11 @@ impl fmt::Display for Reason {
 }
 
 fn no_forager_with(f: &mut fmt::Formatter<'_>, tool: &Name, lost: &[Name]) -> fmt::Result {
-    write!(f, "no forager has the tool {tool}")?;
+    if tool.as_str() == SHELL_TOOL {
+        f.write_str("no forager allows shell commands")?;
+    } else {
+        write!(f, "no forager has the tool {tool}")?;
+    }
     let names = lost.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
     if lost.is_empty() { Ok(()) } else { write!(f, " any more (lost: {names})") }
 }
@@ -110,6 +114,9 @@ impl Explanation {
             }
             Reason::Paused => format!("`antfarm graph resume {graph}` resumes it"),
             Reason::DeadlinePassed => "it expires shortly".into(),
+            Reason::NoForagerWithTool { tool, .. } if tool.as_str() == SHELL_TOOL => {
+                "set `allow_shell = true` on a forager and restart it, or use `antfarm dev --allow-shell`".into()
+            }
             Reason::NoForagerWithTool { tool, .. } => {
                 format!("add {tool} to the tools of a forager and restart it, or start a forager that has it")
             }

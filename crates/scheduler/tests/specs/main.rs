@@ -34,6 +34,7 @@ mod memory;
 mod not_before;
 mod outages;
 mod prefetch;
+mod programs;
 mod quarantine;
 mod ranges;
 mod references;

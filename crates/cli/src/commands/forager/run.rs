@@ -43,6 +43,9 @@ impl Run {
                 "the built-in tool `append` can write to any file of this user; set `append_dirs`, or `builtin_tools = false`"
             );
         }
+        for problem in options.unusable_paths() {
+            tracing::warn!("{problem}; attempts fail until this is corrected");
+        }
         let keeper = KeeperCommand { exit_with: self.daemon.parent()?, ..KeeperCommand::this_program() };
         let orphaned = self.daemon.orphaned();
         daemon::block_on(serve((config, options), keeper, orphaned))

@@ -3,6 +3,7 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test names what it expects, and fails on anything else")]
 
 mod kill;
+mod options;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -14,6 +15,7 @@ use antfarm_protocol::{FailureKind, JsonText, Outcome};
 use tempfile::TempDir;
 
 use super::*;
+use crate::config::ProgramOptions;
 use crate::executor::trial::{Going, Trial, assign};
 use crate::executor::{End, StopCause, Tool};
 use crate::process::is_running;
@@ -33,7 +35,7 @@ impl Script {
 
     fn tool(&self) -> Tool {
         let command = vec!["/bin/sh".to_owned(), self.path("t").display().to_string(), "one".to_owned()];
-        Tool::Program(Arc::new(ToolProgram { command }))
+        configured(command, ProgramOptions::default())
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -49,6 +51,10 @@ impl Script {
         self.trial.over().await;
         end
     }
+}
+
+fn configured(command: Vec<String>, options: ProgramOptions) -> Tool {
+    Tool::Program(Arc::new(Program::Configured { command, options }))
 }
 
 async fn failure(text: &str) -> (FailureKind, String) {
@@ -122,7 +128,7 @@ async fn what_cannot_be_started_says_why() {
     fs::set_permissions(script.path("t"), fs::Permissions::from_mode(0o644)).expect("it is ours");
     for (program, says) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
         let command = vec![script.path(program).display().to_string()];
-        let end = script.trial.end(Tool::Program(Arc::new(ToolProgram { command })), assign(1, "null")).await;
+        let end = script.trial.end(configured(command, ProgramOptions::default()), assign(1, "null")).await;
         let End::Itself(Outcome::Failed { kind: FailureKind::NotStarted, message }) = end else { panic!("{end:?}") };
         assert!(message.contains(says), "{message}");
     }

@@ -2,6 +2,7 @@
 //! is left.
 
 mod force;
+mod mask;
 mod pipes;
 
 use std::convert::Infallible;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
+use antfarm_model::OutputFormat;
 use antfarm_protocol::AttemptRef;
 use tokio::io::{AsyncWriteExt, Interest};
 use tokio::net::UnixStream;
@@ -30,9 +32,10 @@ use crate::keeper::Due;
 use crate::keeper::command::sentry;
 use crate::keeper::descriptors::{DESCRIPTORS, send_with};
 use crate::keeper::frame::{encode, read};
-use crate::keeper::wire::{Ended, Environment, Exit, SentryOrder, SentryTale, Start};
+use crate::keeper::wire::{Ended, Environment, Exit, SIGKILL, SentryOrder, SentryTale, Start, StartOptions};
 use crate::process::ProcessMark;
-use pipes::{Output, pipe};
+use mask::Secrets;
+use pipes::{Output, Pipes};
 
 /// So much of an output is kept at most, whatever a forager asks for: it has to fit into a frame.
 const MAX_OUTPUT_BYTES: usize = 4 << 20;
@@ -65,6 +68,7 @@ pub(super) struct Attended {
     pub(super) reports: mpsc::Sender<(AttemptRef, Report)>,
     pub(super) log: Arc<Log>,
     pub(super) due: watch::Receiver<Until>,
+    pub(super) options: StartOptions,
 }
 
 /// What is to be done, and with what.
@@ -116,7 +120,7 @@ async fn attend_one(start: Start, attended: Attended, sentry: Option<Sentry>) ->
 }
 
 async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sentry>) -> (Ended, Option<Sentry>) {
-    let ((stdout, out), (stderr, err)) = match pipe().and_then(|stdout| Ok((stdout, pipe()?))) {
+    let (pipes, ends) = match Pipes::open(attended.options.rules.output == OutputFormat::Log) {
         Ok(pipes) => pipes,
         Err(error) => return (Ended::never_began(format!("its pipes could not be made: {error}"), None), sentry),
     };
@@ -125,10 +129,12 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
         Err(error) => return (Ended::never_began(format!("its sentry could not be started: {error}"), None), None),
     };
     let mut output = Output::new(usize::try_from(start.output_bytes).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES));
+    let secrets = start.environment.iter().filter(|(name, _)| attended.options.secret_variables.contains(name));
+    let secrets = Secrets::new(secrets.map(|(_, value)| value.as_str()));
     let (gone, is_gone) = oneshot::channel();
     let guarded = start.guarded;
     let watch = async {
-        let last = watch(&mut sentry, [out, err], start, folder, &attended).await;
+        let last = watch(&mut sentry, ends, start, folder, &attended).await;
         // Who was stopped may have half an order in its ears, and who said nothing is gone: neither guards another.
         let is_spare = !guarded && last.is_some() && attended.due.borrow().due() == Due::NEVER;
         let spare = if is_spare { Some(sentry) } else { end_of(sentry, last.is_none(), &attended.sentries).await };
@@ -137,15 +143,12 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
         (last, spare)
     };
     let read = async {
-        let pipes = async {
-            tokio::join!(output.take(stdout), pipes::keep(stderr, &attended.log));
-        };
         let give_up = async {
             let _ = is_gone.await;
             tokio::time::sleep(DRAIN_WITHIN).await;
         };
         tokio::select! {
-            () = pipes => {}
+            () = pipes.read(&secrets, &mut output, &attended.log) => {}
             () = give_up => {}
         }
     };
@@ -154,6 +157,8 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
     // A sentry that was killed saw no end. If its time was over, it was the keeper that killed it.
     let was_due = attended.env.boot_time() >= until.due().kill_at;
     let Last { exit, stopped } = last.unwrap_or(Last { exit: Exit::Unseen, stopped: was_due });
+    // The keeper or the forager may have killed the program while its sentry was paused.
+    let stopped = stopped || (was_due && exit == Exit::Signal(SIGKILL));
     let too_large = output.too_large;
     let (output, log) = (output.into_bytes(), attended.log.bytes());
     (Ended { exit, stopped: stopped.then(|| until.cause()), output, too_large, log }, spare)
@@ -217,7 +222,7 @@ async fn tell(
     let first = SentryOrder::Start {
         command: start.command,
         environment: attended.environment.iter().cloned().chain(own).collect(),
-        folder: folder.to_owned(),
+        folder: attended.options.cwd.as_deref().unwrap_or(folder).to_owned(),
         input: start.input,
         guarded: start.guarded,
         due: due.borrow_and_update().due(),

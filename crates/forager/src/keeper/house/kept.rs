@@ -8,7 +8,7 @@ use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::logs::Checkpoint;
-use crate::executor::{Log, StopCause};
+use crate::executor::{ExitRules, Log, StopCause};
 use crate::keeper::Due;
 use crate::keeper::wire::{Ended, Held, Start};
 use crate::process::ProcessMark;
@@ -19,6 +19,8 @@ pub(super) struct Kept {
     pub(super) guarded: bool,
     /// By how much it may outlive the lease.
     pub(super) grace: Span,
+    /// For the next forager.
+    pub(super) rules: ExitRules,
     /// When it was taken, on the monotonic clock.
     pub(super) began: Duration,
     pub(super) program: Option<ProcessMark>,
@@ -52,7 +54,13 @@ impl Until {
 
 impl Kept {
     /// An attempt that is about to be started, and where it hears until when it may run.
-    pub(super) fn new(start: &Start, grace: Span, lease: Due, began: Duration) -> (Self, watch::Receiver<Until>) {
+    pub(super) fn new(
+        start: &Start,
+        rules: ExitRules,
+        grace: Span,
+        lease: Due,
+        began: Duration,
+    ) -> (Self, watch::Receiver<Until>) {
         let lease = if start.guarded { lease.extended(grace.to_std()) } else { Due::NEVER };
         let (until, due) = watch::channel(Until { lease, stop: Due::NEVER, cause: None });
         let (mark, guarded) = (start.mark, start.guarded);
@@ -61,6 +69,7 @@ impl Kept {
                 mark,
                 guarded,
                 grace,
+                rules,
                 began,
                 program: None,
                 log: Arc::default(),

@@ -15,6 +15,7 @@ use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::Surroundings;
+use crate::executor::ExitRules;
 use crate::keeper::address::{Address, make_folder};
 use crate::keeper::mail::Mail;
 use crate::keeper::wire::{Environment, Held, LEVEL_VARIABLE, Order, Tale};
@@ -49,6 +50,7 @@ pub(crate) struct Connection {
 pub(crate) struct Inventory {
     pub(crate) level: FeatureLevel,
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
+    pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
     /// What the keeper held when it was met.
     pub(crate) held: Vec<Held>,
     /// The lease that it had been told of.
@@ -56,7 +58,13 @@ pub(crate) struct Inventory {
 }
 
 impl Inventory {
-    const EMPTY: Self = Self { level: FeatureLevel::V1, graces: BTreeMap::new(), held: Vec::new(), lease: Due::PAST };
+    const EMPTY: Self = Self {
+        level: FeatureLevel::V1,
+        graces: BTreeMap::new(),
+        rules: BTreeMap::new(),
+        held: Vec::new(),
+        lease: Due::PAST,
+    };
 }
 
 /// What a keeper is.
@@ -253,6 +261,7 @@ async fn attach(mail: &mut Mail<Tale>) -> Option<Inventory> {
             Tale::Holds(held) => inventory.held.push(held),
             Tale::Level(level) => inventory.level = FeatureLevel(level),
             Tale::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
+            Tale::Rules { attempt, rules } => drop(inventory.rules.insert(attempt, rules)),
             Tale::Attached { lease } => return Some(Inventory { lease, ..inventory }),
             Tale::Started { .. }
             | Tale::Ended { .. }

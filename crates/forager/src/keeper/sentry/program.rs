@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rustix::fs::{MemfdFlags, memfd_create};
@@ -35,9 +35,9 @@ impl Program {
         let environment = self.environment.into_iter().map(|(name, value)| (text(name), text(value)));
         let [stdout, stderr] = self.pipes;
         let mut program = Command::new(path);
-        program.args(arguments).current_dir(self.folder).process_group(0).env_clear().envs(environment);
+        program.args(arguments).current_dir(&self.folder).process_group(0).env_clear().envs(environment);
         program.stdin(input).stdout(stdout).stderr(stderr);
-        let child = program.spawn().map_err(|error| explain(path, &error))?;
+        let child = program.spawn().map_err(|error| explain(path, &self.folder, &error))?;
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         // Whoever reaps all children reaps this one, too.
         pid.ok_or_else(|| "it has a number that is none".into())
@@ -51,8 +51,11 @@ fn file_of(text: &str) -> io::Result<File> {
     Ok(file)
 }
 
-fn explain(path: &str, error: &io::Error) -> String {
-    if error.kind() == io::ErrorKind::NotFound {
+fn explain(path: &str, folder: &Path, error: &io::Error) -> String {
+    // The trailing dot also needs permission to enter the directory.
+    if let Err(error) = folder.join(".").metadata() {
+        format!("the working directory {} cannot be used: {error}", folder.display())
+    } else if error.kind() == io::ErrorKind::NotFound {
         format!(
             "the program {path} does not exist, or the interpreter that its first line names: correct `command` of the \
              tool in the forager's configuration"

@@ -9,6 +9,7 @@ mod cycles;
 mod declared;
 mod node;
 mod reference;
+pub(super) mod run;
 
 use crate::{Fault, Graph, Limits, Name, OnDeadline, OnFailure, Span, Workflow};
 

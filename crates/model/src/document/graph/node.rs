@@ -8,17 +8,32 @@ use crate::document::faults::Faults;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
-use crate::{Args, Control, Dependency, Limits, Name, Node, NodeNo, Reference, Variable, When};
+use crate::{Args, Control, Dependency, Limits, Manifest, Name, Node, NodeNo, Reference, SHELL_TOOL, Variable, When};
 
 use super::args::ArgsCompiler;
 use super::control::{self, Moment};
 use super::declared::{Declarations, Declared, Size};
 use super::reference::Reader;
+use super::run::Run;
 use super::{Defaults, retries, timeout};
 
 /// The fields of a node in a list. In a map the key is the id.
-const FIELDS: [&str; 12] =
-    ["id", "tool", "args", "after", "deadline", "not_before", "timeout", "retries", "pin", "array", "for_each", "when"];
+const FIELDS: [&str; 14] = [
+    "id",
+    "tool",
+    "args",
+    "after",
+    "deadline",
+    "not_before",
+    "timeout",
+    "retries",
+    "pin",
+    "array",
+    "for_each",
+    "when",
+    "run",
+    "output",
+];
 
 /// A node, stored, takes at most this part of a Raft entry, so that a graph can travel in chunks of whole nodes.
 const NODES_PER_ENTRY: usize = 2;
@@ -91,7 +106,10 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let Some(fields) = Fields::read(place, known, faults) else { return node };
         let reader = Reader { declared, of: declared.number(number) };
         let names = &mut self.names;
-        if let Some(tool) = fields.required("tool", faults, |place, faults| name(place, names, faults)) {
+        let run = Run::read(&fields, faults);
+        if run.is_some() {
+            node.tool = names.entry(SHELL_TOOL).or_insert_with(|| Manifest::shell().name).clone();
+        } else if let Some(tool) = fields.required("tool", faults, |place, faults| name(place, names, faults)) {
             node.tool = tool;
         }
         node.pin = fields.optional("pin", faults, |place, faults| name(place, names, faults));
@@ -110,6 +128,9 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let args = fields
             .optional("args", faults, |place, faults| Some(ArgsCompiler::compile(place, reader, &specials, faults)));
         (node.args, control.placeholders) = args.unwrap_or((node.args, Vec::new()));
+        if let Some(run) = run {
+            run.wrap(&mut node.args, &mut control.placeholders);
+        }
         let after = fields.optional("after", faults, |place, faults| after(place, reader, faults));
         node.after = without_implied(after.unwrap_or_default(), &node.args.references);
         let list = control.list_source().filter(|list| node.dependencies().all(|of| of != *list));

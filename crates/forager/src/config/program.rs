@@ -1,0 +1,96 @@
+//! The keys of a `[tools.NAME]` table beside `command`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use antfarm_model::{MAX_ARGUMENT_BYTES, Name, OutputFormat, check_variable_name};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::Template;
+use crate::executor::read_secret;
+
+/// How a tool's program is called, and how its exit is interpreted.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[expect(clippy::manual_non_exhaustive, reason = "serde reads the private field")]
+pub struct ProgramOptions {
+    /// Belongs to [`ToolProgram`](super::ToolProgram). It is here so that the error for an unknown key lists all keys.
+    #[serde(skip_serializing, deserialize_with = "ignore")]
+    command: (),
+    /// Arguments that follow `command`, filled from the node's `args`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub argv: Vec<Template>,
+    /// How standard output becomes the result.
+    #[serde(skip_serializing_if = "is_json")]
+    pub output: OutputFormat,
+    /// The working directory. Without it, each attempt gets an empty one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cwd: Option<PathBuf>,
+    /// Environment variables with their values.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
+    /// Environment variables with the files that hold their values.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub secret_env: BTreeMap<String, PathBuf>,
+    /// Exit statuses after which the node fails without a retry.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub no_retry_exit_codes: Vec<i32>,
+}
+
+impl ProgramOptions {
+    /// The keys that it is read from.
+    pub(super) const KEYS: [&str; 6] = ["argv", "output", "cwd", "env", "secret_env", "no_retry_exit_codes"];
+
+    /// Resolves relative paths against `directory`, which is that of the file.
+    pub fn resolve(&mut self, directory: &Path) {
+        for path in self.cwd.iter_mut().chain(self.secret_env.values_mut()) {
+            let joined = directory.join(&path);
+            *path = std::path::absolute(&joined).unwrap_or(joined);
+        }
+    }
+
+    /// The invalid values, each as `KEY: MESSAGE`.
+    pub fn errors(&self) -> Vec<String> {
+        let mut errors = Vec::new();
+        let names = self.env.keys().map(|name| ("env", name));
+        for (key, name) in names.chain(self.secret_env.keys().map(|name| ("secret_env", name))) {
+            errors.extend(check_variable_name(name).err().map(|why| format!("{key}.{name}: {why}")));
+        }
+        for (name, value) in &self.env {
+            if self.secret_env.contains_key(name) {
+                errors.push(format!("env.{name}: is also in secret_env; remove one"));
+            } else if value.contains('\0') || name.len() + 1 + value.len() > MAX_ARGUMENT_BYTES {
+                errors.push(format!("env.{name}: must be shorter than 128 KiB and contain no NUL character"));
+            }
+        }
+        for code in self.no_retry_exit_codes.iter().filter(|code| !(1..=255).contains(*code)) {
+            errors.push(format!("no_retry_exit_codes: a failure's exit status is from 1 to 255, not {code}"));
+        }
+        errors
+    }
+
+    /// The paths that cannot be used on this machine now, each as `KEY: MESSAGE`.
+    pub fn unusable_paths(&self) -> Vec<String> {
+        let cwd = self.cwd.iter().filter(|cwd| !cwd.is_dir());
+        let cwd = cwd.map(|cwd| format!("cwd: {} is not a directory", cwd.display()));
+        cwd.chain(self.secret_env.iter().filter_map(|(name, file)| Some(read_secret(name, file).err()?.to_string())))
+            .collect()
+    }
+}
+
+fn ignore<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+    IgnoredAny::deserialize(deserializer).map(drop)
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_json(output: &OutputFormat) -> bool {
+    *output == OutputFormat::Json
+}
+
+/// The options of all tools in a forager's configuration. Other keys are ignored.
+#[derive(Deserialize)]
+pub(super) struct ProgramsDocument {
+    #[serde(default)]
+    pub(super) tools: BTreeMap<Name, ProgramOptions>,
+}

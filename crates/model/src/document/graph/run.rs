@@ -1,0 +1,126 @@
+//! A node with `run` is a call of the shell tool, whose arguments hold the command and the node's own `args`.
+
+use crate::document::faults::Faults;
+use crate::document::fields::Fields;
+use crate::document::path::Path;
+use crate::document::place::Place;
+use crate::document::{Value, json_string};
+use crate::{Args, MAX_ARGUMENT_BYTES, OutputFormat, Placeholder, SHELL_TOOL, check_variable_name};
+
+/// Variables that decide which code a shell or an interpreter loads. So do those that start with `LD_`.
+const CODE_VARIABLES: [&str; 12] = [
+    "PATH",
+    "IFS",
+    "BASH_ENV",
+    "BASHOPTS",
+    "SHELLOPTS",
+    "PS4",
+    "GCONV_PATH",
+    "PYTHONPATH",
+    "PYTHONHOME",
+    "NODE_OPTIONS",
+    "PERL5OPT",
+    "RUBYOPT",
+];
+
+/// Precedes the node's `args`, which are the last of the shell tool's arguments.
+const ENV_KEY: &str = ",\"env\":";
+
+/// The `run` and `output` of a node.
+pub(super) struct Run<'t> {
+    command: &'t str,
+    output: OutputFormat,
+}
+
+impl<'t> Run<'t> {
+    /// Reads `run` and `output`, and checks that the node does not mix them with `tool`.
+    pub(super) fn read(fields: &Fields<'t, '_>, faults: &mut Faults) -> Option<Self> {
+        let Some(command) = fields.optional("run", faults, |place, faults| Some(command(place, faults))) else {
+            refuse(fields, "output", faults, "applies only to a node with run; a tool sets output next to its command");
+            fields.optional("tool", faults, |place, faults| {
+                let is_shell = matches!(&place.tree.value, Value::String(name) if name == SHELL_TOOL);
+                is_shell
+                    .then(|| place.fault(faults, || format!("{SHELL_TOOL} is reserved; write run: COMMAND instead")))
+            });
+            return None;
+        };
+        refuse(fields, "tool", faults, "a node has either tool or run, not both");
+        fields.optional("args", faults, check_variables);
+        let output = fields.optional("output", faults, |place, faults| place.one_of(&OutputFormat::NAMES, faults));
+        Some(Self { command: command.unwrap_or_default(), output: output.unwrap_or(OutputFormat::Log) })
+    }
+
+    /// Turns the node's compiled `args` into the shell tool's arguments.
+    pub(super) fn wrap(&self, args: &mut Args, placeholders: &mut [Placeholder]) {
+        let mut json = String::from("{\"run\":");
+        json_string::write(&mut json, self.command);
+        let named = OutputFormat::NAMES.iter().find(|(_, format)| *format == self.output);
+        if let Some((name, _)) = named.filter(|_| self.output != OutputFormat::Log) {
+            json.push_str(",\"output\":");
+            json_string::write(&mut json, name);
+        }
+        json.push_str(ENV_KEY);
+        let shift = u32::try_from(json.len()).unwrap_or(u32::MAX);
+        let references = args.references.iter_mut().map(|reference| &mut reference.at);
+        for at in references.chain(placeholders.iter_mut().map(|placeholder| &mut placeholder.at)) {
+            *at = at.saturating_add(shift);
+        }
+        args.json = format!("{json}{}}}", args.json).into();
+    }
+}
+
+/// Turns the JSON that [`Run::wrap`] wrote back into the node's fields, without braces.
+pub(in crate::document) fn node_fields(json: &str) -> Option<String> {
+    // The key cannot occur inside the command, where quotes are escaped.
+    let (head, args) = json.strip_prefix('{')?.strip_suffix('}')?.split_once(ENV_KEY)?;
+    head.starts_with("\"run\":").then(|| format!("{head},\"args\":{args}"))
+}
+
+fn refuse(fields: &Fields<'_, '_>, field: &str, faults: &mut Faults, message: &str) {
+    fields.optional(field, faults, |place, faults| {
+        place.fault(faults, || message.to_owned());
+        Some(())
+    });
+}
+
+fn command<'t>(place: Place<'t, '_>, faults: &mut Faults) -> Option<&'t str> {
+    let problem = match &place.tree.value {
+        Value::String(text) if text.trim().is_empty() => "must not be empty".to_owned(),
+        Value::String(text) if text.contains('\0') => "must not contain a NUL character".to_owned(),
+        Value::String(text) if text.len() > MAX_ARGUMENT_BYTES => {
+            format!("must have at most {MAX_ARGUMENT_BYTES} bytes, not {}", text.len())
+        }
+        Value::Map(_) => "must be a literal string; pass values in args and read them as \"$NAME\"".to_owned(),
+        Value::Bool(word) => format!("must be a string; put it in quotes: \"{word}\""),
+        Value::String(_) | Value::Null | Value::Number(_) | Value::List(_) => return place.text(faults),
+    };
+    place.fault(faults, || problem);
+    None
+}
+
+/// The names are literal, so the graph's author decides which variables data can reach.
+fn check_variables(place: Place<'_, '_>, faults: &mut Faults) -> Option<()> {
+    let Value::Map(entries) = &place.tree.value else {
+        place.wrong_type(faults, "a map of environment variables in a node with run");
+        return None;
+    };
+    for (key, tree) in entries {
+        let (name, path) = (&*key.text, Path::Key(place.path, &key.text));
+        if name.starts_with('$') {
+            faults.add(&path, key.position, || {
+                format!("a node with run needs a variable name for each value, as in {{NAME: {{{name:.16}: ...}}}}")
+            });
+        } else if let Err(why) = check_variable_name(name) {
+            faults.add(&path, key.position, || why.to_string());
+        } else if (CODE_VARIABLES.contains(&name) || name.starts_with("LD_")) && !matches!(tree.value, Value::String(_))
+        {
+            faults.add(&path, tree.position, || {
+                "must be a literal string, because this variable decides which code runs; use another name for data"
+                    .to_owned()
+            });
+        } else if matches!(&tree.value, Value::String(text) if text.contains('\0')) {
+            faults.add(&path, tree.position, || "an environment variable cannot contain a NUL character".to_owned());
+        }
+    }
+    Some(())
+}

@@ -1,0 +1,60 @@
+//! Nodes with `run`.
+
+use antfarm_model::SHELL_TOOL;
+use expect_test::expect;
+
+use crate::{accept, check};
+
+#[test]
+fn a_run_node_calls_the_shell_tool_and_survives_being_written() {
+    let graph = accept(
+        r#"
+id: g
+nodes:
+  list: {run: 'echo ,"env": {{ x }}', output: lines}
+  each: {run: 'wc "$FILE"', args: {FILE: {$ref: "list#/0"}, PATH: /bin, N: 2}}
+"#,
+    );
+    assert!(graph.nodes.iter().all(|node| node.tool.as_str() == SHELL_TOOL));
+    assert_eq!(&*graph.nodes[0].args.json, r#"{"run":"echo ,\"env\": {{ x }}","output":"lines","env":{}}"#);
+    assert_eq!(&*graph.nodes[1].args.json, r#"{"run":"wc \"$FILE\"","env":{"FILE":null,"PATH":"/bin","N":2}}"#);
+    assert_eq!(graph.check_sound(), Ok(()));
+    assert_eq!(accept(&graph.to_json()), graph);
+}
+
+#[test]
+fn data_cannot_choose_the_command_or_the_code_that_it_loads() {
+    let text = r#"
+id: g
+nodes:
+  a: {run: ls, tool: echo}
+  b: {run: {$ref: a}}
+  c: {run: ls, args: {$ref: a}}
+  d: {run: ls, args: {PATH: {$ref: a}, LD_PRELOAD: {$ref: a}}}
+  e: {run: ls, args: {ANTFARM_FENCE: 1, my-file: x, 1st: x, NUL: "\0"}}
+  f: {run: ls, args: [x], output: line}
+  g: {tool: echo, output: text}
+  h: {tool: antfarm.shell, args: {$ref: a}}
+  i: {run: " "}
+  j: {run: true}
+"#;
+    check(
+        text,
+        &expect![[r#"
+        4:22: nodes.a.tool: a node has either tool or run, not both
+        5:12: nodes.b.run: must be a literal string; pass values in args and read them as "$NAME"
+        6:23: nodes.c.args.$ref: a node with run needs a variable name for each value, as in {NAME: {$ref: ...}}
+        7:29: nodes.d.args.PATH: must be a literal string, because this variable decides which code runs; use another name for data
+        7:52: nodes.d.args.LD_PRELOAD: must be a literal string, because this variable decides which code runs; use another name for data
+        8:23: nodes.e.args.ANTFARM_FENCE: environment variables that start with ANTFARM_ are reserved
+        8:41: nodes.e.args.my-file: an environment variable's name consists of A-Z, a-z, 0-9 and '_', and does not start with a digit
+        8:53: nodes.e.args.1st: an environment variable's name consists of A-Z, a-z, 0-9 and '_', and does not start with a digit
+        8:66: nodes.e.args.NUL: an environment variable cannot contain a NUL character
+        9:22: nodes.f.args: must be a map of environment variables in a node with run, not a list
+        9:35: nodes.f.output: must be one of json, text, lines, log, not "line"; did you mean "lines"?
+        10:27: nodes.g.output: applies only to a node with run; a tool sets output next to its command
+        11:13: nodes.h.tool: antfarm.shell is reserved; write run: COMMAND instead
+        12:12: nodes.i.run: must not be empty
+        13:12: nodes.j.run: must be a string; put it in quotes: "true""#]],
+    );
+}

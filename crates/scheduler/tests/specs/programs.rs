@@ -1,0 +1,58 @@
+//! Feature level 2 adds permanent failures and the shell tool.
+
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, PERMANENT_FAILURE, SHELL_TOOL, Span};
+use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, InstanceState, Refusal};
+
+use crate::farm::{Farm, name};
+
+const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
+
+#[test]
+fn unusable_output_and_permanent_failures_are_retried_only_at_level_1() {
+    let cases = [
+        (EffectClass::Pure, FailureKind::BadResult, "no", true),
+        (EffectClass::Guarded, FailureKind::ResultTooLarge, "no", true),
+        (EffectClass::Guarded, FailureKind::Exit, PERMANENT_FAILURE, true),
+        (EffectClass::Irrevocable, FailureKind::NotStarted, PERMANENT_FAILURE, true),
+        (EffectClass::Guarded, FailureKind::Exit, "exit code 1: permanent failure: printed by the program", false),
+    ];
+    for (effects, kind, message, is_permanent) in cases {
+        for is_raised in [false, true] {
+            let mut farm = Farm::new();
+            farm.apply(is_raised.then_some(RAISE).into_iter().collect());
+            farm.tool("work", CostClass::Cpu, effects);
+            let forager = farm.forager("f", 1, &["work"]);
+            farm.submit("{id: g, nodes: {a: {tool: work, retries: 2}}}").expect("accepted");
+            farm.work();
+            let attempt = farm.open(forager)[0];
+            farm.end(forager, attempt, AttemptOutcome::Failed { kind, message: message.into() }).expect("open");
+            let is_final = is_permanent && is_raised;
+            let expected = if is_final { InstanceState::Failed } else { InstanceState::Waiting };
+            assert_eq!(farm.instance(attempt.instance).state, expected, "{kind:?} {message} {is_raised}");
+            if is_final {
+                assert_eq!(farm.state.forager(forager).expect("registered").standing.tools().count(), 0);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_shell_tool_has_a_default_manifest_from_level_2() {
+    const GRAPH: &str = "{id: g, nodes: {a: {run: make}}}";
+    let mut farm = Farm::new();
+    assert_eq!(farm.submit(GRAPH), Err(Refusal::UnknownTools(vec![name(SHELL_TOOL)])));
+    farm.apply(vec![RAISE]);
+    let mixed = farm.submit("{id: g, nodes: {a: {run: make}, b: {tool: unknown}}}");
+    assert_eq!(mixed, Err(Refusal::UnknownTools(vec![name("unknown")])));
+    farm.submit(GRAPH).expect("accepted");
+    assert!(farm.state.manifests().any(|manifest| *manifest == Manifest::shell()));
+    farm.forager("plain", 1, &["noop"]);
+    assert_eq!(farm.work(), Vec::<String>::new());
+    assert!(farm.explain("g", "a").contains("allow_shell = true"), "{}", farm.explain("g", "a"));
+    farm.forager("shell", 1, &[SHELL_TOOL]);
+    assert_eq!(farm.work(), ["g/a to shell"]);
+
+    let changed = Manifest { timeout: Span::from_secs(5), ..Manifest::shell() };
+    farm.one(Command::PutTool(changed.clone())).expect("accepted");
+    assert_eq!(farm.state.manifest(SHELL_TOOL), Some(&changed));
+}

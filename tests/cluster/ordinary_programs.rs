@@ -135,7 +135,7 @@ nodes:
 
 #[test]
 #[ignore = "needs the 0.1.0 binary in ANTFARM_RELEASED_BIN"]
-fn a_busy_released_keeper_and_level_1_get_only_what_they_understand() {
+fn with_two_builds_a_busy_keeper_and_level_1_get_only_what_they_understand() {
     let old = std::env::var_os("ANTFARM_RELEASED_BIN").expect("ANTFARM_RELEASED_BIN is set");
     let busy = ["sh", "-c", "echo busy >&2; exec sleep 600"];
     let cluster = Cluster::spec().binary(Path::new(&old)).foragers(1).program("busy", &busy).start();

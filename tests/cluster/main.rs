@@ -41,6 +41,7 @@ mod given;
 mod graph_retry;
 mod harness;
 mod hidden;
+mod inputs;
 mod keeper_cancel;
 mod keeper_leases;
 mod keeper_restart;

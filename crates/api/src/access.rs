@@ -22,6 +22,7 @@ impl Operation {
             Self::FrontPage | Self::Health | Self::Readiness => Access::Public,
             Self::ForagerSession => Access::Forager,
             Self::OpenApi
+            | Self::GraphSchema
             | Self::Metrics
             | Self::Events
             | Self::ShowCluster

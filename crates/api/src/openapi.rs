@@ -56,7 +56,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
     let text = json!({"type": "string"});
     match operation {
         O::FrontPage => op.content("text/html", &text),
-        O::OpenApi => op.content(JSON, &json!({"type": "object"})),
+        O::OpenApi | O::GraphSchema => op.content(JSON, &json!({"type": "object"})),
         O::Health | O::Readiness | O::Metrics | O::ShowLog => op.content("text/plain", &text),
         O::Events => {
             let event = op.components.add::<Event<'_>>();
@@ -78,7 +78,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
         O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().json::<views::GraphPage>(),
-        O::SubmitGraph => graph_body(op).json::<views::GraphView>().or_created(),
+        O::SubmitGraph => graph_body(op).submit_query().json::<views::GraphView>().or_created(),
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphDetails>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph | O::PauseGraph | O::ResumeGraph => op.json::<views::GraphView>(),
@@ -116,7 +116,8 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
 fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     let graph = json!({
         "type": "object",
-        "required": ["id", "nodes"],
+        "description": "An outline; /graph.schema.json has all fields. `id` is required unless the query sets it.",
+        "required": ["nodes"],
         "properties": {
             "on_failure": op.components.add::<OnFailure>(),
             "on_deadline": op.components.add::<OnDeadline>(),

@@ -39,6 +39,8 @@ operations! {
     FrontPage: GET "/",
     /// Returns the OpenAPI document.
     OpenApi: GET "/openapi.json",
+    /// Returns the JSON Schema of graph documents.
+    GraphSchema: GET "/graph.schema.json",
     /// Succeeds while the process runs.
     Health: GET "/healthz",
     /// Succeeds if the queen knows a leader, has caught up, and commits are not stalled.

@@ -7,8 +7,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
-    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen, submit::Submit,
-    token::Token, tool::Tool, version::Version,
+    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen, schema::Schema,
+    submit::Submit, token::Token, tool::Tool, version::Version,
 };
 use crate::console::Console;
 use crate::dev::Dev;
@@ -50,6 +50,7 @@ enum Command {
     Drill(Drill),
     Bench(Bench),
     Config(Config),
+    Schema(Schema),
     Completions(Completions),
     Man(Man),
     Version(Version),
@@ -91,6 +92,7 @@ impl Cli {
             Command::Drill(drill) => drill.run(global, console),
             Command::Bench(bench) => bench.run(global, console),
             Command::Config(config) => config.run(console),
+            Command::Schema(_) => Schema::run(console),
             Command::Completions(completions) => completions.run(console),
             Command::Man(man) => man.run(console),
             Command::Version(version) => version.run(console),

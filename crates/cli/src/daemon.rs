@@ -6,9 +6,9 @@ use std::time::Duration;
 
 pub(crate) use antfarm_cli_support::runtime::block_on;
 use antfarm_env::{Env, Identity, SystemEnvironment};
-use antfarm_forager::{ForagerConfig, ForagerOptions, ProcessMark};
+use antfarm_forager::{ConfigError, ForagerConfig, ForagerOptions, ProcessMark};
 use antfarm_model::Name;
-use antfarm_queen::{QueenConfig, QueenOptions};
+use antfarm_queen::{InvalidConfig, QueenConfig, QueenOptions};
 use anyhow::Context;
 use clap::Args;
 use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
@@ -19,6 +19,7 @@ use toml::{Table, Value};
 use crate::exit::{Exit, Stop};
 use crate::log::LogArgs;
 use crate::source::Source;
+use crate::{home, toml_lines};
 
 /// For this long a daemon may tidy up after its parent is gone; then the process ends, whatever it does.
 const ORPHAN_GRACE: Duration = Duration::from_secs(6);
@@ -97,14 +98,22 @@ impl ConfigText {
 
     /// The directory against which the file's relative paths are resolved.
     pub(crate) fn directory(&self) -> PathBuf {
-        let directory = Path::new(&self.name).parent().unwrap_or(Path::new(""));
-        std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()) // an empty path stays relative
+        let parent = Path::new(&self.name).parent().filter(|parent| !parent.as_os_str().is_empty());
+        let directory = parent.unwrap_or(Path::new("."));
+        std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned())
     }
 
     /// Reads a queen's configuration, and checks its TLS files.
     pub(crate) fn queen(&self) -> anyhow::Result<(QueenConfig, QueenOptions)> {
-        let (config, options) =
-            QueenConfig::parse_with_options(&self.text, &self.overrides).map_err(|why| self.faulty(&why))?;
+        let (mut config, mut options) = QueenConfig::parse_with_options(&self.text, &self.overrides)
+            .map_err(|why| self.faulty(&InvalidConfig(why.0.iter().map(|error| self.locate(error)).collect())))?;
+        // Unlike the other paths, a queen's `data_dir` is relative to the working directory.
+        home::expand("data_dir", &mut config.data_dir, Path::new("")).map_err(|why| self.faulty(&self.locate(&why)))?;
+        let files =
+            [("tls.ca", &mut options.tls_ca), ("tls.cert", &mut options.tls_cert), ("tls.key", &mut options.tls_key)];
+        for (key, path) in files.into_iter().filter_map(|(key, path)| Some((key, path.as_mut()?))) {
+            home::expand(key, path, &self.directory()).map_err(|why| self.faulty(&self.locate(&why)))?;
+        }
         let options = options.resolved_in(&self.directory());
         if let Some(files) = options.tls_files() {
             files
@@ -116,10 +125,11 @@ impl ConfigText {
 
     /// Reads a forager's configuration, and checks its TLS files.
     pub(crate) fn forager(&self) -> anyhow::Result<(ForagerConfig, ForagerOptions)> {
-        let (config, options) =
-            ForagerConfig::parse_with_options(&self.overridden()?).map_err(|why| self.faulty(&why))?;
+        let (mut config, mut options) =
+            ForagerConfig::parse_with_options(&self.overridden()?).map_err(|why| self.invalid_forager(why))?;
+        expand_home(&mut config, &mut options, &self.directory()).map_err(|why| self.faulty(&self.locate(&why)))?;
         let (config, options) = (config.resolved_in(&self.directory()), options.resolved_in(&self.directory()));
-        config.check_with_options(&options).map_err(|why| self.faulty(&why))?;
+        config.check_with_options(&options).map_err(|why| self.invalid_forager(why))?;
         if let Some(files) = options.tls_files() {
             let (cluster, identity) =
                 (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));
@@ -128,10 +138,46 @@ impl ConfigText {
         Ok((config, options))
     }
 
+    fn invalid_forager(&self, error: ConfigError) -> anyhow::Error {
+        let ConfigError::Toml(mut why) = error else { return self.faulty(&self.locate(&error.to_string())) };
+        // With overrides, the parser's lines are those of a rewritten text. The error is in the file or in an override.
+        if !self.overrides.is_empty() && why.contains(toml_lines::LOCATED) {
+            let message = why.trim_end().lines().last().unwrap_or_default();
+            why = match ForagerConfig::parse_with_options(&self.text) {
+                Err(ConfigError::Toml(in_file)) if in_file.contains(message) => in_file,
+                Ok(_) | Err(_) => format!("--set: {message}"),
+            };
+        }
+        self.faulty(&ConfigError::Toml(self.locate(&why)))
+    }
+
+    /// Adds the line of the key that an error or warning names.
+    pub(crate) fn locate(&self, message: &str) -> String {
+        toml_lines::locate(&self.text, message, &self.overrides)
+    }
+
     /// The error of a text that is no configuration.
     pub(crate) fn faulty(&self, why: &dyn std::fmt::Display) -> anyhow::Error {
         Stop::usage(format!("{}: {why}", self.name))
     }
+}
+
+/// Expands `~` in every path of a forager's configuration.
+fn expand_home(config: &mut ForagerConfig, options: &mut ForagerOptions, base: &Path) -> Result<(), String> {
+    home::expand("data_dir", &mut config.data_dir, base)?;
+    for path in options.append_dirs.iter_mut().flatten() {
+        home::expand("append_dirs", path, base)?;
+    }
+    options.shell_cwd.iter_mut().try_for_each(|path| home::expand("shell_cwd", path, base))?;
+    if let Some(tls) = &mut options.tls {
+        for (key, path) in [("tls.ca", &mut tls.ca), ("tls.cert", &mut tls.cert), ("tls.key", &mut tls.key)] {
+            path.iter_mut().try_for_each(|path| home::expand(key, path, base))?;
+        }
+    }
+    for (name, tool) in &mut config.tools {
+        home::expand_tool(name.as_str(), &mut tool.command, options.programs.get_mut(name), base)?;
+    }
+    Ok(())
 }
 
 /// A warning if the queen's certificate is not valid for an address that it advertises. That is no error, because the

@@ -14,9 +14,7 @@ pub(crate) fn can_be_run(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
     for Tool { manifest, command, options, .. } in tools {
         let mut problems = options.unusable_paths();
         if let Some(program) = command.iter().flatten().next() {
-            // A tool with its own PATH is looked up there when it starts.
-            let is_checked = program.contains('/') || !options.env.contains_key("PATH");
-            problems.extend(check(program).err().filter(|_| is_checked).map(|why| format!("command: {why}")));
+            problems.extend(check(program, Some(options)).err().map(|why| format!("command: {why}")));
         } else if *options != ProgramOptions::default() {
             problems.push("command: is missing, but other keys describe how to run it".to_owned());
         }
@@ -25,7 +23,22 @@ pub(crate) fn can_be_run(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
     if faults.is_empty() { Ok(()) } else { Err(faulty(name, &faults)) }
 }
 
-fn check(program: &str) -> Result<(), String> {
+/// Checks that a program can be run on this machine.
+pub(crate) fn check(program: &str, options: Option<&ProgramOptions>) -> Result<(), String> {
+    // A tool with its own PATH is looked up there when it starts.
+    if !program.contains('/') && options.is_some_and(|options| options.env.contains_key("PATH")) {
+        return Ok(());
+    }
+    find(program).map_err(|why| {
+        let words: Vec<&str> = program.split_whitespace().collect();
+        if words.len() < 2 || Path::new(program).exists() {
+            return why;
+        }
+        format!("no program is named {program:?}; a command is not split at spaces, so write {words:?}")
+    })
+}
+
+fn find(program: &str) -> Result<(), String> {
     if !program.contains('/') {
         let path = env::var_os("PATH").unwrap_or_default();
         if env::split_paths(&path).any(|folder| is_program(&folder.join(program))) {
@@ -58,11 +71,11 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let script = folder.path().join("count");
         let script = script.to_str().expect("UTF-8");
-        assert!(check(script).expect_err("it is missing").ends_with(" does not exist: correct the path"));
+        assert!(find(script).expect_err("it is missing").ends_with(" does not exist: correct the path"));
         std::fs::write(script, "#!/bin/sh\n").expect("a file");
-        assert!(check(script).expect_err("it is no program").ends_with(&format!("chmod +x {script}")));
-        assert!(check("no-such-program").expect_err("it is missing").contains("./no-such-program"));
-        assert_eq!(check("sh"), Ok(()));
-        assert_eq!(check("/bin/sh"), Ok(()));
+        assert!(find(script).expect_err("it is no program").ends_with(&format!("chmod +x {script}")));
+        assert!(find("no-such-program").expect_err("it is missing").contains("./no-such-program"));
+        assert_eq!(find("sh"), Ok(()));
+        assert_eq!(find("/bin/sh"), Ok(()));
     }
 }

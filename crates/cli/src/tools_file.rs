@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 pub(crate) use antfarm_cli_support::Tool;
 use antfarm_forager::{ProgramOptions, Template};
 use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace};
-use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat};
+use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, Span};
 use serde::Deserialize;
 
 use crate::exit::Stop;
 use crate::source::Source;
+use crate::{home, toml_lines};
 
 /// What a file of tools looks like, for those whose file does not.
 const EXAMPLE: &str = r#"a tool looks like this:
@@ -45,8 +46,10 @@ struct ToolDocument {
     cost_class: CostClass,
     #[serde(default)]
     effects: EffectClass,
+    #[serde(default, deserialize_with = "Span::deserialize_text")]
     timeout: Option<String>,
     retries: Option<u32>,
+    #[serde(default, deserialize_with = "Span::deserialize_text")]
     disconnect_grace: Option<String>,
     #[serde(default)]
     backoff: BackoffDocument,
@@ -55,13 +58,16 @@ struct ToolDocument {
 /// Reads a file with `[tools.NAME]` tables, in the order of their names.
 pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
-    let mut tools = parse(&text).map_err(|faults| faulty(&name, &faults))?;
+    let mut tools = parse(&text).map_err(|faults| located(&name, &text, &faults))?;
     let folder = path.parent().unwrap_or(Path::new(""));
     for tool in &mut tools {
+        let command = tool.command.as_deref_mut().unwrap_or_default();
+        home::expand_tool(tool.manifest.name.as_str(), command, Some(&mut tool.options), folder)
+            .map_err(|why| located(&name, &text, &[why]))?;
         tool.options.resolve(folder);
         if let Some(program) = tool.command.as_mut().and_then(|command| command.first_mut()) {
             *program = beside(folder, program)
-                .map_err(|why| faulty(&name, &[format!("tools.{}.command: {why}", tool.manifest.name)]))?;
+                .map_err(|why| located(&name, &text, &[format!("tools.{}.command: {why}", tool.manifest.name)]))?;
         }
     }
     Ok(tools)
@@ -82,15 +88,13 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
     let mut table: toml::Table = text.parse().map_err(|error: toml::de::Error| faulty(&name, &[error.to_string()]))?;
     if table.contains_key("tools") {
-        return parse(&text).map_err(|faults| faulty(&name, &faults));
+        return parse(&text).map_err(|faults| located(&name, &text, &faults));
     }
-    let grace = table.remove("disconnect_grace").map(toml::Value::try_into::<String>).transpose();
-    let grace = grace.map_err(|error| faulty(&name, &[format!("disconnect_grace: {error}")]))?;
-    // Only errors from the text have line numbers.
-    let document = if grace.is_some() { table.try_into() } else { toml::from_str(&text) };
-    let document: ManifestDocument = document.map_err(|error| faulty(&name, &[error.to_string()]))?;
+    let grace = table.remove("disconnect_grace").map(Span::deserialize_text::<_, String>).transpose();
+    let grace = grace.map_err(|error| located(&name, &text, &[format!("disconnect_grace: {error}")]))?;
+    let document: ManifestDocument = table.try_into().map_err(|error| located(&name, &text, &[error.to_string()]))?;
     let tool = convert(document, grace.as_deref())
-        .map_err(|faults| faulty(&name, &faults.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
+        .map_err(|faults| located(&name, &text, &faults.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
     Ok(vec![tool])
 }
 
@@ -145,6 +149,11 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
 
 fn stand_in() -> Name {
     Name::new("stand-in").expect("a valid name")
+}
+
+/// Like [`faulty`], with the line in `text` of each key that an error names.
+fn located(name: &str, text: &str, errors: &[String]) -> anyhow::Error {
+    faulty(name, &errors.iter().map(|error| toml_lines::locate(text, error, &[])).collect::<Vec<_>>())
 }
 
 /// The error of a file that is no file of tools.

@@ -57,6 +57,19 @@ impl<'a> Builder<'a> {
         self
     }
 
+    /// The query of a submission, whose keys depend on the graph and so have no type.
+    pub(super) fn submit_query(&mut self) -> &mut Self {
+        let name = json!({"type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$"});
+        self.parameters.extend([
+            json!({"name": "id", "in": "query", "description": "Replaces the document's id.", "schema": name}),
+            json!({
+                "name": "param.NAME", "in": "query", "schema": String::schema(),
+                "description": "Sets the graph's parameter NAME. The value takes the type of its default.",
+            }),
+        ]);
+        self
+    }
+
     pub(super) fn index_header(&mut self, name: &str, description: &str) -> &mut Self {
         self.parameters
             .push(json!({"name": name, "in": "header", "description": description, "schema": u64::schema()}));

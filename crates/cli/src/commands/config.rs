@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::console::Console;
 use crate::daemon::{ConfigText, key_and_value, uncovered_address};
 use crate::exit::Exit;
+use crate::programs;
 
 /// Print or check the configuration of a daemon
 #[derive(Debug, Args)]
@@ -43,7 +44,8 @@ struct Print {
 
 /// Validate a configuration file
 ///
-/// Checks keys, types, ranges and constraints between keys, as the daemon does at startup, without starting it.
+/// Checks keys, types, ranges and constraints between keys, as the daemon does at startup, without starting it. A
+/// tool's program that cannot be run on this machine is a warning.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/config-check.txt"))]
 struct Check {
@@ -142,8 +144,13 @@ impl Config {
                         }
                     }
                     Role::Forager => {
-                        for problem in text.forager()?.1.unusable_paths() {
-                            console.say(&format!("warning: {problem}"));
+                        let (config, options) = text.forager()?;
+                        let programs = config.tools.iter().filter_map(|(name, tool)| {
+                            let why = programs::check(tool.command.first()?, options.programs.get(name)).err()?;
+                            Some(format!("tools.{name}.command: {why}"))
+                        });
+                        for problem in programs.chain(options.unusable_paths()) {
+                            console.say(&format!("warning: {}", text.locate(&problem)));
                         }
                     }
                 }

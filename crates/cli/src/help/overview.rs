@@ -10,7 +10,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 5] = [
     ("Graphs", &["check", "submit", "graph", "node", "events"]),
     ("Cluster", &["cluster", "forager", "tool", "token", "drill"]),
     ("For tool scripts", &["fence"]),
-    ("Daemons and utilities", &["queen", "pki", "config", "completions", "man", "version"]),
+    ("Daemons and utilities", &["queen", "pki", "config", "schema", "completions", "man", "version"]),
 ];
 
 /// Cells for the name of a command.

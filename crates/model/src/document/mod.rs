@@ -42,3 +42,6 @@ pub use options::{Format, ReadOptions};
 pub use read::parse;
 pub use suggestion::ending as did_you_mean;
 pub use tree::{Key, Position, Tree, Value};
+
+/// The JSON Schema (draft 7) of a graph document, for editors. It accepts some graphs that [`graph_with`] rejects.
+pub const GRAPH_SCHEMA: &str = include_str!("../../graph.schema.json");

@@ -14,6 +14,7 @@ mod manifests;
 mod ndjson;
 mod params;
 mod run;
+mod schema;
 mod warnings;
 mod yaml;
 

@@ -62,6 +62,7 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
     match operation {
         Operation::FrontPage => (on(method, front_page), None),
         Operation::OpenApi => (on(method, openapi), None),
+        Operation::GraphSchema => (on(method, graph_schema), None),
         Operation::Health => (on(method, health::alive), None),
         Operation::Readiness => (on(method, health::ready), None),
         Operation::Metrics => (on(method, health::metrics), None),
@@ -120,6 +121,10 @@ async fn front_page() -> Html<&'static str> {
 
 async fn openapi() -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/json")], OPENAPI)
+}
+
+async fn graph_schema() -> impl IntoResponse {
+    ([(header::CONTENT_TYPE, "application/json")], antfarm_model::document::GRAPH_SCHEMA)
 }
 
 /// Makes every error a problem document, counts it, and adds the index header.

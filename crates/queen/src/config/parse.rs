@@ -34,6 +34,7 @@ impl QueenConfig {
         for (key, value) in overrides {
             set(&mut table, key, value).map_err(one)?;
         }
+        check_ids(&table).map_err(one)?;
         listen_as_listed(&mut table).map_err(one)?;
         check_placement(&table).map_err(one)?;
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
@@ -52,6 +53,18 @@ fn unfold_raft(table: &mut Table) {
             unfolded.insert("address".into(), address);
         }
     }
+}
+
+/// Ids are compared before their types are checked, so one in quotes would be reported as missing.
+fn check_ids(table: &Table) -> Result<(), String> {
+    let members = table.get("initial_members").and_then(Value::as_array).into_iter().flatten();
+    let listed = members.map(|member| ("initial_members: id", member.get("id")));
+    for (key, id) in [("id", table.get("id"))].into_iter().chain(listed) {
+        if let Some(id) = id.filter(|id| !id.is_integer()) {
+            return Err(format!("{key} must be a number without quotes, such as 1, not {id}"));
+        }
+    }
+    Ok(())
 }
 
 /// Where it is not said otherwise, a queen listens where `initial_members` says that it is reached: then the files of all

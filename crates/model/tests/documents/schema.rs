@@ -1,0 +1,137 @@
+//! The JSON Schema agrees with the parser.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use antfarm_model::Limits;
+use antfarm_model::document::{self, GRAPH_SCHEMA};
+use serde_json::Value;
+
+use super::{json, lines};
+
+fn schema() -> Value {
+    serde_json::from_str(GRAPH_SCHEMA).expect("the schema is JSON")
+}
+
+/// The list at the end of the parser's message about a document with one unknown field or word.
+fn listed_by_parser(text: &str, before: &str) -> BTreeSet<String> {
+    let errors = lines(&document::graph(text.as_bytes(), &Limits::default()).expect_err(text));
+    let list = errors.lines().find_map(|line| line.split_once(before)).expect(&errors).1;
+    list.split(", ").take_while(|word| !word.starts_with("not \"")).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_schema_has_the_fields_of_the_parser() {
+    let schema = schema();
+    let places = [
+        ("", "{id: g, nodes: {a: {tool: t}}, zzzzzz: 1}"),
+        ("/definitions/defaults", "{id: g, nodes: {a: {tool: t}}, defaults: {zzzzzz: 1}}"),
+        ("/definitions/node", "{id: g, nodes: [{id: a, tool: t, zzzzzz: 1}]}"),
+        ("/definitions/array", "{id: g, nodes: {a: {tool: t, array: {count: 1, zzzzzz: 1}}}}"),
+    ];
+    for (pointer, text) in places {
+        let properties = schema.pointer(&format!("{pointer}/properties")).and_then(Value::as_object).expect(pointer);
+        let fields: BTreeSet<String> = properties.keys().filter(|key| *key != "$schema").cloned().collect();
+        assert!(fields.is_superset(&listed_by_parser(text, "known fields: ")), "{pointer}");
+    }
+}
+
+#[test]
+fn the_schema_has_the_words_of_the_parser() {
+    let schema = schema();
+    let places = [
+        ("/properties/on_failure", "{id: g, nodes: {a: {tool: t}}, on_failure: zzzzzz}"),
+        ("/properties/on_deadline", "{id: g, nodes: {a: {tool: t}}, on_deadline: zzzzzz}"),
+    ];
+    for (pointer, text) in places {
+        let words = schema.pointer(&format!("{pointer}/anyOf/0/enum")).and_then(Value::as_array).expect(pointer);
+        let words: BTreeSet<String> = words.iter().filter_map(Value::as_str).map(str::to_owned).collect();
+        assert_eq!(words, listed_by_parser(text, "must be one of "), "{pointer}");
+    }
+}
+
+#[test]
+fn the_examples_match_the_schema() {
+    let examples = yaml_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples"));
+    assert!(examples.len() >= 5, "{examples:?}");
+    for path in examples {
+        assert!(matches(&std::fs::read_to_string(&path).expect("it can be read")), "{}", path.display());
+    }
+}
+
+#[test]
+fn the_schema_tells_valid_nodes_from_invalid_ones() {
+    let valid = [
+        "{tool: t, after: b, timeout: {$param: p}, array: {count: {$param: p}}, deadline: 2h}",
+        "{run: make, output: lines, for_each: {$ref: b}, when: always}",
+        "{tool: t, for_each: [1, 2], not_before: 2026-12-01T06:00:00Z}",
+    ];
+    let invalid = [
+        "{}",
+        "{tool: t, run: make}",
+        "{tool: t, output: log}",
+        "{tool: {$param: p}}",
+        "{tool: t, retires: 1}",
+        "{tool: t, timeout: 90}",
+        "{tool: t, when: never}",
+        "{tool: t, id: a}",
+        "{tool: t, for_each: [1], array: {count: 1}}",
+    ];
+    for node in valid.iter().chain(&invalid) {
+        assert_eq!(matches(&format!("{{id: g, x-a: 1, nodes: {{a: {node}}}}}")), valid.contains(node), "{node}");
+    }
+}
+
+fn yaml_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("it can be read").map(|entry| entry.expect("an entry").path());
+    let below = entries.flat_map(|path| if path.is_dir() { yaml_files(&path) } else { vec![path] });
+    below.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")).collect()
+}
+
+fn matches(text: &str) -> bool {
+    let tree = document::parse(text.as_bytes(), &Limits::default()).expect(text);
+    let schema = schema();
+    is_valid(&serde_json::from_str(&json(&tree)).expect("it is JSON"), &schema, &schema)
+}
+
+/// Validates the structure. It ignores patterns and bounds, and fails on a keyword that it does not know.
+fn is_valid(value: &Value, schema: &Value, root: &Value) -> bool {
+    let Some(keywords) = schema.as_object() else { return schema == true };
+    let list = |rule: &Value| rule.as_array().cloned().unwrap_or_else(|| vec![rule.clone()]);
+    let passing = |rule| list(rule).iter().filter(|schema| is_valid(value, schema, root)).count();
+    let has_all = |rule| list(rule).iter().all(|key| value.get(key.as_str().expect("a key")).is_some());
+    let entries = || value.as_object().into_iter().flatten();
+    keywords.iter().all(|(keyword, rule)| match keyword.as_str() {
+        "$ref" => is_valid(value, root.pointer(&rule.as_str().expect("a pointer")[1..]).expect("it is defined"), root),
+        "type" => list(rule).contains(&type_of(value).into()),
+        "enum" => list(rule).contains(value),
+        "anyOf" => passing(rule) > 0,
+        "oneOf" => passing(rule) == 1,
+        "allOf" => passing(rule) == list(rule).len(),
+        "not" => passing(rule) == 0,
+        "required" => !value.is_object() || has_all(rule),
+        "dependencies" => entries().all(|(key, _)| rule.get(key).is_none_or(has_all)),
+        "items" => value.as_array().into_iter().flatten().all(|item| is_valid(item, rule, root)),
+        "additionalProperties" => entries().all(|(key, value)| {
+            let mut patterns = schema["patternProperties"].as_object().into_iter().flatten();
+            let by_prefix =
+                patterns.find(|(pattern, _)| key.starts_with(&pattern.trim_matches(['^', '$']).replace('\\', "")));
+            is_valid(value, schema["properties"].get(key).or(by_prefix.map(|(_, rule)| rule)).unwrap_or(rule), root)
+        }),
+        "properties" | "patternProperties" => keywords.contains_key("additionalProperties"),
+        "$schema" | "title" | "description" | "examples" | "definitions" | "pattern" | "propertyNames" => true,
+        bound => bound.starts_with("min") || bound.starts_with("max") || panic!("unknown keyword {bound}"),
+    })
+}
+
+fn type_of(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(number) if number.is_f64() => "number",
+        Value::Number(_) => "integer",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
+}

@@ -42,11 +42,13 @@ fn an_ambiguous_value_in_a_graph_is_named_with_its_line() {
         ("timeout: '45'", "needs a unit, such as 45s"),
         ("deadline: 2098-04-31T00:00:00Z", "April has no day 31"),
         ("deadline: 2098-04-30 12:00", "has no time zone"),
+        ("deadline: 06:00:00", "could be a time of day or a duration"),
+        ("for_each: [1]\n    args: {$item:/path}", "a space is missing after \"$item:\""),
     ];
     for (field, expected) in cases {
         let text = format!("id: g\nnodes:\n  fetch: {{tool: echo}}\n  load:\n    tool: echo\n    {field}\n");
         let checked = run_on(&["check"], "graph.yaml", &text).exits(4);
-        prints(&checked, "graph.yaml:6:");
+        prints(&checked, &format!("graph.yaml:{}:", text.lines().count()));
         prints(&checked, expected);
     }
 }

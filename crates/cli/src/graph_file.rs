@@ -102,7 +102,8 @@ impl Submission {
         let (state, next) = (&answer.graph.state, hints::next_id(id));
         let file = if self.file == source::STANDARD_INPUT { "-" } else { &self.file };
         let advice = if state == "succeeded" {
-            format!("run it again: antfarm submit --id {next} {file}")
+            let params = if self.options.params.is_empty() { "" } else { " (with the same --param options)" };
+            format!("run it again: antfarm submit --id {next} {file}{params}")
         } else {
             format!("retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)")
         };

@@ -65,7 +65,7 @@ pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Resu
         Format::Yaml | Format::Detect | Format::Ndjson => return as_yaml().map_err(Stop::into_fault),
     };
     read.map_err(|stop| match stop {
-        Stop::Syntax(mut fault) if !means_json(text) && !text.trim_ascii().is_empty() => {
+        Stop::Syntax(mut fault) if !means_json(text) && text.trim_ascii_start().starts_with(|c| c != '/') => {
             fault.message.push_str("; if this is YAML, name the file .yaml or send it as application/yaml");
             fault
         }

@@ -26,6 +26,13 @@ pub(super) fn read(text: &str, bounds: Bounds) -> Result<Reading<'_>, Stop> {
         // People close a bracket at the indentation of its key, which most parsers accept and the specification does
         // not. The strict parser goes first, because it finds an unclosed bracket or quote on the next line.
         Err(Stop::Syntax(fault)) if is_at_closing_bracket(text, &fault) => read_with(text, bounds, options(false)),
+        Err(Stop::Syntax(mut fault)) => {
+            let lines = fault.position.map_or(0, |(line, _)| line as usize);
+            if let Some(index) = text.lines().take(lines).position(|line| line.contains('\u{a0}')) {
+                fault.message = format!("{}; line {} has a no-break space (U+00A0)", fault.message, index + 1);
+            }
+            Err(Stop::Syntax(fault))
+        }
         read => read,
     }
 }

@@ -100,6 +100,15 @@ fn a_value_is_data() {
 }
 
 #[test]
+fn a_parameter_can_be_the_list_of_for_each_and_a_relative_deadline() {
+    let text = "{id: g, params: {l: [], d: 1h}, nodes: {a: {tool: t, for_each: {$param: l}, deadline: {$param: d}}}}";
+    let written_out = "{id: g, nodes: {a: {tool: t, for_each: [1, {$ref: {$literal: {$ref: a}}}], deadline: 2h}}}";
+    let read = |text: &str, params| document::graph_with(text.as_bytes(), &Limits::default(), &options(params));
+    let given = read(text, &[("l", r#"[1, {"$ref": "a"}]"#), ("d", "120m")]).expect("it is valid");
+    assert_eq!(Ok(given), read(written_out, &[]));
+}
+
+#[test]
 fn a_parameter_cannot_choose_what_runs_or_where() {
     check(
         "id: g

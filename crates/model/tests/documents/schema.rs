@@ -42,6 +42,7 @@ fn the_schema_has_the_words_of_the_parser() {
     let places = [
         ("/properties/on_failure", "{id: g, nodes: {a: {tool: t}}, on_failure: zzzzzz}"),
         ("/properties/on_deadline", "{id: g, nodes: {a: {tool: t}}, on_deadline: zzzzzz}"),
+        ("/definitions/node/properties/when", "{id: g, nodes: {a: {tool: t, when: zzzzzz}}}"),
     ];
     for (pointer, text) in places {
         let words = schema.pointer(&format!("{pointer}/anyOf/0/enum")).and_then(Value::as_array).expect(pointer);

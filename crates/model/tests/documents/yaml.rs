@@ -208,6 +208,12 @@ fn what_is_no_yaml_is_told_with_its_place() {
             "1:8: invalid YAML: while parsing a flow sequence, expected ',' or ']'; a text with brackets, such as 'fan[3]', needs quotes here"
         ],
     );
+    check(
+        "a:\u{a0}1\nb: 2\n",
+        &expect![
+            "2:2: invalid YAML: mapping values are not allowed in this context; line 1 has a no-break space (U+00A0)"
+        ],
+    );
     check("a: @x\n", &expect!["1:4: invalid YAML: unexpected character: `@'"]);
 }
 

@@ -77,6 +77,11 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
             if index > 0 {
                 self.json.push(',');
             }
+            if let Some((name, _)) = key.text.split_once(':').filter(|_| tree.value == Value::Null)
+                && self.specials.iter().any(|(special, ..)| *special == name)
+            {
+                self.faults.add(path, key.position, || format!("a space is missing after \"{name}:\""));
+            }
             json_string::write(&mut self.json, &key.text);
             self.json.push(':');
             self.value(Place { tree, path: &Path::Key(path, &key.text) });

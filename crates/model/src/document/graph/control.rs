@@ -30,13 +30,19 @@ impl Moment {
             place.wrong_type(faults, EXPECTED);
             return None;
         };
+        if text.contains(':') && text.trim().chars().all(|c| c.is_ascii_digit() || matches!(c, ':' | '.')) {
+            place.fault(faults, || format!("{} could be a time of day or a duration; write {EXPECTED}", quote(text)));
+            return None;
+        }
         if let Ok(moment) = text.parse().map(Self::At).or_else(|_| text.parse().map(Self::After)) {
             return Some(moment);
         }
         // The error comes from the reader of the form that the text resembles.
         match text.trim_start().split_once(|c: char| !c.is_ascii_digit()) {
-            Some(("", _)) => place.fault(faults, || format!("must be {EXPECTED}, not {}", quote(text))),
-            _ if text.contains(['-', '/']) => drop(parsed::<WallTime>(place, faults)),
+            Some(("", _)) if !text.contains(':') => {
+                place.fault(faults, || format!("must be {EXPECTED}, not {}", quote(text)));
+            }
+            _ if text.contains(['-', '/', ':']) => drop(parsed::<WallTime>(place, faults)),
             _ => drop(parsed::<Span>(place, faults)),
         }
         None

@@ -11,6 +11,7 @@ use crate::{Limits, Name};
 
 use super::bounds::Bounds;
 use super::faults::Faults;
+use super::graph::run::is_code_variable;
 use super::params::Params;
 use super::path::Path;
 use super::place::Place;
@@ -65,10 +66,23 @@ impl<'a> Expander<'_, 'a> {
             if self.refuse_param(node, path, "a whole node") {
                 return;
             }
+            let has_run = has_key(node, "run");
             for_each_child(node, path, |field, value, path| match field {
                 Some(field) if FIXED_FIELDS.contains(&field) => drop(self.refuse_param(value, path, field)),
+                Some("args") if has_run => self.variables(value, path),
                 _ => self.value(value, path, 3),
             });
+        });
+    }
+
+    /// The `args` of a `run` node are environment variables. Their names, and those that load code, are the author's.
+    fn variables(&mut self, args: &mut Tree<'a>, path: &Path<'_>) {
+        if self.refuse_param(args, path, "the names of environment variables") {
+            return;
+        }
+        for_each_child(args, path, |name, value, path| match name {
+            Some(name) if is_code_variable(name) => drop(self.refuse_param(value, path, name)),
+            _ => self.value(value, path, 4),
         });
     }
 
@@ -112,9 +126,8 @@ impl<'a> Expander<'_, 'a> {
     fn refuse_param(&mut self, tree: &Tree<'_>, path: &Path<'_>, what: &str) -> bool {
         let is_param = is_param(tree);
         if is_param {
-            self.faults.add(path, tree.position, || {
-                format!("a parameter cannot set {what}; parameters are data, so pass it in args")
-            });
+            self.faults
+                .add(path, tree.position, || format!("a parameter cannot set {what:.64}; parameters are only data"));
         }
         is_param
     }
@@ -169,7 +182,11 @@ fn push_part(id: &mut String, value: &str) {
 }
 
 fn is_param(tree: &Tree<'_>) -> bool {
-    matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == PARAM_KEY))
+    has_key(tree, PARAM_KEY)
+}
+
+fn has_key(tree: &Tree<'_>, name: &str) -> bool {
+    matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == name))
 }
 
 /// Visits the values of a map with their keys, or the items of a list.

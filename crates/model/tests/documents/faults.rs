@@ -40,7 +40,7 @@ nodes:
             9:64: nodes.fan.after[2]: no node is named "nobody"
             9:72: nodes.fan.after[3]: "fan" is the node itself, which cannot wait for itself
             10:29: nodes.late.deadline: invalid time "2026-12-01": has no time of day and no time zone; write 2026-12-01T00:00:00Z for midnight UTC
-            10:53: nodes.late.not_before: invalid time "tomorrow": expected a date, a time and a time zone, such as 2026-12-01T06:00:00Z
+            10:53: nodes.late.not_before: must be a time such as 2026-12-01T06:00:00Z, or a duration such as 2h, not "tomorrow"
             10:68: nodes.late.pin: must be a string, not a list"#]],
     );
 }
@@ -130,7 +130,7 @@ nodes:
             1:5: id: must be a string; put it in quotes: "3"
             3:13: nodes.a.tool: must be a string, not null; omit an optional field instead
             3:32: nodes.a.args.$ref: must be a string; put it in quotes: "3"
-            3:56: nodes.a.deadline: invalid time "3": a number has no unit; write a time such as 2026-12-01T06:00:00Z
+            3:56: nodes.a.deadline: invalid duration "3": needs a unit, such as 3s or 3m
             3:68: nodes.a.timeout: invalid duration "3": needs a unit, such as 3s or 3m
             3:80: nodes.a.retries: must be a whole number, not a string
             3:90: nodes.a.pin: must be a string, not a boolean

@@ -118,17 +118,21 @@ nodes:
   b: {run: {$param: p}}
   c: {$param: node}
   d: {tool: t, args: {$ref: {$param: p}}}
+  e: {run: make, args: {$param: node}}
+  f: {run: make, args: {TARGET: {$param: p}, LD_PRELOAD: {$param: p}}}
 ",
         &expect![[r#"
-            4:13: nodes.a.tool: a parameter cannot set tool; parameters are data, so pass it in args
-            4:31: nodes.a.pin: a parameter cannot set pin; parameters are data, so pass it in args
-            5:12: nodes.b.run: a parameter cannot set run; parameters are data, so pass it in args
-            6:6: nodes.c: a parameter cannot set a whole node; parameters are data, so pass it in args
-            7:29: nodes.d.args.$ref: a parameter cannot set $ref; parameters are data, so pass it in args"#]],
+            4:13: nodes.a.tool: a parameter cannot set tool; parameters are only data
+            4:31: nodes.a.pin: a parameter cannot set pin; parameters are only data
+            5:12: nodes.b.run: a parameter cannot set run; parameters are only data
+            6:6: nodes.c: a parameter cannot set a whole node; parameters are only data
+            7:29: nodes.d.args.$ref: a parameter cannot set $ref; parameters are only data
+            8:24: nodes.e.args: a parameter cannot set the names of environment variables; parameters are only data
+            9:58: nodes.f.args.LD_PRELOAD: a parameter cannot set LD_PRELOAD; parameters are only data"#]],
     );
     check(
         "{id: g, params: {all: {a: {tool: t}}}, nodes: {$param: all}}",
-        &expect!["1:47: nodes: a parameter cannot set the nodes; parameters are data, so pass it in args"],
+        &expect!["1:47: nodes: a parameter cannot set the nodes; parameters are only data"],
     );
 }
 

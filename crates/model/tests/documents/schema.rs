@@ -32,7 +32,7 @@ fn the_schema_has_the_fields_of_the_parser() {
     for (pointer, text) in places {
         let properties = schema.pointer(&format!("{pointer}/properties")).and_then(Value::as_object).expect(pointer);
         let fields: BTreeSet<String> = properties.keys().filter(|key| *key != "$schema").cloned().collect();
-        assert!(fields.is_superset(&listed_by_parser(text, "known fields: ")), "{pointer}");
+        assert_eq!(fields, listed_by_parser(text, "known fields: "), "{pointer}");
     }
 }
 
@@ -43,6 +43,7 @@ fn the_schema_has_the_words_of_the_parser() {
         ("/properties/on_failure", "{id: g, nodes: {a: {tool: t}}, on_failure: zzzzzz}"),
         ("/properties/on_deadline", "{id: g, nodes: {a: {tool: t}}, on_deadline: zzzzzz}"),
         ("/definitions/node/properties/when", "{id: g, nodes: {a: {tool: t, when: zzzzzz}}}"),
+        ("/definitions/node/properties/output", "{id: g, nodes: {a: {run: t, output: zzzzzz}}}"),
     ];
     for (pointer, text) in places {
         let words = schema.pointer(&format!("{pointer}/anyOf/0/enum")).and_then(Value::as_array).expect(pointer);

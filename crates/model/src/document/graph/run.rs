@@ -76,6 +76,11 @@ pub(in crate::document) fn node_fields(json: &str) -> Option<String> {
     head.starts_with("\"run\":").then(|| format!("{head},\"args\":{args}"))
 }
 
+/// Whether a variable decides which code runs, so that data must not set it.
+pub(in crate::document) fn is_code_variable(name: &str) -> bool {
+    CODE_VARIABLES.contains(&name) || name.starts_with("LD_")
+}
+
 fn refuse(fields: &Fields<'_, '_>, field: &str, faults: &mut Faults, message: &str) {
     fields.optional(field, faults, |place, faults| {
         place.fault(faults, || message.to_owned());
@@ -112,8 +117,7 @@ fn check_variables(place: Place<'_, '_>, faults: &mut Faults) -> Option<()> {
             });
         } else if let Err(why) = check_variable_name(name) {
             faults.add(&path, key.position, || why.to_string());
-        } else if (CODE_VARIABLES.contains(&name) || name.starts_with("LD_")) && !matches!(tree.value, Value::String(_))
-        {
+        } else if is_code_variable(name) && !matches!(tree.value, Value::String(_)) {
             faults.add(&path, tree.position, || {
                 "must be a literal string, because this variable decides which code runs; use another name for data"
                     .to_owned()

@@ -26,6 +26,7 @@ mod disconnect_grace;
 mod drill;
 mod drill_guards;
 mod events;
+mod example_etl;
 mod example_http_batch;
 mod examples;
 mod explain;

@@ -32,7 +32,7 @@ enum Cause {
     NotText,
 }
 
-/// The contents of `file` without trailing line endings.
+/// The contents of `file` without a byte order mark and trailing line endings.
 pub(crate) fn read_secret(name: &str, file: &Path) -> Result<String, SecretError> {
     read(file).map_err(|cause| SecretError { name: name.to_owned(), file: file.to_owned(), cause })
 }
@@ -49,6 +49,6 @@ fn read(path: &Path) -> Result<String, Cause> {
         return Err(Cause::Length);
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or(Cause::NotText)?;
-    let secret = text.trim_end_matches(['\r', '\n']);
+    let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     if secret.trim().len() < MIN_BYTES { Err(Cause::Length) } else { Ok(secret.to_owned()) }
 }

@@ -44,6 +44,11 @@ fn the_shell_tool_has_a_default_manifest_from_level_2() {
     farm.apply(vec![RAISE]);
     let mixed = farm.submit("{id: g, nodes: {a: {run: make}, b: {tool: unknown}}}");
     assert_eq!(mixed, Err(Refusal::UnknownTools(vec![name("unknown")])));
+    farm.one(Command::PutTool(Manifest { retries: 9, ..Manifest::shell() })).expect("accepted");
+    for _ in 0..2 {
+        farm.one(Command::DeleteTool { name: name(SHELL_TOOL) }).expect("accepted");
+        assert_eq!(farm.state.manifest(SHELL_TOOL), Some(&Manifest::shell()));
+    }
     farm.submit(GRAPH).expect("accepted");
     assert!(farm.state.manifests().any(|manifest| *manifest == Manifest::shell()));
     farm.forager("plain", 1, &["noop"]);

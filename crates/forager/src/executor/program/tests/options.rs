@@ -90,7 +90,7 @@ async fn a_secret_is_read_for_each_attempt_and_masked() {
     let (message, _) = run(&folder, keys, "true", "null").await;
     assert!(message.starts_with("failed: secret_env.TOKEN: ") && message.contains("No such file"), "{message}");
     for secret in ["first-QQQQQQQQ", "second-QQQQQQQQ"] {
-        fs::write(folder.path("token"), format!("{secret}\n")).expect("a file");
+        fs::write(folder.path("token"), format!("\u{feff}{secret}\r\n")).expect("a file");
         let found = run(&folder, keys, "echo ${#TOKEN} $TOKEN; echo $TOKEN >&2", "null").await;
         assert_eq!(found, (format!("\"{} ***\"", secret.len()), "***\n".to_owned()));
     }

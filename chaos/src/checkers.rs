@@ -23,6 +23,7 @@ mod l9_terms;
 mod mutants;
 mod p0_no_crash;
 mod p1_faults_end;
+mod runs;
 mod s01_one_leader;
 mod s02_epoch_order;
 mod s03_commit_before_dispatch;
@@ -52,6 +53,9 @@ mod s26_deadlines;
 mod s27_events;
 mod s28_a_closer_for_each;
 mod s29_identity;
+mod s30_items;
+mod s31_conditions;
+mod s32_retries;
 #[cfg(test)]
 mod sample;
 #[cfg(test)]
@@ -89,7 +93,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 42] = [
+const CHECKERS: [Checker; 45] = [
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -125,6 +129,9 @@ const CHECKERS: [Checker; 42] = [
     s27_events::check,
     s28_a_closer_for_each::check,
     s29_identity::check,
+    s30_items::check,
+    s31_conditions::check,
+    s32_retries::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

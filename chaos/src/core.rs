@@ -7,6 +7,7 @@
 
 mod applied;
 mod forager;
+mod graphs;
 mod leader;
 mod log;
 mod world;
@@ -36,6 +37,7 @@ pub(crate) struct Summary {
     pub(crate) restarts: u64,
     pub(crate) graphs_finished: u64,
     pub(crate) backlogs_restored: u64,
+    pub(crate) retries: u64,
 }
 
 impl Summary {
@@ -49,6 +51,7 @@ impl Summary {
         self.losses += other.losses;
         self.backlogs_restored += other.backlogs_restored;
         self.restarts += other.restarts;
+        self.retries += other.retries;
         self.graphs_finished += other.graphs_finished;
     }
 
@@ -62,6 +65,7 @@ impl Summary {
             ("restarted foragers", self.restarts),
             ("snapshots with a backlog", self.backlogs_restored),
             ("finished graphs", self.graphs_finished),
+            ("retried graphs", self.retries),
         ];
         for (kind, count) in kinds {
             ensure!(count > 0, "no {kind} in all these seeds: the simulation does not show what it should");
@@ -74,7 +78,7 @@ impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} elections, {} entries, {} appends of former leaders refused, {} starts, {} stale messages, {} lost and {} restarted foragers, {} graphs finished",
+            "{} elections, {} entries, {} appends of former leaders refused, {} starts, {} stale messages, {} lost and {} restarted foragers, {} graphs finished, {} retries",
             self.elections,
             self.entries,
             self.refused_appends,
@@ -82,7 +86,8 @@ impl fmt::Display for Summary {
             self.stale_messages,
             self.losses,
             self.restarts,
-            self.graphs_finished
+            self.graphs_finished,
+            self.retries
         )
     }
 }

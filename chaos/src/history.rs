@@ -14,6 +14,7 @@ mod graph;
 mod ledger;
 mod record;
 mod recorder;
+mod workflow;
 
 pub(crate) use answers::metric;
 pub(crate) use attempt::{AttemptName, AttemptStep, Closer, HostileEnd, OpenAttempt};
@@ -21,8 +22,9 @@ pub(crate) use consensus::{Ballot, Claim, DiskStep, EntryId, Membership, Progres
 pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
 pub(crate) use graph::{GraphSpec, NodeSpec, Tool};
-pub(crate) use ledger::{Line, Mark};
+pub(crate) use ledger::{Invocation, Line, Mark};
 pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,
 };
 pub(crate) use recorder::{Recorder, Scribe};
+pub(crate) use workflow::{InstanceEnd, Items, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory};

@@ -46,6 +46,7 @@ mod tokens;
 mod upgrade;
 mod verdict;
 mod watch;
+mod workflows;
 mod workshop;
 mod world;
 

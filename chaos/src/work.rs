@@ -4,8 +4,10 @@ mod graphs;
 mod known;
 mod programs;
 mod request;
+mod workflows;
 
 pub(crate) use graphs::{Moments, graph};
 pub(crate) use known::{Came, Known, verdict};
 pub(crate) use programs::{GRACE_MS, PROGRAMS, Program};
 pub(crate) use request::request;
+pub(crate) use workflows::workflow;

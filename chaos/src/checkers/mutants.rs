@@ -9,6 +9,7 @@ mod answers;
 mod inside;
 mod outside;
 mod simulated;
+mod workflows;
 
 use proptest::prelude::*;
 

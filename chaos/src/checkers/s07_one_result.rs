@@ -13,11 +13,12 @@ const PROPERTY: &str = "S7 one accepted result";
 /// States after which there is none.
 const FINAL: [&str; 5] = ["succeeded", "failed", "expired", "cancelled", "skipped"];
 
-/// In the log as events show it, the final state of an instance is its last.
+/// In the log as events show it, the final state of an instance is its last in that run.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut ended = BTreeMap::new();
     for change in evidence.log.changes() {
-        let instance = (change.graph, change.node, change.instance);
+        let run = evidence.workflows.get(change.graph).map(|workflow| workflow.run_at(change.index));
+        let instance = (change.graph, run, change.node, change.instance);
         if let Some((index, state)) = ended.get(&instance) {
             let what = format!(
                 "{}/{}[{}] is {} at index {}, and was {state} at index {index}",
@@ -32,16 +33,17 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// In every replica, an instance that does not overlap has at most one result.
+/// In every replica, an instance that does not overlap has at most one result per run.
 pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     for graph in replicas.iter().flat_map(|state| state.graphs_from(GraphNo(0))) {
         for (node, spec) in graph.shape().nodes() {
-            for index in 0..spec.instances() {
+            for index in 0..graph.instance_count(node) {
                 let Some(instance) = graph.instance(node, index) else { continue };
                 let succeeded = instance.closed.iter().filter(|closed| closed.ending == Ending::Succeeded).count();
                 let overlaps = graph.shape().tool(node).effects.may_overlap();
                 let accepted = instance.state == InstanceState::Succeeded;
-                if !overlaps && (succeeded > 1 || (succeeded == 1 && !accepted && !instance.state.is_final())) {
+                let runs = graph.run() as usize;
+                if !overlaps && (succeeded > runs || (succeeded == runs && !accepted && !instance.state.is_final())) {
                     let what = format!("{}[{index}] has {succeeded} results and is {}", spec.id, instance.state);
                     return Err(Violation::new(PROPERTY, what));
                 }

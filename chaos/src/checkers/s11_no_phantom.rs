@@ -14,7 +14,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         } else {
             continue;
         };
-        if let Some(id) = ids.into_iter().find(|id| !evidence.graphs.contains_key(*id)) {
+        let is_submitted = |id: &str| evidence.graphs.contains_key(id) || evidence.workflows.contains_key(id);
+        if let Some(id) = ids.into_iter().find(|id| !is_submitted(id)) {
             return Err(Violation::new(PROPERTY, format!("{} saw a graph {id} that nobody has submitted", record.by)));
         }
     }
@@ -28,6 +29,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 fn is_known(evidence: &Evidence, line: &Line) -> bool {
+    if let Some(step) = evidence.step(&line.graph, &line.node) {
+        return line.index == 0 || step.for_each.is_some(); // S30 checks the indexes of items
+    }
     let node = evidence.graphs.get(&line.graph).and_then(|graph| graph.node(&line.node));
     node.is_some_and(|node| node.tool.leaves_marks() && line.index < node.instances())
 }

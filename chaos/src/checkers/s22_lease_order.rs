@@ -62,7 +62,7 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
 
 /// A program with a grace may run that much longer after the loss, and continues if its forager registers again.
 fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u64) -> bool {
-    let tool = evidence.graphs.get(&line.graph).and_then(|graph| graph.node(&line.node)).map(|node| &node.tool);
+    let tool = evidence.tool(&line.graph, &line.node);
     if tool != Some(&Tool::Graced) {
         return matches!(tool, Some(Tool::Work | Tool::Labour));
     }

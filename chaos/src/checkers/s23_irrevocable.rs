@@ -1,9 +1,9 @@
-//! S23: an irrevocable instance starts once, and again only for each decision to retry and each exit with 75.
+//! S23: an irrevocable instance starts once, and again only for each decision to retry, exit with 75 or confirmed retry.
 
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Call, DecidedVerdict, Evidence, Mark, Outcome};
+use crate::history::{Call, DecidedVerdict, Evidence, Mark, Outcome, Tool};
 
 /// «Failed, and worth a retry».
 const EX_TEMPFAIL: i32 = 75;
@@ -26,9 +26,10 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         }
     }
     for ((graph, node, index), starts) in starts {
-        let spec = evidence.graphs.get(graph).and_then(|graph| graph.node(node));
-        let allowed = 1 + allowed.get(&(graph, node, index)).copied().unwrap_or(0);
-        if spec.is_some_and(|spec| spec.tool.is_irrevocable()) && starts > allowed {
+        let runs = evidence.workflows.get(graph).into_iter().flat_map(|workflow| &workflow.runs);
+        let allowed =
+            1 + runs.filter(|run| run.confirmed).count() + allowed.get(&(graph, node, index)).copied().unwrap_or(0);
+        if evidence.tool(graph, node).is_some_and(Tool::is_irrevocable) && starts > allowed {
             let what = format!("{graph}/{node}[{index}] started {starts} times, and {allowed} were allowed");
             return Err(Violation::new("S23 irrevocable", what));
         }

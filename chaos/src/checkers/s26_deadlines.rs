@@ -24,7 +24,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         nothing_expires_early(evidence)?;
         nothing_starts_early(evidence)?;
     }
-    if set == 0 { nothing_starts_late(evidence) } else { Ok(()) }
+    if set == 0 { nothing_starts_late(evidence).and_then(|()| relative_deadlines_hold(evidence)) } else { Ok(()) }
 }
 
 /// How many queens have a wall clock that somebody has set.
@@ -104,6 +104,36 @@ fn nothing_starts_early(evidence: &Evidence) -> Result<(), Violation> {
         if let Some(moment) = moment.filter(|moment| at_ms + early_ms < *moment) {
             let what = format!("{graph}/{node} (fence {fence}) started at {at_ms} ms, and waits until {moment} ms");
             return Err(Violation::new(PROPERTY, what));
+        }
+    }
+    Ok(())
+}
+
+/// A relative deadline counts from a time between the first request for the run and the run's first start.
+fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
+    // The clock is read twice, perhaps by different leaders.
+    let error_ms = 2 * (evidence.clock_error_ms() + MEASURING_ERROR_MS);
+    for (id, workflow) in &evidence.workflows {
+        for ((position, run), step) in
+            workflow.runs.iter().enumerate().flat_map(|run| workflow.spec.steps.iter().map(move |step| (run, step)))
+        {
+            let Some((seen_at_us, end)) = &run.end else { continue };
+            let elapsed_ms = (seen_at_us - run.requested_at_us) / 1_000;
+            let is_early = end.instances_of(&step.id).any(|instance| instance.state == "expired")
+                && step.deadline_ms.is_none_or(|deadline| elapsed_ms + error_ms < deadline);
+            let starts = evidence.ledger.iter().filter(|line| line.event == Mark::Start && line.graph == *id);
+            let mut starts = starts.filter(|line| workflow.run_at(line.fence) == position).peekable();
+            let due = starts.peek().zip(step.deadline_ms).map(|(first, deadline)| first.at + deadline);
+            let is_late = due.is_some_and(|due| {
+                starts.any(|line| line.node == step.id && line.at > due + error_ms + START_SLACK_MS)
+            });
+            if is_early || is_late {
+                let how = if is_early { "expired before" } else { "started after" };
+                return Err(Violation::new(
+                    PROPERTY,
+                    format!("run {} of {id}: {} {how} its deadline", end.run, step.id),
+                ));
+            }
         }
     }
     Ok(())

@@ -288,6 +288,7 @@ impl Sample {
             forager: "forager-1".into(),
             at,
             exit: None,
+            invocation: None,
         };
         self.ledger.extend([line(Mark::Start, at), line(Mark::End, at + 5)]);
     }

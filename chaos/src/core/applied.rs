@@ -6,7 +6,8 @@ mod s13_cancel_wins;
 
 use std::collections::BTreeMap;
 
-use antfarm_scheduler::{Command, Outcome};
+use antfarm_model::GraphNo;
+use antfarm_scheduler::{Command, Outcome, Reply};
 
 use crate::checkers::Violation;
 
@@ -15,6 +16,15 @@ use crate::checkers::Violation;
 struct Seen {
     commands: Vec<Command>,
     outcome: Outcome,
+}
+
+impl Seen {
+    fn retries(&self) -> impl Iterator<Item = GraphNo> {
+        self.commands.iter().zip(&self.outcome.answers).filter_map(|answered| {
+            let (Command::RetryGraph(retry), Ok(Reply::Retried { new: true })) = answered else { return None };
+            Some(retry.graph)
+        })
+    }
 }
 
 /// The log as it was applied, by index.
@@ -46,6 +56,11 @@ impl Applied {
             }
             None => Ok(()),
         }
+    }
+
+    /// The graphs that started another run, with the index at which they did.
+    pub(super) fn retries(&self) -> impl Iterator<Item = (u64, GraphNo)> {
+        self.seen.iter().flat_map(|(index, seen)| seen.retries().map(|graph| (*index, graph)))
     }
 
     /// All commands that were not refused, with their indexes.

@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use antfarm_model::{
-    CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Limits, Manifest, Name, Span,
-    document,
+    CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Span,
 };
-use antfarm_scheduler::{AttemptOutcome, Command, GraphRecord, GraphSource, LoadError, Registration, Reply, State};
+use antfarm_scheduler::{
+    AttemptOutcome, Command, GraphRecord, GraphSource, LoadError, Registration, Reply, Retry, State,
+};
 
 use super::Summary;
 use super::applied::Applied;
 use super::forager::{Forager, Rules, ToForager};
+use super::graphs::{plain_graph, workflow};
 use super::leader::Leader;
 use super::log::Log;
 use crate::checkers::{Fact, Violation, check_facts, check_replicas};
@@ -50,6 +52,8 @@ pub(super) struct World {
     foragers: Vec<Forager>,
     messages: Vec<Message>,
     submitted: u64,
+    /// Whether it submits graphs with controls and retries graphs, which needs feature level 2.
+    has_workflows: bool,
     facts: Vec<Fact>,
     applied: Applied,
     summary: Summary,
@@ -70,6 +74,7 @@ impl World {
                 .collect(),
             messages: Vec::new(),
             submitted: 0,
+            has_workflows: seed % 8 >= 6,
             facts: Vec::new(),
             applied: Applied::default(),
             summary: Summary::default(),
@@ -80,6 +85,9 @@ impl World {
         world.elect();
         let manifests = TOOLS.map(|(tool, effects)| Manifest { effects, ..Manifest::new(name(tool), CostClass::Cpu) });
         world.propose(0, &manifests.map(Command::PutTool));
+        if seed % 8 == 6 {
+            world.propose(0, &[Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+        }
         if seed % 4 == 3 {
             let units = 1 << (seed / 4 % 7);
             world.propose(
@@ -99,6 +107,7 @@ impl World {
             36..40 => self.cancel(),
             40..44 => self.remove(),
             44..56 => self.register(),
+            990.. if self.has_workflows => self.retry(),
             56..76 => self.cut_off(),
             76..82 => self.restart_forager(),
             82..92 => self.restart_replica(),
@@ -129,6 +138,7 @@ impl World {
     pub(super) fn into_summary(mut self) -> Summary {
         self.summary.simulated = Duration::from_millis(self.now);
         self.summary.entries = self.log.committed();
+        self.summary.retries = self.applied.retries().count() as u64;
         let finished =
             |state: &State| state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_some()).count();
         self.summary.graphs_finished = self.replicas.iter().map(finished).max().unwrap_or(0) as u64;
@@ -151,17 +161,22 @@ impl World {
         let number = if again { 1 + self.random.below(self.submitted) } else { self.submitted + 1 };
         self.submitted = number.max(self.submitted);
         let tool = TOOLS[usize::try_from(number).unwrap_or(0) % TOOLS.len()].0;
-        let text = format!(
-            "{{id: g{number}, on_failure: continue, nodes: {{a: {{tool: {tool}, array: {{count: 3}}}}, b: {{tool: write, after: [a]}}}}}}"
-        );
-        let graph = document::graph(text.as_bytes(), &Limits::default()).expect("the simulation submits good graphs");
-        let command = Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()));
+        let source = if self.has_workflows { workflow(number, tool) } else { plain_graph(number, tool) };
+        let command = Command::Submit(GraphSource::Inline(source.into()));
         self.propose_anywhere(&[command]);
     }
 
     fn cancel(&mut self) {
         if let Some(graph) = self.any_graph(|_| true) {
             self.propose_anywhere(&[Command::CancelGraph { graph }]);
+        }
+    }
+
+    /// The run may be outdated, like that of a resent request.
+    fn retry(&mut self) {
+        if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
+            let (run, from) = (1 + u32::from(self.random.percent(40)), self.random.percent(30).then_some(NodeNo(0)));
+            self.propose_anywhere(&[Command::RetryGraph(Retry { graph, run, from, repeat_irrevocable: true })]);
         }
     }
 
@@ -408,8 +423,11 @@ impl World {
             self.messages.push(Message { incarnation, term, epoch, body: ToForager::Lease { until } });
         }
         let commands = ended.into_iter().map(|(attempt, succeeded)| {
-            let outcome =
-                if succeeded { AttemptOutcome::Succeeded { result: "1".into() } } else { AttemptOutcome::Interrupted };
+            let outcome = if succeeded {
+                AttemptOutcome::Succeeded { result: "[1,2]".into() }
+            } else {
+                AttemptOutcome::Interrupted
+            };
             Command::End { forager: no, attempts: attempt.into(), outcome }
         });
         let commands: Vec<_> = commands.collect();

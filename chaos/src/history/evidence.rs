@@ -7,9 +7,10 @@ use std::path::Path;
 use anyhow::Context;
 
 use super::event_log::EventLog;
-use super::graph::GraphSpec;
+use super::graph::{GraphSpec, Tool};
 use super::ledger::{self, Line};
 use super::record::{Call, GraphShown, Plan, Record, What};
+use super::workflow::{Step, WorkflowHistory};
 
 /// What the checkers look at.
 #[derive(Debug)]
@@ -20,6 +21,8 @@ pub(crate) struct Evidence {
     pub(crate) ops: Vec<Op>,
     /// All graphs that anybody ever tried to submit.
     pub(crate) graphs: BTreeMap<String, GraphSpec>,
+    /// The graphs that can be retried, which are not in `graphs` and have no `ops` except decisions.
+    pub(crate) workflows: BTreeMap<String, WorkflowHistory>,
     pub(crate) log: EventLog,
     clock: Option<Clock>,
 }
@@ -79,7 +82,19 @@ impl Evidence {
             let What::Clock { wall_ms, error_ms } = &record.what else { return None };
             Some(Clock { at_us: record.at_us, wall_ms: *wall_ms, error_ms: *error_ms })
         });
-        Self { records, ledger, ops, graphs, log, clock }
+        let workflows = WorkflowHistory::all(&records);
+        Self { records, ledger, ops, graphs, workflows, log, clock }
+    }
+
+    /// A node of a workflow.
+    pub(crate) fn step(&self, graph: &str, node: &str) -> Option<&Step> {
+        self.workflows.get(graph)?.spec.step(node)
+    }
+
+    /// The tool of a node, in a graph or a workflow.
+    pub(crate) fn tool(&self, graph: &str, node: &str) -> Option<&Tool> {
+        let in_graph = self.graphs.get(graph).and_then(|graph| graph.node(node)).map(|node| &node.tool);
+        in_graph.or_else(|| Some(&self.step(graph, node)?.tool))
     }
 
     /// What the run was to be.

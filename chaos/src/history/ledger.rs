@@ -17,6 +17,16 @@ pub(crate) struct Line {
     /// With what a program exits, at its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) exit: Option<i32>,
+    /// Only at the start of a workflow's program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) invocation: Option<Invocation>,
+}
+
+/// What a program was started with.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Invocation {
+    pub(crate) args: serde_json::Value,
+    pub(crate) idempotency_key: String,
 }
 
 /// What a line marks.

@@ -14,6 +14,7 @@ use super::attempt::{AttemptName, AttemptStep, HostileEnd, OpenAttempt};
 use super::consensus::{Claim, DiskStep, Membership, Progress};
 use super::event_log::Event;
 use super::graph::GraphSpec;
+use super::workflow::WorkflowEvent;
 
 /// Something that happened.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -115,6 +116,8 @@ pub(crate) enum What {
     Regressed { queen: u16 },
     /// `real`: a queen was removed from the cluster, and another took its place.
     Replaced { queen: u16, successor: u16 },
+    /// `sim`: the operator of a workflow did or saw something.
+    Workflow { graph: String, event: WorkflowEvent },
 }
 
 /// What a run was to be.

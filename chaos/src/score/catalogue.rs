@@ -69,6 +69,8 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     scene(Bug::SilenceRestarts, Scene::Outages, 2),
     scene(Bug::OutageCountsAsPoison, Scene::Outages, 2),
     sim(Bug::AckBeforeCommit, 100),
+    sim(Bug::HandlerStartsEarly, 100),
+    sim(Bug::ResentRetryRuns, 100),
 ];
 
 /// Some of them have to be found by another layer, too.

@@ -67,15 +67,23 @@ pub(super) async fn decide(field: Field, mut random: Random) {
     let mut pen = field.chronicle.pen("decider");
     while field.is_open() {
         let queen = field.any_queen(&mut random);
-        for (graph, node) in undecided(&field, queen).await {
-            let Some(id) = node["id"].as_str() else { continue };
-            let Some(fence) = fence_of(&field, queen, &graph, id).await else { continue };
-            let verdict = verdict(&mut random);
-            let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
-            let call = Call::Decide { graph, node: id.to_owned(), index, fence, verdict };
-            field.ask(&mut pen, queen, &call).await;
+        for graph in undecided(&field, queen).await {
+            decide_all_in(&field, &mut pen, queen, &graph, &mut random).await;
         }
         tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Gives a random verdict on each instance of a graph that needs one.
+pub(super) async fn decide_all_in(field: &Field, pen: &mut Pen, queen: u16, graph: &str, random: &mut Random) {
+    let page = get(field, queen, format!("/v1/graphs/{graph}/nodes?state=needs_decision")).await;
+    for node in page.and_then(|page| page["nodes"].as_array().cloned()).unwrap_or_default() {
+        let Some(id) = node["id"].as_str() else { continue };
+        let Some(fence) = fence_of(field, queen, graph, id).await else { continue };
+        let verdict = verdict(random);
+        let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
+        let call = Call::Decide { graph: graph.to_owned(), node: id.to_owned(), index, fence, verdict };
+        field.ask(pen, queen, &call).await;
     }
 }
 
@@ -83,18 +91,12 @@ async fn get(field: &Field, queen: u16, path: String) -> Option<Value> {
     field.client(&[queen], PATIENCE).ask(&Ask::read(path)).await.ok()?.json().ok()
 }
 
-/// Graphs with the nodes in them that wait for a decision.
-async fn undecided(field: &Field, queen: u16) -> Vec<(String, Value)> {
+/// The running graphs that wait for a decision.
+async fn undecided(field: &Field, queen: u16) -> Vec<String> {
     let page = get(field, queen, "/v1/graphs?state=running&limit=1000".into()).await;
     let graphs = page.and_then(|page| page["graphs"].as_array().cloned()).unwrap_or_default();
     let waiting = graphs.iter().filter(|graph| graph["nodes"]["needs_decision"].as_u64() > Some(0));
-    let mut all = Vec::new();
-    for id in waiting.filter_map(|graph| graph["id"].as_str()) {
-        let page = get(field, queen, format!("/v1/graphs/{id}/nodes?state=needs_decision")).await;
-        let nodes = page.and_then(|page| page["nodes"].as_array().cloned()).unwrap_or_default();
-        all.extend(nodes.into_iter().map(|node| (id.to_owned(), node)));
-    }
-    all
+    waiting.filter_map(|graph| graph["id"].as_str().map(str::to_owned)).collect()
 }
 
 /// The fence of the attempt that somebody must decide about: the last one.

@@ -5,10 +5,22 @@ use std::fmt;
 use std::time::Duration;
 
 use super::run::Finished;
-use crate::history::{Evidence, FaultKind, Mark, What};
+use crate::history::{Evidence, FaultKind, Mark, What, When};
 
 /// Under so many seeds, chance alone may have left out a kind of fault.
 const ENOUGH_SEEDS: u64 = 50;
+
+const FEATURES: [&str; 9] = [
+    "expansions",
+    "empty lists",
+    "handlers run",
+    "handlers skipped",
+    "expired nodes",
+    "retries",
+    "with from",
+    "confirmed",
+    "after a cancel",
+];
 
 /// What runs contained.
 #[derive(Debug, Default)]
@@ -27,6 +39,8 @@ pub(super) struct Report {
     snapshots: u64,
     connections: u64,
     bytes: u64,
+    /// How often workflows used each of [`FEATURES`].
+    pub(super) features: [usize; FEATURES.len()],
 }
 
 impl Report {
@@ -39,6 +53,7 @@ impl Report {
             snapshots: finished.snapshots,
             connections: finished.network.connections,
             bytes: finished.network.bytes,
+            features: features(evidence),
             ..Self::default()
         };
         let mut epochs = BTreeSet::new();
@@ -81,6 +96,7 @@ impl Report {
         self.snapshots += other.snapshots;
         self.connections += other.connections;
         self.bytes += other.bytes;
+        self.features.iter_mut().zip(other.features).for_each(|(sum, count)| *sum += count);
     }
 
     /// The kinds of fault that were asked for, or should have been among so many seeds, and never happened.
@@ -98,9 +114,10 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let faults = self.faults.iter().map(|(kind, (asked, fired))| format!("{fired}/{asked} {kind}"));
+        let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,
-            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger), {} lost foragers, {} snapshots, {} connections, {} MB",
+            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger), {} lost foragers, {} snapshots, {} connections, {} MB; workflows: {}",
             self.seeds,
             self.simulated.as_secs_f64() / 3_600.0,
             self.elections,
@@ -113,8 +130,36 @@ impl fmt::Display for Report {
             self.snapshots,
             self.connections,
             self.bytes >> 20,
+            features.collect::<Vec<_>>().join(", "),
         )
     }
+}
+
+/// Counts the finished runs in which each of [`FEATURES`] occurred.
+fn features(evidence: &Evidence) -> [usize; FEATURES.len()] {
+    let mut counts = [0; FEATURES.len()];
+    for (id, workflow) in &evidence.workflows {
+        let mut previous = None;
+        for (position, run) in workflow.runs.iter().enumerate() {
+            let Some((_, end)) = &run.end else { continue };
+            let lines =
+                evidence.ledger.iter().filter(|line| line.graph == *id && workflow.run_at(line.fence) == position);
+            let mut ran = lines.filter_map(|line| workflow.spec.step(&line.node));
+            let occurred = [
+                ran.clone().any(|step| step.for_each.is_some()),
+                end.results.values().any(|result| result.as_array().is_some_and(Vec::is_empty)),
+                ran.any(|step| step.when != When::Success),
+                end.state != "cancelled" && end.instances_of("alert").any(|alert| alert.state == "skipped"),
+                end.instances.iter().any(|instance| instance.state == "expired"),
+                position > 0,
+                run.from.is_some(),
+                run.confirmed,
+                previous.replace(end.state.as_str()) == Some("cancelled"),
+            ];
+            counts.iter_mut().zip(occurred).for_each(|(count, occurred)| *count += usize::from(occurred));
+        }
+    }
+    counts
 }
 
 /// All faults of a run, and whether they were confirmed.

@@ -55,6 +55,19 @@ fn a_cluster_works_on_slow_links_and_disks() {
 }
 
 #[test]
+fn the_workload_uses_every_workflow_feature() {
+    let mut total = super::report::Report::default();
+    let complete = (0..40).step_by(2).any(|seed| {
+        match judge(&Plan { old_queens: 0, ..short(seed) }) {
+            Verdict::Sound(report) => total.add(&report),
+            Verdict::Violated(violated) => panic!("seed {seed}: {:?}", violated.what),
+        }
+        !total.features.contains(&0)
+    });
+    assert!(complete, "{total}");
+}
+
+#[test]
 fn another_seed_gives_other_bytes() {
     let mut plan = short(1);
     plan.faults.truncate(1);

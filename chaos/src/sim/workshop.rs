@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_forager::{ProgramCall, ProgramEnd, Workshop};
+use serde_json::{Value, json};
 
 use super::sink::Sink;
-use crate::history::{Line, Mark};
+use crate::history::{Invocation, Line, Mark};
 use crate::work::PROGRAMS;
 
 /// Between two signs of life.
@@ -43,7 +44,8 @@ impl Workshop for Programs {
                 return ProgramEnd { code: 127, output: String::new() };
             };
             let line = |event, exit| line(&call.environment, &forager, event, exit);
-            sink.write(line(Mark::Start, None));
+            let invocation = invocation(&call);
+            sink.write(Line { invocation: invocation.clone(), ..line(Mark::Start, None) });
             for _ in 0..program.ticks {
                 let suspended = suspended(&env);
                 tokio::time::sleep(TICK).await;
@@ -57,11 +59,28 @@ impl Workshop for Programs {
                 return ProgramEnd { code: TEMPORARY, output: String::new() };
             }
             let end = line(Mark::End, None);
-            let output = format!("{{\"fence\":{}}}", end.fence);
+            let mut output = json!({"fence": end.fence});
+            if let Some(Invocation { args, .. }) = invocation {
+                let attempt = call.environment.get("ANTFARM_ATTEMPT").and_then(|attempt| attempt.parse().ok());
+                if end.index.is_multiple_of(2) && attempt <= args["failing_attempts"].as_u64() {
+                    sink.write(line(Mark::End, Some(1)));
+                    return ProgramEnd { code: 1, output: String::new() };
+                }
+                output["args"] = args;
+                output["list"] = (0..end.fence % 5).map(|position| format!("{}.{position}", end.fence)).collect();
+            }
+            let output = output.to_string();
             sink.write(end);
             ProgramEnd { code: 0, output }
         })
     }
+}
+
+/// `None` unless the program is a [step](crate::history::Step) of a workflow.
+fn invocation(call: &ProgramCall) -> Option<Invocation> {
+    let args: Value = serde_json::from_str(&call.input).ok()?;
+    args.get("failing_attempts")?;
+    Some(Invocation { args, idempotency_key: call.environment.get("ANTFARM_IDEMPOTENCY_KEY")?.clone() })
 }
 
 /// For how long the machine was suspended, all in all.
@@ -82,5 +101,6 @@ fn line(environment: &BTreeMap<String, String>, forager: &str, event: Mark, exit
         forager: forager.to_owned(),
         at: 0,
         exit,
+        invocation: None,
     }
 }

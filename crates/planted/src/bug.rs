@@ -114,6 +114,10 @@ bugs! {
         "L11: outages do not fail healthy work";
     40 AckBeforeCommit: "A leader acknowledges a submission before it is committed.",
         "S9: acknowledged submissions survive";
+    41 HandlerStartsEarly: "A conditional node starts when the first of its dependencies has ended.",
+        "S31: conditions";
+    42 ResentRetryRuns: "A resent retry request starts another run.",
+        "S32: one request starts at most one run";
 }
 
 impl Bug {

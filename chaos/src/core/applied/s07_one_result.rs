@@ -1,5 +1,5 @@
-//! S7, in the log as it was applied: the final state of an instance is its last, and no result comes from an attempt that was
-//! closed because its forager was lost, but where somebody would have to decide otherwise.
+//! S7, in the log as it was applied: the final state of an instance is the last of its run, and no result comes from an
+//! attempt that was closed because its forager was lost, but where somebody would have to decide otherwise.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +17,9 @@ type Open = BTreeMap<ForagerNo, BTreeSet<(InstanceId, u64)>>;
 pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     let (mut ended, mut open, mut lost) = (BTreeMap::new(), Open::new(), BTreeSet::new());
     for (index, seen) in &applied.seen {
+        for graph in seen.retries() {
+            ended.retain(|id: &InstanceId, _| id.graph != graph);
+        }
         for event in &seen.outcome.events {
             let Event::Instances { instances, from, state, attempt } = event else { continue };
             for id in instances.iter() {

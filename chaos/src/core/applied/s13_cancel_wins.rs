@@ -1,4 +1,4 @@
-//! S13, in the log as it was applied: nothing of a graph is assigned behind its cancellation.
+//! S13, in the log as it was applied: nothing of a graph is assigned behind its cancellation, until it is retried.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +12,11 @@ pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     for (index, command) in applied.done() {
         if let Command::CancelGraph { graph } = command {
             cancelled.entry(*graph).or_insert(index);
+        }
+        if let Command::RetryGraph(retry) = command
+            && applied.retries().any(|retried| retried == (index, retry.graph))
+        {
+            cancelled.remove(&retry.graph);
         }
         if let Command::Assign { instances, .. } = command
             && let Some(at) = cancelled.get(&instances.graph)

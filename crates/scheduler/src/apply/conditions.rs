@@ -1,6 +1,7 @@
 //! Runs `when: failure` and `when: always` nodes: opens [gates](crate::gate), and halts a graph instead of stopping it.
 
 use antfarm_model::{GraphNo, NodeNo};
+use antfarm_planted::{Bug, planted};
 
 use super::step::Step;
 use super::work::cost;
@@ -45,7 +46,8 @@ impl Step<'_> {
         if successor.conditional
             && let Some(progress) = self.graph_mut(graph).and_then(|record| record.progress_mut(successor.node))
         {
-            progress.unresolved = progress.unresolved.saturating_sub(1);
+            progress.unresolved =
+                if planted(Bug::HandlerStartsEarly) { 0 } else { progress.unresolved.saturating_sub(1) };
             self.resolve_node(graph, shape, successor.node);
         }
     }

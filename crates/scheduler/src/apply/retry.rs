@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use antfarm_model::{GraphNo, NodeNo, When};
+use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
@@ -25,6 +26,7 @@ impl Step<'_> {
     pub(super) fn retry_graph(&mut self, retry: &Retry) -> Answer {
         let record = self.graph(retry.graph)?;
         match retry.run.cmp(&record.run) {
+            Ordering::Less if planted(Bug::ResentRetryRuns) => {}
             Ordering::Less => return Ok(Reply::Retried { new: false }),
             Ordering::Greater => return Err(Refusal::UnknownRun { current: record.run }),
             Ordering::Equal => {}

@@ -1,0 +1,58 @@
+//! S30: each `for_each` instance gets its own item, and the node's result is complete and in order.
+
+use anyhow::ensure;
+use serde_json::{Value, json};
+
+use super::Violation;
+use super::runs::{Run, check_each};
+use crate::history::{Evidence, Items, Step};
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    check_each(evidence, "S30 items", |run| {
+        run.spec.steps.iter().try_for_each(|step| check_items(run, step).and_then(|()| check_input(run, step)))
+    })
+}
+
+fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
+    let (id, items) = (&step.id, items(run, step));
+    for (index, args) in run.arguments(id).filter(|_| step.for_each.is_some()) {
+        let item = items.and_then(|items| items.get(index as usize));
+        ensure!(item == Some(&args["item"]), "{id}[{index}] got {args}, but its item is {item:?}");
+    }
+    if step.for_each.is_some() && run.end.has_succeeded(id) {
+        let result = result(run, step);
+        let lengths = (result.as_array().map(Vec::len), items.map(Vec::len));
+        ensure!(lengths.0 == lengths.1 && lengths.0.is_some(), "{id} has the result {result} for the items {items:?}");
+    }
+    Ok(())
+}
+
+/// A node gets the current result of its input, or null if it is conditional and there is none.
+fn check_input(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
+    let Some(input) = step.input.as_ref().and_then(|input| run.spec.step(input)) else { return Ok(()) };
+    let result = result(run, input);
+    for (_, args) in run.arguments(&step.id) {
+        ensure!(args["input"] == result, "{} got {args}, but the result of {} is {result}", step.id, input.id);
+    }
+    Ok(())
+}
+
+fn items<'a>(run: &Run<'a>, step: &'a Step) -> Option<&'a Vec<Value>> {
+    match step.for_each.as_ref()? {
+        Items::Literal(items) => Some(items),
+        Items::From(source) => run.end.results.get(source)?["list"].as_array(),
+    }
+}
+
+/// The result of a whole node, assembled from those of its instances.
+fn result(run: &Run<'_>, step: &Step) -> Value {
+    let results = &run.end.results;
+    match results.get(&step.id) {
+        None if step.for_each.is_some() => {
+            json!(
+                (0..results.len()).map_while(|index| results.get(&format!("{}[{index}]", step.id))).collect::<Vec<_>>()
+            )
+        }
+        whole => json!(whole),
+    }
+}

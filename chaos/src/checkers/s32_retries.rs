@@ -1,0 +1,79 @@
+//! S32: a retry keeps succeeded results and idempotency keys, reruns the rest, and starts at most one run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::ensure;
+
+use super::Violation;
+use super::runs::{Run, check_each};
+use crate::history::{Evidence, RunEnd, Step, What, WorkflowEvent};
+
+const PROPERTY: &str = "S32 retries";
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let whole = check_requests(evidence).and_then(|()| check_keys(evidence)).and_then(|()| check_last_runs(evidence));
+    whole.map_err(|error| Violation::new(PROPERTY, error.to_string()))?;
+    check_each(evidence, PROPERTY, |run| {
+        ensure!(run.end.run == run.number, "the graph is in run {}", run.end.run);
+        let Some(previous) = run.previous else { return Ok(()) };
+        run.spec.steps.iter().try_for_each(|step| check_step(run, previous, step))
+    })
+}
+
+/// An operator resends a request only until it retries the next run.
+fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
+    let mut acknowledged = BTreeSet::new();
+    for record in &evidence.records {
+        let What::Workflow { graph, event: WorkflowEvent::Retried { retried, run, new } } = &record.what else {
+            continue;
+        };
+        ensure!(*run == retried + 1, "a retry of run {retried} of {graph} led to run {run}");
+        ensure!(acknowledged.insert((graph, retried)) || !new, "a resent retry of run {retried} of {graph} was new");
+    }
+    Ok(())
+}
+
+fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
+    let (mut keys, mut owners) = (BTreeMap::new(), BTreeMap::new());
+    for line in &evidence.ledger {
+        let Some(invocation) = &line.invocation else { continue };
+        let (instance, key) = (line.instance(), &invocation.idempotency_key);
+        ensure!(*keys.entry(instance).or_insert(key) == key, "the key of {instance:?} changed to {key}");
+        ensure!(*owners.entry(key).or_insert(instance) == instance, "{instance:?} shares the key {key}");
+    }
+    Ok(())
+}
+
+/// Unless a retry was requested, nothing runs after a run's end, and its results survive.
+fn check_last_runs(evidence: &Evidence) -> anyhow::Result<()> {
+    let finals = evidence.finals();
+    for (id, workflow) in &evidence.workflows {
+        let Some((_, end)) = workflow.runs.last().and_then(|run| run.end.as_ref()) else { continue };
+        let late = evidence.ledger.iter().find(|line| line.graph == *id && line.fence > end.index);
+        ensure!(late.is_none(), "{id} ran again without a request: {late:?}");
+        let results = finals.get(id.as_str()).map(|(_, results)| *results);
+        ensure!(finals.is_empty() || results == Some(&end.results), "the results of {id} changed to {results:?}");
+    }
+    Ok(())
+}
+
+fn check_step(run: &Run<'_>, previous: &RunEnd, step: &Step) -> anyhow::Result<()> {
+    let ancestors = run.spec.ancestors(step);
+    let is_requested = run.from.is_some_and(|from| from == step.id || ancestors.contains(from));
+    let is_reevaluated = run.spec.is_handler(step) && !ancestors.iter().all(|node| previous.has_succeeded(node));
+    if is_requested {
+        ensure!(run.result_fences(&step.id).all(|fence| run.has(fence)), "{} kept a result despite from", step.id);
+        return Ok(());
+    }
+    for before in previous.instances_of(&step.id) {
+        let (id, now) = (&before.id, run.end.instances.iter().find(|now| now.id == before.id));
+        if before.state == "succeeded" && !is_reevaluated {
+            let kept = now == Some(before) && run.end.results.get(id) == previous.results.get(id);
+            let ran = run.starts(&step.id).any(|start| start.index == before.index.unwrap_or(0));
+            ensure!(kept && !ran, "{id} had succeeded, but ran again or lost its result");
+        } else if let Some(now) = now.filter(|now| now.state == "failed") {
+            ensure!(now.attempts > before.attempts, "{id} failed without a new attempt");
+        }
+    }
+    Ok(())
+}

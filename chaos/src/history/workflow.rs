@@ -1,0 +1,216 @@
+//! Graphs with `for_each`, `when` and relative deadlines, and what their operator saw of each run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_model::OnDeadline;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::graph::Tool;
+use super::record::{Record, What};
+
+/// A graph that needs feature level 2.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Workflow {
+    pub(crate) id: String,
+    pub(crate) fail_graph: bool,
+    pub(crate) on_deadline: OnDeadline,
+    pub(crate) steps: Vec<Step>,
+}
+
+/// A node of a workflow. Its program returns its `fence`, its `args` and a `list` that depends on the fence.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Step {
+    pub(crate) id: String,
+    pub(crate) tool: Tool,
+    pub(crate) when: When,
+    pub(crate) after: Vec<String>,
+    /// The node in `after` whose result is `args.input`. A `when: failure` node gets `$failures` there.
+    pub(crate) input: Option<String>,
+    pub(crate) for_each: Option<Items>,
+    /// Instances with an even index fail up to this attempt number.
+    pub(crate) failing_attempts: u64,
+    /// From the submission or the latest retry.
+    pub(crate) deadline_ms: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum When {
+    Success,
+    Failure,
+    Always,
+}
+
+/// The list of a `for_each` node. Each instance gets its item as `args.item`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Items {
+    Literal(Vec<Value>),
+    /// The `list` in the result of this node in `after`.
+    From(String),
+}
+
+/// What the operator of a workflow did or saw.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum WorkflowEvent {
+    /// Precedes the first request.
+    Submitting(Workflow),
+    /// Precedes the first request with these options. It retries the run that finished last.
+    Retrying {
+        from: Option<String>,
+        confirmed: bool,
+    },
+    /// A successful response to a request that named the run `retried`.
+    Retried {
+        retried: u32,
+        run: u32,
+        new: bool,
+    },
+    Finished(RunEnd),
+}
+
+/// A finished run, as linearizable reads showed it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RunEnd {
+    pub(crate) run: u32,
+    /// The log index of the read, which separates the fences of this run from those of the next.
+    pub(crate) index: u64,
+    pub(crate) state: String,
+    pub(crate) instances: Vec<InstanceEnd>,
+    /// By instance id.
+    pub(crate) results: BTreeMap<String, Value>,
+}
+
+/// The fields of a node view that the checkers use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct InstanceEnd {
+    pub(crate) id: String,
+    pub(crate) node: String,
+    pub(crate) index: Option<u32>,
+    pub(crate) state: String,
+    pub(crate) attempts: u32,
+}
+
+/// Everything that was recorded about one workflow.
+#[derive(Debug)]
+pub(crate) struct WorkflowHistory {
+    pub(crate) spec: Workflow,
+    /// The runs that were requested. Only the last can lack an end, or have been refused.
+    pub(crate) runs: Vec<Run>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Run {
+    pub(crate) requested_at_us: u64,
+    pub(crate) from: Option<String>,
+    /// Whether a request allowed repeating irrevocable nodes.
+    pub(crate) confirmed: bool,
+    /// With the time at which it was seen.
+    pub(crate) end: Option<(u64, RunEnd)>,
+}
+
+impl Workflow {
+    pub(crate) fn document(&self) -> Value {
+        let nodes: Map<_, _> = self.steps.iter().map(|step| (step.id.clone(), step.document())).collect();
+        let on_failure = if self.fail_graph { "fail_graph" } else { "continue" };
+        json!({"id": self.id, "on_failure": on_failure, "on_deadline": self.on_deadline, "nodes": nodes})
+    }
+
+    pub(crate) fn step(&self, id: &str) -> Option<&Step> {
+        self.steps.iter().find(|step| step.id == id)
+    }
+
+    /// All nodes before a node. A conditional node without `after` follows all but such nodes and their successors.
+    pub(crate) fn ancestors<'a>(&'a self, step: &'a Step) -> BTreeSet<&'a str> {
+        if step.is_finalizer() {
+            let others = self.steps.iter().filter(|other| !self.is_or_follows(other, Step::is_finalizer));
+            return others.map(|other| other.id.as_str()).collect();
+        }
+        let parents = step.after.iter().filter_map(|id| self.step(id));
+        parents.flat_map(|parent| self.ancestors(parent).into_iter().chain([parent.id.as_str()])).collect()
+    }
+
+    /// Whether a node is conditional or follows a conditional node.
+    pub(crate) fn is_handler(&self, step: &Step) -> bool {
+        self.is_or_follows(step, |step| step.when != When::Success)
+    }
+
+    fn is_or_follows(&self, step: &Step, test: fn(&Step) -> bool) -> bool {
+        test(step) || step.after.iter().filter_map(|id| self.step(id)).any(|parent| self.is_or_follows(parent, test))
+    }
+}
+
+impl Step {
+    fn is_finalizer(&self) -> bool {
+        self.when != When::Success && self.after.is_empty()
+    }
+
+    fn document(&self) -> Value {
+        let args = json!({"failing_attempts": self.failing_attempts});
+        let mut node = json!({"tool": self.tool.name(), "retries": 0, "args": args, "after": self.after});
+        if self.when != When::Success {
+            node["when"] = json!(self.when);
+        }
+        if self.when == When::Failure {
+            node["args"]["input"] = json!({"$failures": ""});
+        } else if let Some(input) = &self.input {
+            node["args"]["input"] = json!({"$ref": input});
+        }
+        if let Some(items) = &self.for_each {
+            node["args"]["item"] = json!({"$item": ""});
+            node["for_each"] = match items {
+                Items::Literal(items) => json!(items),
+                Items::From(source) => json!({"$ref": format!("{source}#/list")}),
+            };
+        }
+        if let Some(ms) = self.deadline_ms {
+            node["deadline"] = format!("{ms}ms").into();
+        }
+        node
+    }
+}
+
+impl RunEnd {
+    pub(crate) fn instances_of(&self, node: &str) -> impl Iterator<Item = &InstanceEnd> {
+        self.instances.iter().filter(move |instance| instance.node == node)
+    }
+
+    pub(crate) fn has_succeeded(&self, node: &str) -> bool {
+        self.instances_of(node).all(|instance| instance.state == "succeeded")
+    }
+}
+
+impl WorkflowHistory {
+    /// All workflows of a history, by id.
+    pub(super) fn all(records: &[Record]) -> BTreeMap<String, Self> {
+        let mut all = BTreeMap::new();
+        for record in records {
+            let What::Workflow { graph, event } = &record.what else { continue };
+            let requested = || Run { requested_at_us: record.at_us, ..Run::default() };
+            if let WorkflowEvent::Submitting(spec) = event {
+                all.insert(graph.clone(), Self { spec: spec.clone(), runs: vec![requested()] });
+            }
+            let Some(Self { runs, .. }) = all.get_mut(graph) else { continue };
+            if matches!(event, WorkflowEvent::Retrying { .. }) && runs.iter().all(|run| run.end.is_some()) {
+                runs.push(requested());
+            }
+            let Some(run) = runs.last_mut() else { continue };
+            match event {
+                WorkflowEvent::Retrying { from, confirmed } => (run.from, run.confirmed) = (from.clone(), *confirmed),
+                WorkflowEvent::Finished(end) => run.end = Some((record.at_us, end.clone())),
+                WorkflowEvent::Submitting(_) | WorkflowEvent::Retried { .. } => {}
+            }
+        }
+        all
+    }
+
+    /// The finished runs, in order.
+    pub(crate) fn ends(&self) -> impl Iterator<Item = &RunEnd> {
+        self.runs.iter().filter_map(|run| run.end.as_ref().map(|(_, end)| end))
+    }
+
+    /// The position in `runs` of the run that a log index or fence belongs to.
+    pub(crate) fn run_at(&self, index: u64) -> usize {
+        self.ends().filter(|end| end.index < index).count()
+    }
+}

@@ -1,0 +1,61 @@
+//! Random workflows: a map and reduce, with optional irrevocable work, deadlines, an alert and a clean-up.
+
+use antfarm_model::OnDeadline;
+use serde_json::json;
+
+use crate::history::{Items, Step, Tool, When, Workflow};
+use crate::random::Random;
+
+/// A program takes 200 ms, so some deadlines pass and some do not.
+const MIN_DEADLINE_MS: u64 = 300;
+const DEADLINE_RANGE_MS: u64 = 2_500;
+
+pub(crate) fn workflow(id: String, random: &mut Random) -> Workflow {
+    let (items, source) = if random.percent(70) {
+        (Items::From("list".into()), &["list"][..])
+    } else {
+        (Items::Literal((0..random.below(4)).map(|n| json!({"n": n})).collect()), &[][..])
+    };
+    let mut steps = vec![
+        step("list", &[], random),
+        Step { for_each: Some(items), ..step("each", source, random) },
+        Step { input: Some("each".into()), ..step("sum", &["each"], random) },
+    ];
+    if random.percent(50) {
+        let tool = choose(&[Tool::Pay, Tool::Pay, Tool::PayTwice], random);
+        steps.push(Step { tool, ..step("pay", &[choose(&["list", "each"], random)], random) });
+    }
+    for step in &mut steps {
+        step.deadline_ms = random.percent(15).then(|| MIN_DEADLINE_MS + random.below(DEADLINE_RANGE_MS));
+    }
+    let ids: Vec<String> = steps.iter().map(|step| step.id.clone()).collect();
+    let some = |random: &mut Random| ids.iter().filter(|_| random.percent(35)).cloned().collect::<Vec<_>>();
+    if random.percent(70) {
+        steps.push(Step { when: When::Failure, after: some(random), ..step("alert", &[], random) });
+        steps.extend(random.percent(40).then(|| step("page", &["alert"], random)));
+    }
+    if random.percent(60) {
+        let after = some(random);
+        let input = after.iter().find(|id| *id == "list").cloned();
+        steps.push(Step { when: When::Always, after, input, ..step("clean", &[], random) });
+    }
+    let on_deadline = choose(&[OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue], random);
+    Workflow { id, fail_graph: random.percent(50), on_deadline, steps }
+}
+
+fn step(id: &str, after: &[&str], random: &mut Random) -> Step {
+    Step {
+        id: id.to_owned(),
+        tool: Tool::Work,
+        when: When::Success,
+        after: after.iter().map(ToString::to_string).collect(),
+        input: None,
+        for_each: None,
+        failing_attempts: choose(&[0, 0, 0, 0, 0, 0, 1, 2], random),
+        deadline_ms: None,
+    }
+}
+
+fn choose<T: Clone>(choices: &[T], random: &mut Random) -> T {
+    choices[random.pick(choices.len()).unwrap_or(0)].clone()
+}

@@ -41,9 +41,10 @@ impl Published {
             Event::Author(_) => return None,
         };
         let node = node.and_then(|instances| {
-            let graph = state.graph(instances.graph)?;
-            let is_array = graph.array_len(instances.node).is_some() || instances.range().end > 1;
-            Some((graph.shape().node(instances.node)?.id.into(), is_array))
+            // The state may be ahead of the event, so whether the node is expanded by now must not matter.
+            let shape = state.graph(instances.graph)?.shape();
+            let node = shape.node(instances.node)?;
+            Some((node.id.into(), node.array.is_some() || shape.expands(instances.node)))
         });
         Some(Self { index, graph: graph.cloned(), node, forager, event: event.clone(), by: None })
     }

@@ -245,6 +245,17 @@ impl World {
         }
         let (graph, node) = (graph.spec.id.clone(), graph.spec.nodes[node].id.clone());
         let (epoch, at, forager) = (self.term, self.now_ms(), forager.to_owned());
-        self.history.ledger.push(Line { event, graph, node, index: 0, fence, epoch, forager, at, exit });
+        self.history.ledger.push(Line {
+            event,
+            graph,
+            node,
+            index: 0,
+            fence,
+            epoch,
+            forager,
+            at,
+            exit,
+            invocation: None,
+        });
     }
 }

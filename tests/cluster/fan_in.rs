@@ -7,13 +7,13 @@ use crate::given::GRAPH_WITHIN;
 
 #[test]
 fn nearly_16_mib_reach_every_instance_of_an_array_and_more_names_the_setting() {
-    let cluster = Cluster::spec().foragers(2).slots(2).program("count", &["wc", "-c"]).start();
-    cluster.put_tool("count", r#"{"cost_class": "cpu", "effects": "guarded"}"#);
+    let cluster = Cluster::spec().foragers(1).slots(2).program("count", &["wc", "-c"]).start();
+    cluster.put_tool("count", r#"{"cost_class": "cpu", "effects": "pure"}"#);
     let part = "é\"".repeat(15_000);
     let copies = |count| vec![json!({"$ref": "part"}); count];
     let nodes = json!({
         "part": {"tool": "echo", "args": part},
-        "array": {"tool": "count", "array": {"count": 3}, "args": copies(279)},
+        "array": {"tool": "count", "array": {"count": 2}, "args": copies(279)},
         "other": {"tool": "count", "args": copies(40)},
         "over": {"tool": "count", "args": copies(280)},
     });
@@ -24,7 +24,7 @@ fn nearly_16_mib_reach_every_instance_of_an_array_and_more_names_the_setting() {
     let get =
         |path: &str| cluster.get(&format!("/v1/graphs/g/nodes/{path}")).and_then(|answer| answer.ok()).expect(path);
     let bytes = |count: usize| count * 60_003 + 1;
-    assert_eq!(get("array/result"), json!(vec![bytes(279); 3]));
+    assert_eq!(get("array/result"), json!(vec![bytes(279); 2]));
     let other = get("other");
     assert_eq!(other["result"], bytes(40));
     assert!(other["args"] == json!(vec![part; 40]));

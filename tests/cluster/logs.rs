@@ -33,6 +33,7 @@ fn logs_of_failures_outlast_later_successes_and_restarts() {
         "{id: logs, on_failure: continue, nodes: {hang: {tool: hang}, shard: {tool: shard, array: {count: 300}}}}";
     let summary = cluster.command(&["submit", "--wait", "-"]).stdin(graph).run().exits(1).stdout;
     assert!(summary.lines().count() < 12 && summary.contains("antfarm node logs 'logs/shard[3]'"), "{summary}");
+    assert!(summary.contains("THE CAUSE") && !summary.contains("at frame"), "{summary}");
     let check = || {
         let failed = log(&cluster, "logs/shard[3]");
         assert!(failed.starts_with("shard 3\nTHE CAUSE\n") && failed.ends_with("at frame 500\n"), "{failed}");
@@ -86,12 +87,18 @@ fn following_prints_every_byte_once_across_a_failover_a_reload_and_a_retry() {
     assert!(followed.stdout == format!("{first}second attempt\n"), "{}", followed.stderr);
     assert!(followed.stderr.ends_with("only ended: succeeded\n"), "{}", followed.stderr);
     assert!(log(&cluster, "g/only --attempt 1") == first);
+    let attempts = run(&cluster, "node show g/only --json").json();
+    let path = format!("/v1/graphs/g/nodes/only/attempts/{}/log", attempts["attempt_list"][0]["fence"]);
+    wait_until("the whole log in one response", SOON, || {
+        ensure!(cluster.get(&path)?.body == first);
+        Ok(())
+    });
     assert!(run(&cluster, "node logs g/only --attempt 99").exits(4).stderr.contains("no such attempt"));
 }
 
 #[test]
 fn a_long_log_keeps_both_ends_even_if_the_log_directory_is_unusable() {
-    let script = "echo first >&2; yes | head -c 2000000 >&2; echo last >&2; exit 1";
+    let script = "echo first >&2; yes 0123456789012345678 | head -c 2000000 >&2; echo last >&2; exit 1";
     let cluster = Cluster::spec().foragers(1).script("t", script).start();
     std::fs::write(cluster.forager(1).data().join("logs"), "not a directory").expect("it can be written");
     cluster.put_tool("t", ONCE);
@@ -99,7 +106,7 @@ fn a_long_log_keeps_both_ends_even_if_the_log_directory_is_unusable() {
     let _ = run(&cluster, "graph wait g").exits(1);
     let log = log(&cluster, "g/only");
     let marker = format!("\n[antfarm: {} bytes omitted]\n", 2_000_011 - (1 << 20));
-    assert!(log.starts_with("first\ny\n") && log.ends_with("y\nlast\n") && log.contains(&marker));
+    assert!(log.starts_with("first\n012") && log.ends_with("678\nlast\n") && log.contains(&marker));
     assert_eq!(log.len(), (1 << 20) + marker.len());
 }
 

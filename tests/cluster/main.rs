@@ -28,6 +28,7 @@ mod drill_guards;
 mod events;
 mod example_etl;
 mod example_http_batch;
+mod example_map_reduce;
 mod examples;
 mod explain;
 mod fan_in;

@@ -8,6 +8,7 @@ mod log;
 mod program;
 mod run;
 mod secret;
+mod stack_trace;
 mod stop;
 mod tools;
 #[cfg(test)]

@@ -25,6 +25,9 @@ pub struct LogChunkView {
 }
 
 impl LogChunkView {
+    /// Enough chunks for all that a forager keeps. It bounds reading a log that keeps growing.
+    pub const MAX_PER_LOG: usize = 24;
+
     /// A chunk without text.
     pub fn empty(state: LogState, offset: u64, detail: Option<String>) -> Self {
         Self { state: state.into(), omitted_bytes: 0, text: String::new(), next_offset: offset, more: false, detail }

@@ -7,7 +7,7 @@ use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::executor::{End, Log};
+use crate::executor::{End, Log, stack_trace};
 use crate::keeper::{Ended, Exit, SIGKILL};
 
 /// `EX_TEMPFAIL`: failed, and worth a retry.
@@ -132,7 +132,8 @@ fn result(ended: &Ended, rules: &ExitRules, limit: usize) -> Result<JsonText, (F
 }
 
 fn with_tail(what: String, printed: &[u8]) -> String {
-    let tail = String::from_utf8_lossy(last(printed, MESSAGE_BYTES));
+    let collapsed = (printed.len() > MESSAGE_BYTES).then(|| stack_trace::collapse(last(printed, LARGEST_LOG_BYTES)));
+    let tail = String::from_utf8_lossy(last(collapsed.as_deref().unwrap_or(printed), MESSAGE_BYTES));
     let tail = tail.trim_end();
     if tail.is_empty() { what } else { format!("{what}: {tail}") }
 }

@@ -14,9 +14,6 @@ use super::ask::Asked;
 use super::problem::Problem;
 use crate::sessions::ForagerLog;
 
-/// Bounds one response for a log that grows while it is read. A forager keeps 16 chunks.
-const MAX_CHUNKS: usize = 24;
-
 /// Returns the whole log as text.
 pub(super) async fn show(
     State(api): State<Api>,
@@ -25,7 +22,7 @@ pub(super) async fn show(
 ) -> Result<String, Problem> {
     let source = api.log_source(&id, &node, fence)?;
     let (mut log, mut offset) = (String::new(), 0);
-    for _ in 0..MAX_CHUNKS {
+    for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = source.read(&api, offset).await;
         if let Some(detail) = chunk.detail {
             return Err(Problem::not_found(detail));

@@ -4,8 +4,9 @@ mod follow;
 
 use std::num::NonZeroUsize;
 
-use antfarm_client::Client;
-use antfarm_client::views::AttemptPage;
+use antfarm_client::api::ProblemType;
+use antfarm_client::views::{AttemptPage, LogChunkView};
+use antfarm_client::{Client, ClientError, Problem};
 use clap::Args;
 use serde_json::json;
 
@@ -52,7 +53,7 @@ impl Logs {
                 hints::path(graph, node)
             )));
         };
-        let log = client.log(graph, node, fence).await?;
+        let log = read(client, &self.node, fence).await?;
         if console.json() {
             console.result(&json!({"graph": graph, "node": node, "fence": fence, "log": log}), String::new)?;
         } else {
@@ -84,6 +85,27 @@ impl Logs {
             "no such attempt: {node} has had {count}{forgotten}; `antfarm node show` lists them"
         )))
     }
+}
+
+/// Reads chunk by chunk, so that `--timeout` bounds one small request even on a slow link.
+async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) -> anyhow::Result<String> {
+    let (mut log, mut offset) = (String::new(), 0);
+    for _ in 0..LogChunkView::MAX_PER_LOG {
+        let chunk = match client.log_chunk(graph, node, fence, offset).await {
+            // A 0.1.0 queen lacks the route. If the attempt is unknown, this fails too.
+            Err(error) if error.is_not_found() => return Ok(client.log(graph, node, fence).await?),
+            chunk => chunk?,
+        };
+        if let Some(detail) = chunk.detail {
+            return Err(ClientError::Refused(Problem::new(ProblemType::NotFound, detail)).into());
+        }
+        log.push_str(&chunk.marked_text());
+        offset = chunk.next_offset;
+        if !chunk.more {
+            break;
+        }
+    }
+    Ok(log)
 }
 
 /// The number of attempts before the listed ones.

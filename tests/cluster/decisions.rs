@@ -62,7 +62,7 @@ fn a_payment_whose_forager_died_is_decided_once_and_it_is_kept_by_whom_and_why()
 
     let shown = cluster.antfarm(&["node", "show", "payroll/only"]).exits(0).stdout;
     assert!(
-        shown.contains("ada decided succeed about attempt") && shown.contains("seen in the bank statement"),
+        shown.contains("ada decided succeed about the attempt") && shown.contains("seen in the bank statement"),
         "{shown}"
     );
     let attempts =

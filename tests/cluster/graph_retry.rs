@@ -34,7 +34,7 @@ fn a_failed_graph_alerts_and_is_retried_through_a_failover_without_repeating_its
     let uploads = result("upload");
     assert_eq!((result("mail"), &uploads[0][0], &uploads[1][0]), (mail.clone(), &json!("a"), &json!("b")));
     let repeated = cluster.antfarm(&["graph", "retry", "g", "--run", "1", "--from", "upload"]).exits(0);
-    assert_eq!(repeated.stdout, "g was already retried; run 2 is succeeded\n");
+    assert_eq!(repeated.stdout, "g was already retried; run 2: succeeded\n");
 
     let refused = cluster.antfarm(&["graph", "retry", "g", "--from", "mail"]).exits(4);
     assert!(refused.stderr.contains("had their effect: mail; "), "{}", refused.stderr);

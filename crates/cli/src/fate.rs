@@ -29,12 +29,16 @@ pub(crate) fn sentence(graph: &GraphView) -> String {
 /// A line for each of the first instances that did not succeed, with the reason.
 pub(crate) fn troubles(graph: &GraphView) -> String {
     let trouble = |trouble: &TroubleView| {
-        let unsaid = if trouble.state == "expired" { "its deadline passed" } else { "no reason was told" };
+        let unsaid = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
         let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(unsaid), &graph.id, &trouble.id);
         let why = why.replace('\n', "\n    ");
         format!("  {} {}: {why}\n", trouble.id, trouble.state)
     };
-    graph.troubles.iter().map(trouble).collect()
+    let all = graph.nodes.failed + graph.nodes.expired + graph.nodes.needs_decision;
+    let more = (all as usize).saturating_sub(graph.troubles.len());
+    let more = (more > 0 && !graph.troubles.is_empty())
+        .then(|| format!("  and {more} more; `antfarm graph show {} --state failed` lists failures\n", graph.id));
+    graph.troubles.iter().map(trouble).chain(more).collect()
 }
 
 /// From the submission to the end, by the cluster's clock.

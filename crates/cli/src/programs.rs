@@ -44,6 +44,9 @@ fn find(program: &str) -> Result<(), String> {
         if env::split_paths(&path).any(|folder| is_program(&folder.join(program))) {
             return Ok(());
         }
+        if program.contains(' ') {
+            return Err(format!("{program:?} was not found in PATH: write each word as its own element of command"));
+        }
         return Err(format!(
             "{program} was not found in PATH: install it, or write ./{program} if it is next to this file"
         ));

@@ -205,7 +205,7 @@ pub enum Refusal {
     #[error("at most {0} forager names can be revoked: rotate the CA to exclude more")]
     TooManyRevokedForagers(usize),
     /// Only a finished graph can be retried.
-    #[error("the graph has not finished: wait for it or cancel it, and decide any node that needs a decision")]
+    #[error("the graph has not finished: it still runs, or a node needs a decision; `antfarm graph show` shows which")]
     GraphUnfinished,
     /// Cancelled attempts of the graph may still be running.
     #[error("cancelled attempts of the graph are still stopping: try again when they have ended")]

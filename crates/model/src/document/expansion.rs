@@ -68,6 +68,12 @@ impl<'a> Expander<'_, 'a> {
             }
             let has_run = has_key(node, "run");
             for_each_child(node, path, |field, value, path| match field {
+                Some("run") if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) => {
+                    self.faults.add(path, value.position, || {
+                        "a parameter is never inserted into a command; pass it in args and read it as \"$NAME\""
+                            .to_owned()
+                    });
+                }
                 Some(field) if FIXED_FIELDS.contains(&field) => drop(self.refuse_param(value, path, field)),
                 Some("args") if has_run => self.variables(value, path),
                 _ => self.value(value, path, 3),
@@ -93,8 +99,11 @@ impl<'a> Expander<'_, 'a> {
         if literal::content(tree).is_some() {
             return;
         }
+        if let Value::String(text) = &mut tree.value {
+            return self.interpolate(text, path, tree.position);
+        }
         for_each_child(tree, path, |key, value, path| match key {
-            Some(key) if literal::SPECIAL_KEYS.contains(&key) && self.refuse_param(value, path, key) => {}
+            Some(key) if literal::SPECIAL_KEYS.contains(&key) => drop(self.refuse_param(value, path, key)),
             Some(key) if key.starts_with("$param:") && value.value == Value::Null => {
                 self.faults.add(path, value.position, || "a space is missing after \"$param:\"".to_owned());
             }
@@ -119,6 +128,30 @@ impl<'a> Expander<'_, 'a> {
                 self.bounds = None;
                 self.faults.add(path, position, || fault.message);
             }
+        }
+    }
+
+    /// Replaces each `{{ NAME }}` of a declared parameter. Other braces stay, because programs have templates too.
+    fn interpolate(&mut self, text: &mut Cow<'a, str>, path: &Path<'_>, position: Position) {
+        let (mut filled, mut done) = (String::new(), 0);
+        while let Some((range, param)) = self.params.first_in(&text[done..]) {
+            let (Some(param), Some(bounds)) = (param, &mut self.bounds) else { return };
+            if let Err(fault) = bounds.count_copy(param.extent, 1, position) {
+                self.bounds = None;
+                return self.faults.add(path, position, || fault.message);
+            }
+            filled.push_str(&text[done..done + range.start]);
+            match &param.tree.value {
+                Value::String(value) => filled.push_str(value),
+                Value::Number(_) | Value::Bool(_) => param.tree.write_json(&mut filled),
+                value @ (Value::Null | Value::List(_) | Value::Map(_)) => self.faults.add(path, position, || {
+                    format!("{} cannot be part of a string; write {{$param: NAME}} for the whole value", value.kind())
+                }),
+            }
+            done += range.end;
+        }
+        if done > 0 {
+            *text = Cow::Owned(filled + &text[done..]);
         }
     }
 

@@ -6,6 +6,14 @@ use super::place::Place;
 use super::quote::quote;
 use super::{Key, Tree, Value, suggestion};
 
+/// What other schedulers call a field.
+const SYNONYMS: [(&[&str], &str); 4] = [
+    (&["depends_on", "needs", "dependencies"], "after"),
+    (&["env", "environment"], "args"),
+    (&["command", "script"], "run"),
+    (&["with_items", "matrix"], "for_each"),
+];
+
 /// The fields of a map. All keys are known ones; the others were faults.
 pub(super) struct Fields<'t, 'p> {
     place: Place<'t, 'p>,
@@ -23,6 +31,10 @@ impl<'t, 'p> Fields<'t, 'p> {
             faults.add(&Path::Key(place.path, &key.text), key.position, || {
                 if let Some((field, _)) = key.text.split_once(':').filter(|(field, _)| known.contains(field)) {
                     return format!("a space is missing after \"{field}:\"");
+                }
+                let is_meant = |(names, field): &&(&[&str], &str)| names.contains(&&*key.text) && known.contains(field);
+                if let Some((_, field)) = SYNONYMS.iter().find(is_meant) {
+                    return format!("unknown field {}; did you mean \"{field}\"?", quote(&key.text));
                 }
                 let suggestion = suggestion::ending(&key.text, known.iter().copied());
                 let ending =

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::Limits;
 
@@ -96,6 +97,16 @@ impl<'a> Params<'a> {
         param?.as_ref()
     }
 
+    /// The position of the first `{{ NAME }}` that names a declared parameter, and that parameter.
+    pub(super) fn first_in(&self, text: &str) -> Option<(Range<usize>, Option<&Param<'a>>)> {
+        text.match_indices('{').find_map(|(start, _)| {
+            let inside = text[start..].strip_prefix("{{")?.trim_start_matches(' ');
+            let (name, after) = inside.split_at(inside.bytes().position(|byte| !is_name_byte(byte))?);
+            let after = after.trim_start_matches(' ').strip_prefix("}}")?;
+            Some((start..text.len() - after.len(), self.0.get(name)?.as_ref()))
+        })
+    }
+
     fn unknown(&self, name: &str) -> String {
         let names: Vec<&str> = self.0.keys().take(MAX_LISTED).map(|name| &**name).collect();
         let ending = match suggestion::ending(name, names.iter().copied()) {
@@ -115,7 +126,11 @@ impl<'a> Param<'a> {
 }
 
 fn is_name(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-'))
+    !text.is_empty() && text.bytes().all(is_name_byte)
+}
+
+fn is_name_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-')
 }
 
 /// The given value in the declared type, or else the default.

@@ -203,3 +203,16 @@ fn extension_keys_hold_shared_anchors() {
     let written_out = "{id: g, nodes: {a: {tool: t, retries: 1}, b: {tool: t, retries: 1, after: [a]}}}";
     assert_eq!(read(shared, &[]), Ok(accept(written_out)));
 }
+
+#[test]
+fn a_string_takes_declared_parameters_but_a_command_does_not() {
+    let graph = |node: &str| format!("{{id: g, params: {{d: null, n: 2, l: []}}, nodes: {{a: {{{node}}}}}}}");
+    let filled =
+        read(&graph("tool: t, args: ['s-{{ d }}.{{n}}', '{{{ n }}} {{ .Id }} {{ other }}']"), &[("d", "{{ n }}")]);
+    assert_eq!(&*filled.expect("it is valid").nodes[0].args.json, r#"["s-{{ n }}.2","{2} {{ .Id }} {{ other }}"]"#);
+    for (node, error) in
+        [("tool: t, args: 'x{{ l }}'", "a list cannot be part"), ("run: 'rm {{ d }}'", "never inserted")]
+    {
+        assert!(read(&graph(node), &[("d", "x")]).expect_err(node).contains(error));
+    }
+}

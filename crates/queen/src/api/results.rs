@@ -35,7 +35,7 @@ fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
         result.ok_or_else(|| {
             let state = instance.map_or(InstanceState::Waiting, |instance| picture.graph.state_of(instance));
             let name = picture.name(Place { index: Some(index), ..place });
-            Problem::conflict(format!("{name} has no result: it is {state}; `explain` shows why"))
+            Problem::conflict(format!("{name} has no result: it is {state}; `antfarm node explain` shows why"))
         })
     };
     if let Some(index) = place.index {

@@ -51,8 +51,8 @@ impl Step<'_> {
         let Some(count) = counted.map_err(|error| describe(shape, error, self.state.feature_level()))? else {
             let name = source.and_then(|of| shape.node(of.node)).map_or("?", |spec| spec.id);
             let why = format!(
-                "for_each needs a list, but the value from {name} is not one: select a list with a JSON pointer, or use \
-                 output = \"lines\""
+                "for_each needs a list, but the value from {name} is not one (empty JSON output is null): select a list \
+                 with a JSON pointer, or use output = \"lines\""
             );
             return Err(why.into());
         };

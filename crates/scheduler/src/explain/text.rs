@@ -66,7 +66,7 @@ impl fmt::Display for Reason {
             Self::ForagerSilent { forager, .. } => write!(f, "its forager {forager} has missed heartbeats"),
             Self::NeedsDecision { why, fence, forager, .. } => {
                 let at = forager.as_ref().map(|forager| format!(" on the forager {forager}")).unwrap_or_default();
-                write!(f, "it is unknown whether attempt {fence}{at} took effect: {why}")
+                write!(f, "it is unknown whether the attempt{at} (fence {fence}) took effect: {why}")
             }
             Self::Succeeded { decided_by: Some(by), .. } => write!(f, "{by} decided that it succeeded"),
             Self::Succeeded { forager: Some(forager), .. } => write!(f, "the forager {forager} returned its result"),
@@ -137,7 +137,8 @@ impl Explanation {
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => {
                 let assume = if *proven { "" } else { " (retry also needs --assume-ended)" };
-                format!("`antfarm node decide {} retry|succeed|fail --fence {fence} --why TEXT`{assume}", self.path)
+                let path = if self.path.contains('[') { format!("'{}'", self.path) } else { self.path.clone() };
+                format!("`antfarm node decide {path} retry|succeed|fail --fence {fence} --why TEXT`{assume}")
             }
             Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_)) => return None,
             Reason::Failed { .. } | Reason::Expired { .. } | Reason::Cancelled(_) | Reason::Skipped(_) => {

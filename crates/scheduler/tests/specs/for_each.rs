@@ -49,7 +49,7 @@ fn a_value_that_is_not_a_list_fails_the_node() {
     let mut pipeline = Pipeline::new(MAP);
     pipeline.succeed("list", r#"{"dir": "d", "files": "a b"}"#);
     assert_eq!(pipeline.states(), "failed: list=succeeded map=failed sum=skipped");
-    expect![[r#"for_each needs a list, but the value from list is not one: select a list with a JSON pointer, or use output = "lines""#]]
+    expect![[r#"for_each needs a list, but the value from list is not one (empty JSON output is null): select a list with a JSON pointer, or use output = "lines""#]]
         .assert_eq(&reason(&pipeline, 0));
 }
 

@@ -56,7 +56,7 @@ impl Retry {
             (true, _) => {
                 format!("{id} retried as run {current}; {} of {} already succeeded", nodes.succeeded, nodes.total)
             }
-            (false, true) => format!("{id} was already retried; run {current} is {}", graph.state),
+            (false, true) => format!("{id} was already retried; run {current}: {}", graph.state),
             (false, false) => format!("{id} has succeeded: nothing to retry; --from NODE reruns a part of it"),
         };
         if self.wait {

@@ -158,7 +158,7 @@ fn listing(nodes: &[NodeView]) -> String {
             state,
             node.tool.clone(),
             node.class.clone(),
-            node.attempts.to_string(),
+            if node.instances.is_some() { "-".to_owned() } else { node.attempts.to_string() },
             node.forager.clone().unwrap_or_else(|| "-".to_owned()),
             table::shortened(node.reason.as_deref().unwrap_or(""), 80),
         ]);

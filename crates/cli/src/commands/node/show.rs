@@ -112,7 +112,7 @@ fn decision(attempt: &AttemptView) -> Option<String> {
     let decided = attempt.decided.as_ref()?;
     let (verdict, by, at, why) =
         (&decided.verdict, escape::line(&decided.by), &decided.at, escape::indented(&decided.why));
-    Some(format!("{by} decided {verdict} about attempt {} at {at}: {why}\n", attempt.fence))
+    Some(format!("{by} decided {verdict} about the attempt with fence {} at {at}: {why}\n", attempt.fence))
 }
 
 #[cfg(test)]
@@ -147,7 +147,7 @@ mod tests {
             before those: 4 failed (exit)
             FENCE  EPOCH  FORAGER  STATE  STARTED  CLOSED  MESSAGE
                17      3  f        lost   t1       t2
-            ada decided retry about attempt 17 at t3: nothing was paid
+            ada decided retry about the attempt with fence 17 at t3: nothing was paid
         "#]]
         .assert_eq(&listing(&AttemptPage { attempts: vec![lost], older: vec![older] }));
     }

@@ -84,7 +84,7 @@ impl Follower<'_> {
         let (mut is_closed, mut is_superseded) = (attempt.state() != AttemptState::Open, false);
         let problem = loop {
             let Some(chunk) = self.read(attempt.fence, offset).await? else {
-                break Some(format!("attempt {} is no longer recorded", attempt.fence));
+                break Some(format!("the attempt with fence {} is no longer recorded", attempt.fence));
             };
             self.print(attempt.fence, &chunk)?;
             offset = chunk.next_offset;

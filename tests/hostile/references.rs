@@ -72,7 +72,7 @@ fn references_that_would_swell_the_arguments_fail_the_node() {
         let node = ended(&cluster, "swollen", "bomb");
         assert_eq!(node["state"], "failed", "{node}");
         let reason = node["reason"].as_str().unwrap_or_default();
-        assert!(reason.contains("the arguments have more than"), "{node}");
+        assert!(reason.contains("the arguments exceed limits.args_bytes"), "{node}");
     });
 }
 

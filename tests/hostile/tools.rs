@@ -129,7 +129,8 @@ fn a_tool_that_fills_its_standard_error_is_remembered_by_the_end_of_it() {
     fails(&cluster, "loud", "exit", "the-end");
     let logs = cluster.antfarm(&["node", "logs", "loud/only"]).exits(0);
     let log = logs.stdout.trim_end();
-    assert_eq!((log.len(), log.ends_with("ethe-end")), (64 << 10, true));
+    assert!(log.ends_with("ethe-end") && log.contains("bytes omitted]"));
+    assert!(log.len().abs_diff(1 << 20) < 100, "{} bytes", log.len());
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! Shortens a failure, which ends with the program's log, to the lines that most likely name the cause.
 
 use crate::hints;
-use crate::table::shortened;
 
 /// A failure of this many lines is shown whole.
 const MAX_LINES: usize = 5;
@@ -22,9 +21,19 @@ pub(crate) fn of_failure(failure: &str, graph: &str, node: &str) -> String {
     if is_whole {
         return all.join("\n");
     }
-    let lines = shown.iter().map(|line| shortened(line.trim_end(), MAX_LINE_CHARS));
+    let lines = shown.iter().map(|line| without_middle(line.trim_end()));
     let hint = format!("(shortened; see antfarm node logs {})", hints::path(graph, node));
     lines.chain([hint]).collect::<Vec<_>>().join("\n")
+}
+
+/// A long line keeps its start, which names the failure, and its end, which the program wrote last.
+fn without_middle(line: &str) -> String {
+    let chars: Vec<char> = line.chars().collect();
+    if chars.len() <= MAX_LINE_CHARS {
+        return line.to_owned();
+    }
+    let half = MAX_LINE_CHARS / 2;
+    chars[..half].iter().chain(&['…']).chain(&chars[chars.len() - half..]).collect()
 }
 
 fn select<'a>(all: &[&'a str]) -> Vec<&'a str> {

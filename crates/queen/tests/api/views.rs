@@ -1,7 +1,7 @@
 //! The client's types have every field that queens answer with, and no other.
 
 use antfarm_client::views::{
-    AttemptPage, ClusterStatus, ExplanationView, ForagerPage, GraphPage, GraphView, JsonText, NodePage, NodeView,
+    AttemptPage, ClusterStatus, ExplanationView, ForagerPage, GraphDetails, GraphPage, JsonText, NodePage, NodeView,
     ToolPage,
 };
 use serde::Serialize;
@@ -21,7 +21,7 @@ async fn the_views_of_the_client_are_those_of_the_queens() {
     let cluster = Cluster::of(1, &[]).await;
     let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "args": {"x": 1}}, "fan": {"tool": "echo", "array": {"count": 2}}}}"#;
     cluster.client().submit(graph, "application/json").await.expect("it is valid");
-    check::<GraphView>(&cluster, "/v1/graphs/g").await;
+    check::<GraphDetails>(&cluster, "/v1/graphs/g").await;
     check::<GraphPage>(&cluster, "/v1/graphs").await;
     check::<NodePage>(&cluster, "/v1/graphs/g/nodes").await;
     check::<ExplanationView>(&cluster, "/v1/graphs/g/nodes/a/explain").await;

@@ -23,7 +23,6 @@ use crate::snapshot::Record;
 use crate::tombstone::GraphSummary;
 
 frozen! { struct EntryV2 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV2> } }
-frozen! { struct SettingsV2 for Settings { policy: PolicyV2, limits: LimitsV2, poison_limit: u32, args_bytes: u32 } }
 frozen! {
     struct PolicyV2 for Policy { heartbeat: u64, lease_ttl: u64, drift_percent: u32, retention: u64, dedupe_window: u64 }
 }
@@ -44,6 +43,26 @@ frozen! {
     }
 }
 
+/// The settings without `args_bytes`, which is stored beside them unless it has this value.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SettingsV2 {
+    policy: PolicyV2,
+    limits: LimitsV2,
+    poison_limit: u32,
+}
+
+const IMPLIED_ARGS_BYTES: u32 = 16 << 20;
+
+impl SettingsV2 {
+    fn freeze(Settings { policy, limits, poison_limit, args_bytes: _ }: &Settings) -> Self {
+        Self { policy: Frozen::freeze(policy), limits: Frozen::freeze(limits), poison_limit: *poison_limit }
+    }
+
+    fn thaw(self, args_bytes: u32) -> Settings {
+        Settings { policy: self.policy.thaw(), limits: self.limits.thaw(), poison_limit: self.poison_limit, args_bytes }
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 enum CommandV2 {
     V1(CommandV1),
@@ -58,6 +77,7 @@ enum CommandV2 {
     Access(access::AccessCommandV2),
     Activate(restore::ActivationV2),
     RetryGraph(workflow::RetryV2),
+    ConfigureWithArgs(Box<SettingsV2>, u32),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -66,7 +86,10 @@ impl Frozen<Command> for CommandV2 {
         match command {
             Command::RaiseFeatureLevel { level } => Self::RaiseFeatureLevel { level: level.0 },
             Command::RemoveForager { forager } => Self::RemoveForager { forager: forager.0 },
-            Command::Configure(settings) => Self::Configure(Frozen::freeze(settings)),
+            Command::Configure(settings) => match (Box::new(SettingsV2::freeze(settings)), settings.args_bytes) {
+                (settings, IMPLIED_ARGS_BYTES) => Self::Configure(settings),
+                (settings, args_bytes) => Self::ConfigureWithArgs(settings, args_bytes),
+            },
             Command::SetWorkBudget { units } => Self::SetWorkBudget { units: *units },
             Command::Lease(command) => Self::Lease(Frozen::freeze(command)),
             Command::SetClusterUid(bits) => Self::SetClusterUid(*bits),
@@ -92,7 +115,8 @@ impl Frozen<Command> for CommandV2 {
             Self::Drill(command) => Command::Drill(command.thaw()),
             Self::Access(command) => Command::Access(command.thaw()),
             Self::RetryGraph(retry) => Command::RetryGraph(retry.thaw()),
-            Self::Configure(settings) => Command::Configure(Frozen::thaw(settings)),
+            Self::Configure(settings) => Command::Configure(Box::new(settings.thaw(IMPLIED_ARGS_BYTES))),
+            Self::ConfigureWithArgs(settings, args_bytes) => Command::Configure(Box::new(settings.thaw(args_bytes))),
         }
     }
 }
@@ -109,6 +133,7 @@ pub(super) enum RecordV2 {
     Access(access::AccessRecordV2),
     Restore(restore::RestoreV2),
     Workflow(workflow::WorkflowRecordV2),
+    SettingsWithArgs { settings: SettingsV2, lease_horizon: u64, args_bytes: u32 },
 }
 
 impl RecordV2 {
@@ -119,7 +144,12 @@ impl RecordV2 {
             Record::Lease(record) => Self::Lease(Frozen::freeze(record)),
             Record::FeatureLevel(level) => Self::FeatureLevel(level.0),
             Record::Settings { settings, lease_horizon } => {
-                Self::Settings { settings: Frozen::freeze(settings), lease_horizon: lease_horizon.0 }
+                match (SettingsV2::freeze(settings), lease_horizon.0, settings.args_bytes) {
+                    (settings, lease_horizon, IMPLIED_ARGS_BYTES) => Self::Settings { settings, lease_horizon },
+                    (settings, lease_horizon, args_bytes) => {
+                        Self::SettingsWithArgs { settings, lease_horizon, args_bytes }
+                    }
+                }
             }
             Record::Backlog(record) => Self::Backlog(Frozen::freeze(record)),
             Record::Restore(restore) => Self::Restore(Frozen::freeze(restore)),
@@ -148,7 +178,10 @@ impl RecordV2 {
             }
             Self::FeatureLevel(level) => Record::FeatureLevel(FeatureLevel(level)),
             Self::Settings { settings, lease_horizon } => {
-                Record::Settings { settings: settings.thaw(), lease_horizon: lease_horizon.thaw() }
+                Record::Settings { settings: settings.thaw(IMPLIED_ARGS_BYTES), lease_horizon: lease_horizon.thaw() }
+            }
+            Self::SettingsWithArgs { settings, lease_horizon, args_bytes } => {
+                Record::Settings { settings: settings.thaw(args_bytes), lease_horizon: lease_horizon.thaw() }
             }
         }
     }

@@ -51,8 +51,13 @@ fn the_command_keeps_its_bytes() {
     let policy =
         Policy { heartbeat: Span(4), lease_ttl: Span(5), drift_percent: 6, retention: Span(7), dedupe_window: Span(8) };
     let limits = Limits { graph_bytes: 9, nodes: 10, entry_bytes: 11, result_bytes: 12, frame_bytes: 13 };
-    let commands = vec![Command::Configure(Box::new(Settings { policy, limits, poison_limit: 14, args_bytes: 15 }))];
-    let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
-    assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]);
-    assert_eq!(Entry::decode(&entry.encode()), Ok(entry));
+    for (args_bytes, variant, end) in [(16 << 20, 3, &[][..]), (15, 12, &[15])] {
+        let commands = vec![Command::Configure(Box::new(Settings { policy, limits, poison_limit: 14, args_bytes }))];
+        let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
+        assert_eq!(
+            entry.encode(),
+            [&[1, 2, 0, 1, 2, 3, 1, variant, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14], end].concat()
+        );
+        assert_eq!(Entry::decode(&entry.encode()), Ok(entry));
+    }
 }

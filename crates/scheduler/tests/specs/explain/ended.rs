@@ -25,7 +25,7 @@ fn somebody_must_decide_and_is_told_what_to_type() {
         needs_decision: it is unknown whether the attempt on the forager one (fence 7) took effect: its forager's process or lease ended while it ran
           → `antfarm node decide g/a retry|succeed|fail --fence 7 --why TEXT`
         needs_decision: it is unknown whether the attempt on the forager one (fence 10) took effect: its forager was lost while it may have run
-          → `antfarm node decide g/n[0] retry|succeed|fail --fence 10 --why TEXT` (retry also needs --assume-ended)
+          → `antfarm node decide 'g/n[0]' retry|succeed|fail --fence 10 --why TEXT` (retry also needs --assume-ended)
         succeeded: ada decided that it succeeded
     "#]].assert_eq(&told);
 }

@@ -75,7 +75,7 @@ pub struct Goodbye {
 pub struct ArgsPart {
     /// The position of `text`, in bytes. A part at 0 replaces what the session holds.
     pub offset: usize,
-    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`](crate::LARGEST_ARGS_BYTES). 0 only releases.
+    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`]. 0 only releases.
     pub total: usize,
     /// The part.
     pub text: String,

@@ -20,6 +20,7 @@ pub mod pointer;
 mod program;
 mod render;
 mod rfc3339;
+mod schedule;
 mod size;
 mod soundness;
 mod time;
@@ -41,6 +42,7 @@ pub use program::{
 };
 pub use render::{Referent, RenderError, Results, render};
 pub use rfc3339::InvalidTime;
+pub use schedule::{CatchUp, Overlap, Schedule, ScheduledTime, Timing};
 pub use size::{InvalidSize, Size};
 pub use soundness::Unsound;
 pub use time::{Elapsed, Span, WallTime};

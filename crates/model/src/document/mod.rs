@@ -26,6 +26,7 @@ mod path;
 mod place;
 mod quote;
 mod read;
+mod schedule;
 mod suggestion;
 mod tree;
 mod write;
@@ -40,6 +41,7 @@ pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};
 pub use read::parse;
+pub(crate) use schedule::run_graph;
 pub use suggestion::ending as did_you_mean;
 pub use tree::{Key, Position, Tree, Value};
 

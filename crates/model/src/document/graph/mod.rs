@@ -90,7 +90,7 @@ const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("continue", OnDeadline::Continue),
 ];
 
-fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Workflow, Vec<Fault>> {
+pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Workflow, Vec<Fault>> {
     let place = Place { tree, path: &Path::Root };
     let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
     let id = fields.required("id", &mut faults, parsed::<Name>);

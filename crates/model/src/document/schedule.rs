@@ -1,0 +1,58 @@
+//! Schedule files, and the graph that one run of a schedule submits.
+
+use std::borrow::Cow;
+
+use crate::{Fault, Limits, Schedule, ScheduledTime, Workflow};
+
+use super::faults::Faults;
+use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
+
+/// Implements [`Schedule::workflow`].
+pub(crate) fn run_graph(schedule: &Schedule, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+    let reading = read::read(schedule.graph.as_bytes(), limits, Format::Detect).map_err(|fault| vec![fault])?;
+    if !reading.is_sound {
+        return Err(reading.faults.finish());
+    }
+    compile_run(schedule, reading.tree, time, limits, reading.faults)
+}
+
+/// Compiles `tree`, which is the schedule's graph. A time parameter that the graph mentions needs no declaration.
+fn compile_run(
+    schedule: &Schedule,
+    tree: Tree<'_>,
+    time: ScheduledTime,
+    limits: &Limits,
+    mut faults: Faults,
+) -> Result<Workflow, Vec<Fault>> {
+    let mut options =
+        ReadOptions { id: Some(schedule.run_id(time.at)), params: schedule.params.clone(), ..ReadOptions::default() };
+    let mut tree = tree;
+    for (name, value) in Schedule::TIME_PARAMS.into_iter().zip(time.params()) {
+        if schedule.graph.contains(name) {
+            declare(&mut tree, name);
+            options.params.insert(name.to_owned(), value);
+        }
+    }
+    if !expansion::apply(&mut tree, limits, &options, &mut faults) {
+        return Err(faults.finish());
+    }
+    graph::compile(&tree, limits, faults)
+}
+
+/// Declares a required string parameter, unless the graph declares that name.
+fn declare(graph: &mut Tree<'_>, name: &'static str) {
+    if let Some(params) = entry(graph, "params", Value::Map(Vec::new())) {
+        entry(params, name, Value::Null);
+    }
+}
+
+/// The value of `name`, which is inserted if it is absent. Returns `None` if `tree` is not a map.
+fn entry<'t, 'a>(tree: &'t mut Tree<'a>, name: &'static str, default: Value<'a>) -> Option<&'t mut Tree<'a>> {
+    let position = tree.position;
+    let Value::Map(entries) = &mut tree.value else { return None };
+    let index = entries.iter().position(|(key, _)| key.text == name).unwrap_or_else(|| {
+        entries.push((Key { text: Cow::Borrowed(name), position }, Tree { value: default, position }));
+        entries.len() - 1
+    });
+    Some(&mut entries[index].1)
+}

@@ -1,0 +1,143 @@
+//! Schedules: a graph document, the times at which it is submitted, and the graph of one run.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use jiff::tz::Offset;
+
+use crate::{Fault, Limits, Name, Span, WallTime, Workflow, document};
+
+/// A graph that the cluster submits at fixed times.
+///
+/// The cron expression and the time zone are only text here. The leader evaluates them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Schedule {
+    /// Has at most [`Self::MAX_ID_LENGTH`] characters.
+    pub id: Name,
+    /// When it runs.
+    pub timing: Timing,
+    /// An IANA name, such as `Europe/Berlin` or `UTC`.
+    pub timezone: Arc<str>,
+    /// What happens when a run is due while an earlier one is unfinished.
+    pub overlap: Overlap,
+    /// What happens to times that passed while the cluster had no leader.
+    pub catch_up: CatchUp,
+    /// The graph document as JSON, with its parameters unresolved.
+    pub graph: Arc<str>,
+    /// Values for the graph's parameters, as on a command line.
+    pub params: BTreeMap<String, String>,
+}
+
+/// The rule that yields a schedule's times. All of them are whole seconds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Timing {
+    /// A cron expression, evaluated in the schedule's time zone.
+    Cron(Arc<str>),
+    /// Every multiple of this interval since 1970-01-01T00:00:00Z.
+    Every(Span),
+}
+
+/// The policy for a run that is due while an earlier one is unfinished.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Overlap {
+    /// Skip the new run.
+    #[default]
+    Skip,
+    /// Start the new run when the earlier ones have finished.
+    Queue,
+    /// Start the new run at once.
+    Allow,
+}
+
+/// The policy for times that passed while the cluster had no leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum CatchUp {
+    /// Run the most recent one.
+    #[default]
+    Latest,
+    /// Run all of them, up to a bound.
+    All,
+    /// Run none of them.
+    None,
+}
+
+/// The time of one run. The offset is data, so that building the run's graph needs no time zone database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ScheduledTime {
+    /// The instant.
+    pub at: WallTime,
+    /// The offset of the schedule's time zone from UTC at that instant; positive east of Greenwich.
+    pub utc_offset_seconds: i32,
+}
+
+impl Schedule {
+    /// The longest id. The rest of a name is reserved for the time in [`Self::run_id`].
+    pub const MAX_ID_LENGTH: usize = 100;
+
+    /// The largest graph document and parameter values together, so that a schedule fits in one log entry.
+    pub const MAX_GRAPH_BYTES: usize = 256 << 10;
+
+    /// The parameters that each run sets: the instant in UTC, the local date, and the local time with its offset.
+    pub const TIME_PARAMS: [&'static str; 3] = ["scheduled_time", "scheduled_date", "scheduled_local_time"];
+
+    /// The id of the graph for the time `at`, such as `nightly-20261201T020000Z`. Milliseconds appear unless they are zero.
+    pub fn run_id(&self, at: WallTime) -> Name {
+        let time = timestamp(at).to_string().replace(['-', ':'], "");
+        let id = format!("{:.length$}-{time}", self.id, length = Self::MAX_ID_LENGTH);
+        Name::new(&id).expect("a shortened name and a time in the basic format make a name")
+    }
+
+    /// The graph of one run, with the id [`Self::run_id`] and values for [`Self::TIME_PARAMS`].
+    pub fn workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+        document::run_graph(self, time, limits)
+    }
+}
+
+impl Overlap {
+    /// All values, with their names in documents.
+    pub const NAMED: [(&'static str, Self); 3] = [("skip", Self::Skip), ("queue", Self::Queue), ("allow", Self::Allow)];
+
+    /// The name in documents.
+    pub const fn as_str(self) -> &'static str {
+        Self::NAMED[self as usize].0
+    }
+}
+
+impl CatchUp {
+    /// All values, with their names in documents.
+    pub const NAMED: [(&'static str, Self); 3] = [("latest", Self::Latest), ("all", Self::All), ("none", Self::None)];
+
+    /// The name in documents.
+    pub const fn as_str(self) -> &'static str {
+        Self::NAMED[self as usize].0
+    }
+}
+
+impl ScheduledTime {
+    /// The instant `at` in UTC.
+    pub const fn utc(at: WallTime) -> Self {
+        Self { at, utc_offset_seconds: 0 }
+    }
+
+    /// The local time in RFC 3339, such as `2026-12-01T03:00:00+01:00`.
+    pub fn local_time(self) -> String {
+        timestamp(self.at).display_with_offset(self.offset()).to_string()
+    }
+
+    /// The values of [`Schedule::TIME_PARAMS`].
+    pub(crate) fn params(self) -> [String; 3] {
+        let at = timestamp(self.at);
+        [at.to_string(), self.offset().to_datetime(at).date().to_string(), self.local_time()]
+    }
+
+    fn offset(self) -> Offset {
+        Offset::from_seconds(self.utc_offset_seconds).unwrap_or(Offset::UTC)
+    }
+}
+
+/// Saturates in the year 9999.
+fn timestamp(at: WallTime) -> Timestamp {
+    let last = Timestamp::MAX.as_second() * 1_000;
+    Timestamp::from_millisecond(i64::try_from(at.0).map_or(last, |ms| ms.min(last))).expect("the instant is in range")
+}

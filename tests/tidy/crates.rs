@@ -6,20 +6,24 @@ use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
 /// What each crate may depend on within the workspace, its tests set aside; nothing points back.
-const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
     ("model", &[]),
     ("report", &[]),
     ("api", &["model"]),
+    ("calendar", &["model"]),
     ("env", &[]),
     ("tls", &["env"]),
     ("scheduler", &["binary", "model", "planted"]),
     ("protocol", &["binary", "model"]),
     ("storage", &["model", "planted"]),
     ("replication", &["binary", "env", "model", "planted", "scheduler", "storage"]),
-    ("queen", &["api", "env", "model", "planted", "protocol", "replication", "scheduler", "storage", "tls"]),
+    (
+        "queen",
+        &["api", "calendar", "env", "model", "planted", "protocol", "replication", "scheduler", "storage", "tls"],
+    ),
     ("forager", &["binary", "env", "model", "planted", "protocol", "storage", "tls"]),
     ("client", &["api", "env", "model", "planted", "protocol", "tls"]),
     ("cli-support", &["client", "env", "forager", "model", "queen", "tls"]),
@@ -29,6 +33,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
         "cli",
         &[
             "bench",
+            "calendar",
             "cli-support",
             "client",
             "drill",
@@ -48,6 +53,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
     (
         "chaos",
         &[
+            "calendar",
             "client",
             "env",
             "forager",
@@ -77,7 +83,7 @@ const ONLY_IN: [(&str, &str); 8] = [
 ];
 
 /// Crates that are pure.
-const PURE: [&str; 6] = ["api", "binary", "model", "protocol", "report", "scheduler"];
+const PURE: [&str; 7] = ["api", "binary", "calendar", "model", "protocol", "report", "scheduler"];
 
 /// What a pure crate has no use for: libraries…
 const IMPURE_LIBRARIES: [&str; 8] = ["axum", "hyper", "openraft", "rand", "rustix", "sled", "tokio", "tracing"];

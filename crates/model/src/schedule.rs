@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
+use serde::{Deserialize, Serialize};
 
 use crate::{Fault, Limits, Name, Span, WallTime, Workflow, document};
 
 /// A graph that the cluster submits at fixed times.
 ///
 /// The cron expression and the time zone are only text here. The leader evaluates them.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
     /// Has at most [`Self::MAX_ID_LENGTH`] characters.
     pub id: Name,
@@ -30,7 +31,7 @@ pub struct Schedule {
 }
 
 /// The rule that yields a schedule's times. All of them are whole seconds.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Timing {
     /// A cron expression, evaluated in the schedule's time zone.
     Cron(Arc<str>),
@@ -39,7 +40,7 @@ pub enum Timing {
 }
 
 /// The policy for a run that is due while an earlier one is unfinished.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Overlap {
     /// Skip the new run.
     #[default]
@@ -51,7 +52,7 @@ pub enum Overlap {
 }
 
 /// The policy for times that passed while the cluster had no leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum CatchUp {
     /// Run the most recent one.
     #[default]
@@ -83,14 +84,28 @@ impl Schedule {
 
     /// The id of the graph for the time `at`, such as `nightly-20261201T020000Z`. Milliseconds appear unless they are zero.
     pub fn run_id(&self, at: WallTime) -> Name {
-        let time = timestamp(at).to_string().replace(['-', ':'], "");
-        let id = format!("{:.length$}-{time}", self.id, length = Self::MAX_ID_LENGTH);
-        Name::new(&id).expect("a shortened name and a time in the basic format make a name")
+        self.id_with("", at)
+    }
+
+    /// The id of the graph that was triggered at `at`, such as `nightly-manual-20261201T093012.345Z`.
+    pub fn manual_run_id(&self, at: WallTime) -> Name {
+        self.id_with("manual-", at)
     }
 
     /// The graph of one run, with the id [`Self::run_id`] and values for [`Self::TIME_PARAMS`].
     pub fn workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
-        document::run_graph(self, time, limits)
+        document::run_graph(self, self.run_id(time.at), time, limits)
+    }
+
+    /// Like [`Self::workflow`], with the id [`Self::manual_run_id`].
+    pub fn manual_workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+        document::run_graph(self, self.manual_run_id(time.at), time, limits)
+    }
+
+    fn id_with(&self, infix: &str, at: WallTime) -> Name {
+        let time = timestamp(at).to_string().replace(['-', ':'], "");
+        let id = format!("{:.length$}-{infix}{time}", self.id, length = Self::MAX_ID_LENGTH);
+        Name::new(&id).expect("a shortened name and a time in the basic format make a name")
     }
 }
 
@@ -125,10 +140,11 @@ impl ScheduledTime {
         timestamp(self.at).display_with_offset(self.offset()).to_string()
     }
 
-    /// The values of [`Schedule::TIME_PARAMS`].
+    /// The values of [`Schedule::TIME_PARAMS`]. They have whole seconds, also for a trigger.
     pub(crate) fn params(self) -> [String; 3] {
-        let at = timestamp(self.at);
-        [at.to_string(), self.offset().to_datetime(at).date().to_string(), self.local_time()]
+        let time = Self { at: WallTime(self.at.0 - self.at.0 % 1_000), ..self };
+        let at = timestamp(time.at);
+        [at.to_string(), self.offset().to_datetime(at).date().to_string(), time.local_time()]
     }
 
     fn offset(self) -> Offset {

@@ -2,30 +2,35 @@
 
 use std::borrow::Cow;
 
-use crate::{Fault, Limits, Schedule, ScheduledTime, Workflow};
+use crate::{Fault, Limits, Name, Schedule, ScheduledTime, Workflow};
 
 use super::faults::Faults;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
 
 /// Implements [`Schedule::workflow`].
-pub(crate) fn run_graph(schedule: &Schedule, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+pub(crate) fn run_graph(
+    schedule: &Schedule,
+    id: Name,
+    time: ScheduledTime,
+    limits: &Limits,
+) -> Result<Workflow, Vec<Fault>> {
     let reading = read::read(schedule.graph.as_bytes(), limits, Format::Detect).map_err(|fault| vec![fault])?;
     if !reading.is_sound {
         return Err(reading.faults.finish());
     }
-    compile_run(schedule, reading.tree, time, limits, reading.faults)
+    compile_run(schedule, id, reading.tree, time, limits, reading.faults)
 }
 
 /// Compiles `tree`, which is the schedule's graph. A time parameter that the graph mentions needs no declaration.
 fn compile_run(
     schedule: &Schedule,
+    id: Name,
     tree: Tree<'_>,
     time: ScheduledTime,
     limits: &Limits,
     mut faults: Faults,
 ) -> Result<Workflow, Vec<Fault>> {
-    let mut options =
-        ReadOptions { id: Some(schedule.run_id(time.at)), params: schedule.params.clone(), ..ReadOptions::default() };
+    let mut options = ReadOptions { id: Some(id), params: schedule.params.clone(), ..ReadOptions::default() };
     let mut tree = tree;
     for (name, value) in Schedule::TIME_PARAMS.into_iter().zip(time.params()) {
         if schedule.graph.contains(name) {

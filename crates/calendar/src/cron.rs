@@ -1,0 +1,94 @@
+//! Configures the cron parser to give expressions the meaning that they have in Vixie cron.
+
+use croner::parser::{CronParser, FixedTimeRule};
+use croner::{Cron, CronError};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use crate::InvalidCalendar;
+
+const MAX_EXPRESSION_BYTES: usize = 256;
+
+/// Appended as the year field, which bounds the search for an expression that never matches.
+const YEARS: &str = "1970-2200";
+
+/// 2100-01-01. An expression must match between then and the end of [`YEARS`], whenever it is applied.
+const PROBE: Timestamp = Timestamp::constant(4_102_444_800, 0);
+
+const FIELDS: [(&str, &str); 6] = [
+    ("second", "0-59"),
+    ("minute", "0-59"),
+    ("hour", "0-23"),
+    ("day of month", "1-31"),
+    ("month", "1-12 or JAN-DEC"),
+    ("day of week", "0-7 or SUN-SAT"),
+];
+
+/// Parses an expression that matches at some time in `zone`.
+pub(crate) fn parse(expression: &str, zone: &TimeZone) -> Result<Cron, InvalidCalendar> {
+    let cron = read(expression)
+        .map_err(|reason| InvalidCalendar::Expression { expression: format!("{expression:.64}"), reason })?;
+    match cron.find_next_occurrence(&PROBE.to_zoned_datetime(zone.clone()), true) {
+        Ok(_) => Ok(cron),
+        Err(_) => Err(InvalidCalendar::NeverMatches(expression.to_owned())),
+    }
+}
+
+fn read(expression: &str) -> Result<Cron, String> {
+    if expression.len() > MAX_EXPRESSION_BYTES {
+        return Err(format!("must have at most {MAX_EXPRESSION_BYTES} bytes"));
+    }
+    let fields = match expression.split_whitespace().collect::<Vec<_>>()[..] {
+        [first, ..] if first.starts_with("TZ=") || first.starts_with("CRON_TZ=") => {
+            return Err("put the time zone in the timezone field".to_owned());
+        }
+        [first, ..] if first.eq_ignore_ascii_case("@every") => return Err("use the every field instead".to_owned()),
+        [first] if first.starts_with('@') => {
+            let known = "expected @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually";
+            let parser = CronParser::builder().fixed_time_rule(FixedTimeRule::NoWildcard).build();
+            return parser.parse(first).map_err(|_| known.to_owned());
+        }
+        [minute, hour, day, month, weekday] => ["0", minute, hour, day, month, weekday],
+        [second, minute, hour, day, month, weekday] => [second, minute, hour, day, month, weekday],
+        ref fields => {
+            return Err(format!(
+                "expected 5 fields (minute, hour, day of month, month, day of week) or 6 with seconds first, not {}",
+                fields.len()
+            ));
+        }
+    };
+    parse_fields(fields).map_err(|error| wrong_field(fields).unwrap_or_else(|| reason(error)))
+}
+
+fn parse_fields(fields: [&str; 6]) -> Result<Cron, CronError> {
+    let [second, minute, hour, day, _, weekday] = fields.map(|field| field.starts_with('*'));
+    let parser = CronParser::builder()
+        .fixed_time_rule(if second || minute || hour { FixedTimeRule::NoWildcard } else { FixedTimeRule::All })
+        // A day field such as `*/2` counts as unrestricted, so both day fields must match.
+        .dom_and_dow(day || weekday)
+        // Accepts `5/15`, as most implementations do.
+        .sloppy_ranges(true);
+    parser.build().parse(&format!("{} {YEARS}", fields.join(" ")))
+}
+
+/// The parser's errors do not name the field, so each field is parsed alone.
+fn wrong_field(fields: [&str; 6]) -> Option<String> {
+    FIELDS.into_iter().enumerate().find_map(|(index, (name, range))| {
+        let mut alone = ["*"; 6];
+        alone[index] = fields[index];
+        let reason = reason(parse_fields(alone).err()?);
+        Some(format!("the {name} ({range}) cannot be {:?}: {reason}", fields[index]))
+    })
+}
+
+fn reason(error: CronError) -> String {
+    let text = match error {
+        CronError::InvalidPattern(text) | CronError::ComponentError(text) => text,
+        CronError::IllegalCharacters(_) => "unknown name or character".to_owned(),
+        CronError::EmptyPattern
+        | CronError::InvalidDate
+        | CronError::InvalidTime
+        | CronError::TimeSearchLimitExceeded => error.to_string(),
+    };
+    text.trim_end_matches('.').to_lowercase()
+}

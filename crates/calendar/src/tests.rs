@@ -1,0 +1,154 @@
+//! The meaning of expressions, intervals and daylight-saving changes.
+
+use std::fmt::Write as _;
+
+use expect_test::{Expect, expect};
+
+use super::*;
+
+fn cron(expression: &str) -> Timing {
+    Timing::Cron(expression.into())
+}
+
+/// Prints four times of each timing, and checks that the backward search finds the same ones.
+fn check(zone: &str, after: &str, timings: &[Timing], expected: &Expect) {
+    let mut text = String::new();
+    for timing in timings {
+        let calendar = Calendar::new(timing, zone).expect("a valid timing");
+        let times: Vec<_> = calendar.times_after(after.parse().expect("a time")).take(4).collect();
+        for pair in times.windows(2) {
+            assert_eq!(calendar.last_until(pair[1].at), Some(pair[1]), "{timing:?}");
+            assert_eq!(calendar.last_until(WallTime(pair[1].at.0 - 1)), Some(pair[0]), "{timing:?}");
+        }
+        let times: Vec<_> = times.iter().map(|time| time.local_time()).collect();
+        writeln!(text, "{timing:?}: {}", times.join(" ")).expect("a string accepts text");
+    }
+    expected.assert_eq(&text);
+}
+
+#[test]
+fn fields_have_their_vixie_meaning() {
+    let expressions = [
+        "0 9 * * 1",
+        "0 9 * * 7",
+        "0 0 13 * fri",
+        "0 0 */2 * 5",
+        "0 0 29 2 *",
+        "0 0 L * *",
+        "*/20 * * * * *",
+        "@weekly",
+    ];
+    check(
+        "UTC",
+        "2027-01-01T00:00:00.5Z",
+        &expressions.map(cron),
+        &expect![[r#"
+        Cron("0 9 * * 1"): 2027-01-04T09:00:00+00:00 2027-01-11T09:00:00+00:00 2027-01-18T09:00:00+00:00 2027-01-25T09:00:00+00:00
+        Cron("0 9 * * 7"): 2027-01-03T09:00:00+00:00 2027-01-10T09:00:00+00:00 2027-01-17T09:00:00+00:00 2027-01-24T09:00:00+00:00
+        Cron("0 0 13 * fri"): 2027-01-08T00:00:00+00:00 2027-01-13T00:00:00+00:00 2027-01-15T00:00:00+00:00 2027-01-22T00:00:00+00:00
+        Cron("0 0 */2 * 5"): 2027-01-15T00:00:00+00:00 2027-01-29T00:00:00+00:00 2027-02-05T00:00:00+00:00 2027-02-19T00:00:00+00:00
+        Cron("0 0 29 2 *"): 2028-02-29T00:00:00+00:00 2032-02-29T00:00:00+00:00 2036-02-29T00:00:00+00:00 2040-02-29T00:00:00+00:00
+        Cron("0 0 L * *"): 2027-01-31T00:00:00+00:00 2027-02-28T00:00:00+00:00 2027-03-31T00:00:00+00:00 2027-04-30T00:00:00+00:00
+        Cron("*/20 * * * * *"): 2027-01-01T00:00:20+00:00 2027-01-01T00:00:40+00:00 2027-01-01T00:01:00+00:00 2027-01-01T00:01:20+00:00
+        Cron("@weekly"): 2027-01-03T00:00:00+00:00 2027-01-10T00:00:00+00:00 2027-01-17T00:00:00+00:00 2027-01-24T00:00:00+00:00
+    "#]],
+    );
+}
+
+#[test]
+fn a_skipped_time_runs_once_at_the_end_of_the_gap() {
+    let expressions = ["30 2 * * *", "0,30 2,3 * * *", "0 0-4/2 * * *", "*/30 * * * *"];
+    check(
+        "Europe/Berlin",
+        "2027-03-28T01:15:00+01:00",
+        &expressions.map(cron),
+        &expect![[r#"
+        Cron("30 2 * * *"): 2027-03-28T03:00:00+02:00 2027-03-29T02:30:00+02:00 2027-03-30T02:30:00+02:00 2027-03-31T02:30:00+02:00
+        Cron("0,30 2,3 * * *"): 2027-03-28T03:00:00+02:00 2027-03-28T03:30:00+02:00 2027-03-29T02:00:00+02:00 2027-03-29T02:30:00+02:00
+        Cron("0 0-4/2 * * *"): 2027-03-28T03:00:00+02:00 2027-03-28T04:00:00+02:00 2027-03-29T00:00:00+02:00 2027-03-29T02:00:00+02:00
+        Cron("*/30 * * * *"): 2027-03-28T01:30:00+01:00 2027-03-28T03:00:00+02:00 2027-03-28T03:30:00+02:00 2027-03-28T04:00:00+02:00
+    "#]],
+    );
+}
+
+#[test]
+fn a_repeated_time_runs_once_unless_the_expression_has_a_wildcard() {
+    let expressions = ["30 2 * * *", "0,30 2,3 * * *", "*/30 * * * *", "@hourly"];
+    check(
+        "Europe/Berlin",
+        "2027-10-31T01:45:00+02:00",
+        &expressions.map(cron),
+        &expect![[r#"
+        Cron("30 2 * * *"): 2027-10-31T02:30:00+02:00 2027-11-01T02:30:00+01:00 2027-11-02T02:30:00+01:00 2027-11-03T02:30:00+01:00
+        Cron("0,30 2,3 * * *"): 2027-10-31T02:00:00+02:00 2027-10-31T02:30:00+02:00 2027-10-31T03:00:00+01:00 2027-10-31T03:30:00+01:00
+        Cron("*/30 * * * *"): 2027-10-31T02:00:00+02:00 2027-10-31T02:30:00+02:00 2027-10-31T02:00:00+01:00 2027-10-31T02:30:00+01:00
+        Cron("@hourly"): 2027-10-31T02:00:00+02:00 2027-10-31T02:00:00+01:00 2027-10-31T03:00:00+01:00 2027-10-31T04:00:00+01:00
+    "#]],
+    );
+}
+
+#[test]
+fn an_interval_counts_from_1970_in_utc() {
+    let intervals = [1, 7 * 60, 86_400].map(|seconds| Timing::Every(Span::from_secs(seconds)));
+    check(
+        "europe/berlin",
+        "2027-03-27T00:00:00Z",
+        &intervals,
+        &expect![[r#"
+        Every(Span(1000)): 2027-03-27T01:00:01+01:00 2027-03-27T01:00:02+01:00 2027-03-27T01:00:03+01:00 2027-03-27T01:00:04+01:00
+        Every(Span(420000)): 2027-03-27T01:04:00+01:00 2027-03-27T01:11:00+01:00 2027-03-27T01:18:00+01:00 2027-03-27T01:25:00+01:00
+        Every(Span(86400000)): 2027-03-28T01:00:00+01:00 2027-03-29T02:00:00+02:00 2027-03-30T02:00:00+02:00 2027-03-31T02:00:00+02:00
+    "#]],
+    );
+}
+
+#[test]
+fn an_error_names_the_field_and_the_cause() {
+    let expressions = [
+        "",
+        "* * * *",
+        "0 0 0 * * * 2030",
+        "60 * * * *",
+        "0 22-2 * * *",
+        "*/0 * * * *",
+        "0 0 * * monday",
+        "0 0 30 2 *",
+        "* 2 * 3 0L",
+        "@reboot",
+        "@every 5m",
+        "CRON_TZ=UTC 0 0 * * *",
+    ];
+    let timings = expressions.map(cron).into_iter().chain([0, 1_500].map(|ms| Timing::Every(Span(ms))));
+    let zones = ["Berlin", "America/New York", "Europe/Berlim", "PST", "+01:00", ""];
+    let cases = timings.map(|timing| (timing, "Europe/Berlin")).chain(zones.map(|zone| (cron("@daily"), zone)));
+    let errors = cases.map(|(timing, zone)| Calendar::new(&timing, zone).expect_err(zone));
+    let errors: Vec<_> = errors.map(|error| format!("{}: {error}", error.field())).collect();
+    expect![[r#"
+        cron: invalid cron expression "": expected 5 fields (minute, hour, day of month, month, day of week) or 6 with seconds first, not 0
+        cron: invalid cron expression "* * * *": expected 5 fields (minute, hour, day of month, month, day of week) or 6 with seconds first, not 4
+        cron: invalid cron expression "0 0 0 * * * 2030": expected 5 fields (minute, hour, day of month, month, day of week) or 6 with seconds first, not 7
+        cron: invalid cron expression "60 * * * *": the minute (0-59) cannot be "60": number out of bounds
+        cron: invalid cron expression "0 22-2 * * *": the hour (0-23) cannot be "22-2": range out of bounds
+        cron: invalid cron expression "*/0 * * * *": the minute (0-59) cannot be "*/0": step cannot be zero
+        cron: invalid cron expression "0 0 * * monday": the day of week (0-7 or SUN-SAT) cannot be "monday": unknown name or character
+        cron: the cron expression "0 0 30 2 *" never matches
+        cron: the cron expression "* 2 * 3 0L" never matches
+        cron: invalid cron expression "@reboot": expected @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually
+        cron: invalid cron expression "@every 5m": use the every field instead
+        cron: invalid cron expression "CRON_TZ=UTC 0 0 * * *": put the time zone in the timezone field
+        every: must be a whole number of seconds and at least 1s, not 0ms
+        every: must be a whole number of seconds and at least 1s, not 1500ms
+        timezone: unknown time zone "Berlin"; did you mean "Europe/Berlin"?
+        timezone: unknown time zone "America/New York"; did you mean "America/New_York"?
+        timezone: unknown time zone "Europe/Berlim"; did you mean "Europe/Berlin"?
+        timezone: unknown time zone "PST"; use an IANA name such as Europe/Berlin, or UTC
+        timezone: unknown time zone "+01:00"; use an IANA name such as Europe/Berlin, or UTC
+        timezone: unknown time zone ""; use an IANA name such as Europe/Berlin, or UTC"#]].assert_eq(&errors.join("\n"));
+}
+
+#[test]
+fn a_calendar_ends_instead_of_overflowing() {
+    for timing in [cron("* * * * *"), Timing::Every(Span::from_secs(1))] {
+        assert_eq!(Calendar::new(&timing, "UTC").expect("a valid timing").next_after(WallTime(u64::MAX)), None);
+    }
+}

@@ -71,6 +71,8 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::AckBeforeCommit, 100),
     sim(Bug::HandlerStartsEarly, 100),
     sim(Bug::ResentRetryRuns, 100),
+    sim(Bug::OverdueTimesForgotten, 100),
+    sim(Bug::QueuedRunStartsEarly, 100),
 ];
 
 /// Some of them have to be found by another layer, too.

@@ -128,6 +128,36 @@ pub enum Change<'a> {
         #[serde(skip_serializing_if = "Option::is_none")]
         member: Option<u64>,
     },
+    /// A schedule changed.
+    Schedule {
+        /// The schedule id.
+        schedule: &'a str,
+        /// `applied`, `paused`, `resumed` or `deleted`.
+        action: &'a str,
+    },
+    /// A run of a schedule was started or refused, or a range of runs was skipped.
+    ScheduleRun {
+        /// The schedule id.
+        schedule: &'a str,
+        /// The time of the run, or the first of the range.
+        time: String,
+        /// The last time of the range.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        last_time: Option<String>,
+        /// The number of runs, unless there are too many to count.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        count: Option<u64>,
+        /// `scheduled`, `backfill` or `manual`.
+        kind: &'a str,
+        /// `started`, `skipped` or `refused`.
+        outcome: &'a str,
+        /// The id of the graph that was submitted.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        graph: Option<&'a str>,
+        /// Why it was skipped or refused.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+    },
     /// An event that this build does not know. Queens never send it.
     #[serde(other)]
     Unrecognized,

@@ -118,6 +118,10 @@ bugs! {
         "S31: conditions";
     42 ResentRetryRuns: "A resent retry request starts another run.",
         "S32: one request starts at most one run";
+    43 OverdueTimesForgotten: "A leader that finds a schedule overdue continues from the current time.",
+        "S33: every scheduled time has one outcome";
+    44 QueuedRunStartsEarly: "A queued run starts although the schedule's previous graph is unfinished.",
+        "S34: runs of a schedule do not overlap";
 }
 
 impl Bug {

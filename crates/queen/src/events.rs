@@ -105,6 +105,7 @@ impl Events {
             | Event::Forager { .. }
             | Event::ForagerForgotten { .. }
             | Event::Drill { .. }
+            | Event::Schedule { .. }
             | Event::Access(_)
             | Event::Author(_)
             | Event::Tool { .. } => None,

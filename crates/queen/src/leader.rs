@@ -8,6 +8,7 @@
 //!      ├── quorum_check       pauses the leadership while it is in doubt
 //!      ├── planner            runs the scheduler's `decide`
 //!      ├── proposals          batches commands into log entries
+//!      ├── schedules          a task that fires schedules
 //!      └── foragers           the leader's side of the forager protocol
 //!          ├── registration   hellos that wait for a log entry
 //!          ├── sessions       which session belongs to which incarnation
@@ -44,6 +45,7 @@ mod proposals;
 mod quorum_check;
 mod registration;
 mod results;
+mod schedules;
 mod sessions;
 mod task;
 #[cfg(planted_bugs)]

@@ -61,7 +61,9 @@ impl Drafting {
     pub(crate) async fn drafts_for(&self, entry: &Entry) -> Drafts {
         let mut drafts = Drafts::default();
         for command in &entry.commands {
-            let Command::Submit(source) = command else { continue };
+            let scheduled = command.scheduled_graph().cloned().map(GraphSource::Inline);
+            let source = if let Command::Submit(source) = command { Some(source) } else { scheduled.as_ref() };
+            let Some(source) = source else { continue };
             if let Some(draft) = self.draft_of(source).await {
                 drafts.add(draft);
             }

@@ -28,6 +28,7 @@ mod restore;
 mod retry;
 mod rewind_wall;
 mod schedule;
+mod scheduled_runs;
 mod set_cluster_uid;
 mod standing;
 mod started;
@@ -128,6 +129,7 @@ impl Step<'_> {
             Command::PutTool(manifest) => self.put_tool(manifest, None),
             Command::Lease(command) => self.lease(command),
             Command::Drill(command) => self.drill(command),
+            Command::Schedule(command) => self.schedule_command(command),
             Command::Access(command) => self.access(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),

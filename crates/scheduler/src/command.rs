@@ -169,6 +169,8 @@ pub enum Command {
     Access(AccessCommand),
     /// Runs a finished graph again, keeping what succeeded. Needs feature level 2.
     RetryGraph(crate::Retry),
+    /// Changes a schedule or starts one of its runs. Needs feature level 2.
+    Schedule(crate::ScheduleCommand),
 }
 
 impl Command {

@@ -83,6 +83,13 @@ pub enum Event {
     },
     /// A token or a revocation changed.
     Access(AccessEvent),
+    /// A schedule changed, or some of its runs were started or skipped.
+    Schedule {
+        /// The schedule.
+        id: Name,
+        /// What changed.
+        change: crate::ScheduleEvent,
+    },
     /// The token with this name caused the events that follow, up to `Author(None)` in the same entry.
     Author(Option<Name>),
 }

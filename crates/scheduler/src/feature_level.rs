@@ -23,6 +23,9 @@ impl Command {
             | Self::Lease(_)
             | Self::SetWorkBudget { .. }
             | Self::Configure(_) => FeatureLevel::V2,
+            Self::Schedule(_) => {
+                self.scheduled_graph().map_or(FeatureLevel::V2, |bytes| codec::graph_level(bytes).max(FeatureLevel::V2))
+            }
             Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } => codec::graph_level(bytes),
             Self::PutTool(_)
             | Self::DeleteTool { .. }
@@ -65,7 +68,7 @@ impl Entry {
             if let Command::Submit(GraphSource::Inline(bytes)) | Command::Upload { part: 0, bytes, .. } = command {
                 codec::check_graph_version(bytes)?;
             }
-            Ok(())
+            command.scheduled_graph().map_or(Ok(()), |bytes| codec::check_graph_version(bytes))
         })
     }
 }

@@ -78,6 +78,7 @@ impl InFlight {
                 Command::Lease(command) => noted.foragers.extend(command.blocked_forager(state)),
                 Command::Access(command) => noted.foragers.extend(command.revoked_forager(state)),
                 Command::Submit(_) => noted.submits = true,
+                Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
                 Command::PutTool(_)
                 | Command::DeleteTool { .. }
                 | Command::Upload { .. }

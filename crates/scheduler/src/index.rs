@@ -22,6 +22,7 @@ pub(crate) use roots::Roots;
 pub(crate) use timers::{Timer, Timers};
 
 use crate::memory::{of_map, of_set};
+use crate::schedule::ScheduleIndex;
 use crate::state::Core;
 
 /// All indexes.
@@ -32,6 +33,7 @@ pub(crate) struct Index {
     pub(crate) holders: BTreeMap<ToolNo, u32>,
     pub(crate) foragers: BTreeMap<Name, ForagerNo>,
     pub(crate) graphs: BTreeMap<Name, GraphNo>,
+    pub(crate) schedules: ScheduleIndex,
     pub(crate) holding: Holding,
     /// Graphs to which nothing more happens, the longest finished first.
     pub(crate) finished: BTreeSet<(antfarm_model::Elapsed, GraphNo)>,
@@ -44,7 +46,7 @@ pub(crate) struct Index {
 impl Index {
     /// Derives all indexes from the state. O(n log n).
     pub(crate) fn rebuild(core: &Core) -> Self {
-        let mut index = Self::default();
+        let mut index = Self { schedules: ScheduleIndex::rebuild(core), ..Self::default() };
         for (no, tool) in &core.tools {
             index.tools.insert(tool.name.clone(), *no);
         }
@@ -80,7 +82,7 @@ impl Index {
 impl Index {
     /// The bytes that the indexes take. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
-        let graphs = of_map(&self.graphs) + of_set(&self.finished);
+        let graphs = of_map(&self.graphs) + of_set(&self.finished) + self.schedules.bytes();
         let foragers =
             of_map(&self.foragers) + of_map(&self.changed.of) + of_set(&self.changed.order) + self.free.bytes();
         graphs + foragers + self.holding.bytes() + self.ready.bytes() + self.timers.bytes()

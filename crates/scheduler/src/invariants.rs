@@ -42,6 +42,7 @@ impl State {
         tool_users_are_counted(core);
         self.check_leases();
         self.check_access();
+        self.check_schedules();
         only_active_graphs_have_tasks(core);
         self.tools_are_known_for_a_reason();
         self.indexes_are_derived();
@@ -64,12 +65,13 @@ impl State {
 
     fn indexes_are_derived(&self) {
         let derived = Index::rebuild(&self.core);
-        let Index { tools, holders, foragers, graphs, holding, finished, ready, timers, free, changed: _ } =
+        let Index { tools, holders, foragers, graphs, schedules, holding, finished, ready, timers, free, changed: _ } =
             &self.index;
         assert_eq!(*tools, derived.tools, "the index of tools is derived");
         assert_eq!(*holders, derived.holders, "the holders of tools are derived");
         assert_eq!(*foragers, derived.foragers, "the index of foragers is derived");
         assert_eq!(*graphs, derived.graphs, "the index of graphs is derived");
+        assert_eq!(*schedules, derived.schedules, "the index of schedules is derived");
         assert_eq!(*holding, derived.holding, "who holds attempts of which graph is derived");
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");
         let mut ready = ready.clone();

@@ -37,6 +37,7 @@ mod restore;
 mod result_index;
 mod retry;
 mod rows;
+mod schedule;
 mod settings;
 mod shape;
 mod shared_map;
@@ -71,6 +72,10 @@ pub use lease::{LeaseCommand, LeaseTerms, stall};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use restore::{Activation, RestorePlan};
 pub use retry::Retry;
+pub use schedule::{
+    Advance, PendingSchedule, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleCommand, ScheduleEvent,
+    SchedulePlan, ScheduleRecord, SkipReason, Times,
+};
 pub use settings::Settings;
 pub use shape::{GraphSpec, NodeSpec, Shape};
 pub use snapshot::{LoadError, Snapshot};

@@ -59,6 +59,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let summaries =
         core.tombstones.iter().filter(|(_, kept)| kept.summary.is_some()).count() * of_shared::<GraphSummary>();
     let maps = core.access.bytes()
+        + core.schedules.bytes()
         + core.tombstones.bytes()
         + of_map(&core.graphs)
         + of_map(&core.foragers)

@@ -48,6 +48,27 @@ pub enum Reply {
         /// Whether this command started a run.
         new: bool,
     },
+    /// The schedule has this definition.
+    SchedulePut {
+        /// Whether this command created the schedule.
+        created: bool,
+        /// Whether this command created or changed it.
+        changed: bool,
+    },
+    /// The manual run is queued or has left the queue.
+    Triggered {
+        /// The run.
+        run: crate::Run,
+        /// Whether this command queued it.
+        new: bool,
+    },
+    /// Every time of the backfill is queued or has had a graph.
+    Backfilled {
+        /// The times that this command queued.
+        queued: usize,
+        /// The others.
+        existing: usize,
+    },
 }
 
 /// The answer «no». Nothing has changed, but what the text says.
@@ -228,6 +249,30 @@ pub enum Refusal {
         /// Their number.
         count: usize,
     },
+    /// There is no such schedule.
+    #[error("there is no schedule {0}: `antfarm schedule list` shows the existing ones")]
+    UnknownSchedule(Name),
+    /// The command was computed from an earlier state of the schedule.
+    #[error("the schedule {0} changed during the request: try again")]
+    ScheduleChanged(Name),
+    /// The schedule's queue has no room for the requested runs.
+    #[error(
+        "a schedule queues at most {limit} {} runs: wait until earlier ones have started, or drop them with `antfarm \
+         schedule pause`",
+        .kind.as_str()
+    )]
+    ScheduleQueueFull {
+        /// The kind of the runs.
+        kind: crate::RunKind,
+        /// The most queued runs of that kind.
+        limit: usize,
+    },
+    /// The limit on schedules is reached.
+    #[error("a cluster holds at most {0} schedules: delete one first")]
+    TooManySchedules(usize),
+    /// Times of runs are out of order or in the future.
+    #[error("the times of runs must be in ascending order and in the past")]
+    InvalidRunTimes,
 }
 
 fn some_of(first: &[Name], count: usize) -> String {

@@ -76,6 +76,11 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
+    /// The number of entries. O(blocks).
+    pub(crate) fn len(&self) -> usize {
+        self.blocks.iter().map(|block| block.len()).sum()
+    }
+
     /// All entries, by rising keys.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.blocks.iter().flat_map(|block| block.iter()).map(|(key, value)| (key, value))

@@ -24,6 +24,7 @@ use crate::instances::AttemptId;
 use crate::lease::LeaseRecord;
 use crate::memory;
 use crate::restore::Restore;
+use crate::schedule::{Schedules, SchedulesRecord};
 use crate::settings::Settings;
 use crate::state::{Core, State, ToolRecord, Upload};
 use crate::tombstone::{GraphSummary, Tombstone};
@@ -102,6 +103,8 @@ pub(crate) enum Record {
     Restore(Restore),
     ClusterUid(ClusterUid),
     Drill(Drill),
+    /// Follows the graphs.
+    Schedules(SchedulesRecord),
     Access(AccessRecord),
     /// Precedes `GraphEnd`.
     Workflow(WorkflowRecord),
@@ -143,7 +146,11 @@ impl Snapshot {
 
 fn records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
     let graphs = core.graphs.values().flat_map(|graph| graph_records(graph));
-    records_before_graphs(core).chain(graphs).chain(BacklogRecord::all(core).map(Record::Backlog)).chain([Record::End])
+    records_before_graphs(core)
+        .chain(graphs)
+        .chain(BacklogRecord::all(core).map(Record::Backlog))
+        .chain(core.schedules.records().map(Record::Schedules))
+        .chain([Record::End])
 }
 
 fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
@@ -283,6 +290,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             core.graphs.insert(graph.no, Arc::new(graph));
         }
         Record::Backlog(record) => record.load(core)?,
+        Record::Schedules(record) => Schedules::load(core, record)?,
         Record::End => {}
     }
     Some(())

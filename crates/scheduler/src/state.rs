@@ -21,6 +21,7 @@ use crate::instance::{Instance, InstanceState};
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::Leases;
 use crate::restore::Restore;
+use crate::schedule::Schedules;
 use crate::settings::Settings;
 use crate::shared_map::SharedMap;
 use crate::snapshot::Snapshot;
@@ -64,6 +65,7 @@ pub(crate) struct Core {
     pub(crate) restore: Option<Restore>,
     pub(crate) cluster_uid: Option<ClusterUid>,
     pub(crate) drill: Option<Drill>,
+    pub(crate) schedules: Schedules,
     pub(crate) access: Access,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
@@ -95,6 +97,7 @@ impl Core {
             restore: None,
             cluster_uid: None,
             drill: None,
+            schedules: Schedules::default(),
             access: Access::default(),
             applied: Position::default(),
             wall: WallTime::default(),

@@ -20,13 +20,14 @@ impl From<Refusal> for Problem {
                 let fault = |name| Fault { path: "nodes".into(), position: None, message: message(name) };
                 Self::invalid(names.into_iter().map(fault).collect())
             }
-            Refusal::BadGraph(_) | Refusal::UnsoundGraph(_) | Refusal::ResultTooLarge => {
+            Refusal::BadGraph(_) | Refusal::UnsoundGraph(_) | Refusal::ResultTooLarge | Refusal::InvalidRunTimes => {
                 Self::new(Kind::Invalid, detail)
             }
             Refusal::UnknownGraph
             | Refusal::UnknownTool(_)
             | Refusal::UnknownForager
             | Refusal::UnknownInstance
+            | Refusal::UnknownSchedule(_)
             | Refusal::UnknownToken(_) => Self::not_found(detail),
             Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
             Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
@@ -57,6 +58,9 @@ impl From<Refusal> for Problem {
             | Refusal::DrillNotRunning(_)
             | Refusal::TokenNameTaken(_)
             | Refusal::TokenSecretUsed
+            | Refusal::ScheduleChanged(_)
+            | Refusal::ScheduleQueueFull { .. }
+            | Refusal::TooManySchedules(_)
             | Refusal::TooManyTokens(_)
             | Refusal::TooManyBootstrapTokens(_)
             | Refusal::ForagerRevoked(_)

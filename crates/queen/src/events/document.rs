@@ -2,7 +2,7 @@
 
 use antfarm_api::{Change, DrillState, TokenState};
 use antfarm_model::{LogIndex, Name};
-use antfarm_scheduler::{AccessEvent, Event, State};
+use antfarm_scheduler::{AccessEvent, Event, RunOutcome, ScheduleEvent, State};
 
 use crate::api::ToApi;
 
@@ -38,6 +38,7 @@ impl Published {
             Event::Forager { forager, .. } => (None, None, Some(name(*forager)?)),
             Event::ForagerForgotten { name, .. } => (None, None, Some(name.clone())),
             Event::Tool { .. } | Event::Drill { .. } | Event::Access(_) => (None, None, None),
+            Event::Schedule { change, .. } => (started_graph(change), None, None),
             Event::Author(_) => return None,
         };
         let node = node.and_then(|instances| {
@@ -107,6 +108,7 @@ impl Published {
             Event::Access(AccessEvent::Announced { action, member }) => {
                 Change::Cluster { action: action.as_str(), member: member.map(|member| member.0) }
             }
+            Event::Schedule { id, change } => schedule_change(id.as_str(), change),
             Event::Author(_) => unreachable!("an author is not published as an event"),
             Event::Drill { id, plan, outcome } => {
                 *drill = id.to_string();
@@ -115,4 +117,37 @@ impl Published {
             }
         }
     }
+}
+
+fn started_graph(change: &ScheduleEvent) -> Option<&Name> {
+    let ScheduleEvent::Run(record) = change else { return None };
+    if let RunOutcome::Started { id, .. } = &record.outcome { Some(id) } else { None }
+}
+
+fn schedule_change<'a>(schedule: &'a str, change: &'a ScheduleEvent) -> Change<'a> {
+    let action = match change {
+        ScheduleEvent::Applied => "applied",
+        ScheduleEvent::Paused => "paused",
+        ScheduleEvent::Resumed => "resumed",
+        ScheduleEvent::Deleted => "deleted",
+        ScheduleEvent::Run(record) => {
+            let (outcome, reason) = match &record.outcome {
+                RunOutcome::Started { .. } => ("started", None),
+                RunOutcome::Skipped(reason) => ("skipped", Some(reason.as_str().to_owned())),
+                RunOutcome::Failed(cause) => ("refused", Some(cause.to_string())),
+            };
+            let times = record.times;
+            return Change::ScheduleRun {
+                schedule,
+                time: times.first.to_string(),
+                last_time: (times.count > 1).then(|| times.last.to_string()),
+                count: Some(times.count).filter(|_| times.is_exact),
+                kind: record.kind.as_str(),
+                outcome,
+                graph: started_graph(change).map(Name::as_str),
+                reason,
+            };
+        }
+    };
+    Change::Schedule { schedule, action }
 }

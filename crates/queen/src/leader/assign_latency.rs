@@ -40,6 +40,7 @@ impl AssignLatency {
                 | Event::Forager { .. }
                 | Event::ForagerForgotten { .. }
                 | Event::Drill { .. }
+                | Event::Schedule { .. }
                 | Event::Access(_)
                 | Event::Author(_)
                 | Event::Tool { .. } => {}

@@ -115,7 +115,16 @@ impl Foragers {
             }
             Some(Err(refusal)) if pending.is_some() => self.outbox.push(id, convert::refused(&refusal)),
             Some(
-                Err(_) | Ok(Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. } | Reply::Retried { .. }),
+                Err(_)
+                | Ok(
+                    Reply::Done
+                    | Reply::Submitted { .. }
+                    | Reply::Decided { .. }
+                    | Reply::Retried { .. }
+                    | Reply::SchedulePut { .. }
+                    | Reply::Triggered { .. }
+                    | Reply::Backfilled { .. },
+                ),
             )
             | None => {}
         }

@@ -14,6 +14,7 @@ use super::foragers::Foragers;
 use super::planner::Planner;
 use super::proposals::{Item, Origin, Proposals, Settled, fail_all};
 use super::quorum_check::QuorumCheck;
+use super::schedules::Schedules;
 use crate::proposal_queue::{ProposeFailure, Request};
 use crate::sessions::SessionId;
 
@@ -31,6 +32,7 @@ pub(super) struct Leadership {
     proposals: Proposals,
     foragers: Foragers,
     _clock_sync: ClockSync,
+    _schedules: Schedules,
 }
 
 /// Why a leadership must end.
@@ -56,6 +58,7 @@ impl Leadership {
             proposals: Proposals::default(),
             foragers: Foragers::new(context.clone()),
             _clock_sync: ClockSync::start(&context.shared, context.clock.clone()),
+            _schedules: Schedules::start(context.clone()),
             context,
         }
     }

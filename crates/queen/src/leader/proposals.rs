@@ -173,6 +173,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Decide(_) => 1 << 17,
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
+        Command::Schedule(command) => command.size(),
         Command::Access(_) => Name::MAX_LENGTH,
         Command::PutTool(_)
         | Command::Lease(_)

@@ -72,5 +72,6 @@ impl Step<'_> {
         self.drop_pending_work(graph);
         self.state.index.finished.insert((elapsed, graph));
         self.tell(Event::Graph { graph, state: fate, finished: true });
+        self.update_run(graph);
     }
 }

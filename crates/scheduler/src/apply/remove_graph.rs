@@ -30,6 +30,7 @@ impl Step<'_> {
         self.state.core.leases.graph_graces.remove(&graph);
         self.state.core.leases.large_arguments.remove(&graph);
         self.state.core.access.submitters.remove(&graph);
+        self.state.core.schedules.owners.remove(&graph);
         self.state.index.graphs.remove(&id);
         self.state.index.finished.remove(&(finished, graph));
         let summary = (self.state.feature_level() >= FeatureLevel::V2).then(|| Arc::new(record.summary()));

@@ -23,8 +23,9 @@ const MAY_HAVE_RUN: &str = "the cluster was restored, and the previous cluster m
 impl State {
     /// Returns the first state of a cluster that replaces this one, which may have continued after this state was saved.
     ///
-    /// All foragers are lost, open graphs are paused, and their unfinished irrevocable instances need a decision. The
-    /// result is deterministic, is at feature level 2, and awaits an [`Activation`]. O(instances).
+    /// All foragers are lost, schedules and open graphs are paused, and unfinished irrevocable instances need a
+    /// decision. The result is deterministic, is at feature level 2, and awaits an [`Activation`].
+    /// O(instances).
     #[must_use]
     pub fn into_restored(mut self, plan: RestorePlan) -> Self {
         let last = self.core.applied;
@@ -48,6 +49,7 @@ impl State {
             graph.phase = GraphPhase::Paused;
             require_decisions(graph, &unknown);
         }
+        core.schedules.pause_all();
         core.uploads.clear();
         core.removed_members.clear();
         core.generation = core.generation.saturating_add(1);

@@ -67,6 +67,7 @@ impl Step<'_> {
         index.ready.finish_removal(graph, garbage);
         index.timers.set_schedule(record);
         self.tell(Event::Graph { graph, state: GraphState::Running, finished: false });
+        self.update_run(graph);
         self.spawn(graph, [Some(Task::Roots { next: 0 })]);
     }
 }

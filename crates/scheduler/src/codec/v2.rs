@@ -5,6 +5,7 @@ mod backlog;
 mod drill;
 mod lease;
 mod restore;
+mod schedule;
 pub(super) mod workflow;
 
 use antfarm_model::{FeatureLevel, Limits, Name};
@@ -78,6 +79,7 @@ enum CommandV2 {
     Activate(restore::ActivationV2),
     RetryGraph(workflow::RetryV2),
     ConfigureWithArgs(Box<SettingsV2>, u32),
+    Schedule(schedule::ScheduleCommandV2),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -96,6 +98,7 @@ impl Frozen<Command> for CommandV2 {
             Command::Activate(activation) => Self::Activate(Frozen::freeze(activation)),
             Command::RewindWall => Self::RewindWall,
             Command::Drill(command) => Self::Drill(Frozen::freeze(command)),
+            Command::Schedule(command) => Self::Schedule(Frozen::freeze(command)),
             Command::Access(command) => Self::Access(Frozen::freeze(command)),
             Command::RetryGraph(retry) => Self::RetryGraph(Frozen::freeze(retry)),
             older => Self::V1(CommandV1::freeze(older)),
@@ -113,6 +116,7 @@ impl Frozen<Command> for CommandV2 {
             Self::Activate(activation) => Command::Activate(activation.thaw()),
             Self::RewindWall => Command::RewindWall,
             Self::Drill(command) => Command::Drill(command.thaw()),
+            Self::Schedule(command) => Command::Schedule(command.thaw()),
             Self::Access(command) => Command::Access(command.thaw()),
             Self::RetryGraph(retry) => Command::RetryGraph(retry.thaw()),
             Self::Configure(settings) => Command::Configure(Box::new(settings.thaw(IMPLIED_ARGS_BYTES))),
@@ -134,6 +138,7 @@ pub(super) enum RecordV2 {
     Restore(restore::RestoreV2),
     Workflow(workflow::WorkflowRecordV2),
     SettingsWithArgs { settings: SettingsV2, lease_horizon: u64, args_bytes: u32 },
+    Schedules(schedule::SchedulesRecordV2),
 }
 
 impl RecordV2 {
@@ -158,6 +163,7 @@ impl RecordV2 {
                 Self::RemovedGraph { name: name.clone(), until: until.0, summary: Frozen::freeze(summary) }
             }
             Record::Drill(drill) => Self::Drill(Frozen::freeze(drill)),
+            Record::Schedules(record) => Self::Schedules(Frozen::freeze(record)),
             Record::Access(record) => Self::Access(Frozen::freeze(record)),
             Record::Workflow(record) => Self::Workflow(Frozen::freeze(record)),
             _ => return None,
@@ -167,6 +173,7 @@ impl RecordV2 {
     pub(super) fn thaw(self) -> Record {
         match self {
             Self::Drill(drill) => Record::Drill(drill.thaw()),
+            Self::Schedules(record) => Record::Schedules(record.thaw()),
             Self::Access(record) => Record::Access(record.thaw()),
             Self::Workflow(record) => Record::Workflow(record.thaw()),
             Self::Backlog(record) => Record::Backlog(record.thaw()),

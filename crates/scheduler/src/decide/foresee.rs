@@ -83,6 +83,9 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
     let mut graph = state.core.next_graph;
     let mut ids: Vec<Name> = Vec::new();
     for command in commands {
+        if command.scheduled_graph().is_some() {
+            break; // only `apply` knows whether it takes a number
+        }
         let Command::Submit(source) = command else { continue };
         let GraphSource::Inline(bytes) = source else { break };
         if bytes.len() > MAX_GRAPH_BYTES {

@@ -1,5 +1,7 @@
 //! A digest of the state out of the digests of its chunks, which are kept with them as long as they do not change.
 
+use std::sync::Arc;
+
 use sha2::{Digest, Sha256};
 
 use super::graph::node_records;
@@ -9,6 +11,7 @@ use crate::chunked::Chunked;
 use crate::codec;
 use crate::graph_record::GraphRecord;
 use crate::instance::Instance;
+use crate::schedule::SchedulesRecord;
 use crate::state::Core;
 
 /// The digest of everything that is stored.
@@ -17,6 +20,11 @@ pub(super) fn of_core(core: &Core) -> [u8; 32] {
     records_before_graphs(core).for_each(|record| add_record(&mut hash, &record));
     core.graphs.values().for_each(|graph| add_graph(&mut hash, graph));
     BacklogRecord::all(core).for_each(|record| add_record(&mut hash, &Record::Backlog(record)));
+    for (_, schedule) in core.schedules.records.iter() {
+        let record = || Record::Schedules(SchedulesRecord::Schedule(Arc::clone(schedule)));
+        hash.update(schedule.digest.of(|| sha256(&codec::encode_record(&record()))));
+    }
+    core.schedules.owner_records().for_each(|record| add_record(&mut hash, &Record::Schedules(record)));
     hash.finalize().into()
 }
 

@@ -46,6 +46,7 @@ fn say(event: &Event) -> String {
         Event::ForagerForgotten { name, .. } => format!("forager {name} is forgotten"),
         Event::Tool { name } => format!("tool {name}"),
         Event::Drill { id, outcome, .. } => format!("{id} {outcome:?}"),
+        Event::Schedule { id, change } => format!("{id} {change:?}"),
         Event::Access(_) | Event::Author(_) => format!("{event:?}"),
     }
 }

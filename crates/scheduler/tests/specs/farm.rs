@@ -110,7 +110,13 @@ impl Farm {
                 self.hear(forager);
                 Ok(forager)
             }
-            other @ (Reply::Done | Reply::Submitted { .. } | Reply::Decided { .. } | Reply::Retried { .. }) => {
+            other @ (Reply::Done
+            | Reply::Submitted { .. }
+            | Reply::Decided { .. }
+            | Reply::Retried { .. }
+            | Reply::SchedulePut { .. }
+            | Reply::Triggered { .. }
+            | Reply::Backfilled { .. }) => {
                 panic!("registered, and was answered {other:?}")
             }
         }

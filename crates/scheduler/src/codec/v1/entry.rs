@@ -37,6 +37,7 @@ frozen! {
     }
     except Command::Lease(_)
         | Command::Activate(_)
+        | Command::Schedule(_)
         | Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)
         | Command::SetWorkBudget { .. }
         | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)

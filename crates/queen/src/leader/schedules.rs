@@ -1,0 +1,176 @@
+//! Advances schedules at their due times and submits the graphs of their runs.
+//!
+//! This is a task of its own, so that evaluating calendars and building graphs never delays the leader's loop. It has one
+//! entry in flight at a time. Its commands are conditional, so a stale or repeated one changes nothing.
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_calendar::Calendar;
+use antfarm_model::{Limits, Schedule, ScheduledTime, WallTime};
+use antfarm_scheduler::{Command, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, State};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use super::context::Context;
+use crate::capacity::Reservation;
+use crate::capacity::watermarks::{Demand, rounded};
+
+/// The most schedules in one entry.
+const MAX_BATCH: usize = 128;
+
+/// The longest wait for a due time. The wall clock may be corrected meanwhile.
+const MAX_SLEEP: Duration = Duration::from_secs(1);
+
+/// The delay after a failed proposal, and between tries to start runs while the cluster is out of capacity.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+/// An upper bound on the encoded size of a command, besides [`ScheduleCommand::size`].
+const COMMAND_BYTES: usize = 128;
+
+/// Fires schedules until it is dropped.
+pub(super) struct Schedules {
+    _stop: oneshot::Sender<()>,
+}
+
+impl Schedules {
+    pub(super) fn start(context: Context) -> Self {
+        let (stop, stopped) = oneshot::channel();
+        context.shared.env.clone().spawn(async move {
+            tokio::select! {
+                biased;
+                _ = stopped => {}
+                () = run(&context) => {}
+            }
+        });
+        Self { _stop: stop }
+    }
+}
+
+/// Encodes the graph of one run. It must fit in half a log entry.
+pub(crate) fn build_graph(
+    schedule: &Schedule,
+    kind: RunKind,
+    time: ScheduledTime,
+    limits: &Limits,
+) -> Result<(Vec<u8>, Demand), String> {
+    let workflow = match kind {
+        RunKind::Scheduled | RunKind::Backfill => schedule.workflow(time, limits),
+        RunKind::Manual => schedule.manual_workflow(time, limits),
+    };
+    let workflow = workflow.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    let (bytes, limit) = (GraphSource::encode_workflow(&workflow), limits.entry_bytes as usize / 2);
+    if bytes.len() > limit {
+        let (size, limit) = (rounded(bytes.len() as u64), rounded(limit as u64));
+        return Err(format!(
+            "the graph takes {size} in the log, but a scheduled graph may take at most {limit}, half of \
+             limits.entry_bytes"
+        ));
+    }
+    let demand = Demand::of_graph(&workflow.graph, bytes.len());
+    Ok((bytes, demand))
+}
+
+async fn run(context: &Context) {
+    let mut applied = context.shared.replica.applied();
+    // While the cluster is out of capacity, runs stay queued and are tried again at this monotonic time.
+    let mut held_until = Duration::ZERO;
+    loop {
+        applied.mark_unchanged();
+        let now = context.clock.now().wall;
+        let held_for = Some(held_until.saturating_sub(context.clock.monotonic())).filter(|left| !left.is_zero());
+        let (pending, next) =
+            context.read(|state| (select(state, now, held_for.is_none()), state.next_schedule_time()));
+        if pending.is_empty() {
+            let due_in = next.map(|next| Duration::from_millis(next.0.saturating_sub(now.0)).min(MAX_SLEEP));
+            let wait = due_in.into_iter().chain(held_for).min();
+            tokio::select! {
+                biased;
+                changed = applied.changed() => if changed.is_err() { return },
+                () = sleep(wait.unwrap_or_default()), if wait.is_some() => {}
+            }
+            continue;
+        }
+        let limits = context.settings.limits;
+        let planned = context.shared.env.blocking(move || plan(&pending, now, &limits)).await;
+        let count = planned.len();
+        let (commands, _room) = admit(context, planned).await;
+        if commands.len() < count {
+            held_until = context.clock.monotonic() + RETRY_DELAY;
+        }
+        if commands.is_empty() {
+            continue;
+        }
+        let answers = context.shared.proposal_queue.propose(commands).await;
+        if !answers.is_ok_and(|answers| answers.iter().any(Result::is_ok)) {
+            sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+/// The schedules for the next entry. Due ones leave room for those that only have a run to start.
+fn select(state: &State, now: WallTime, may_start: bool) -> Vec<PendingSchedule> {
+    let startable = state.startable_schedules().take(if may_start { MAX_BATCH / 2 } else { 0 });
+    let mut seen = BTreeSet::new();
+    let all = startable.chain(state.due_schedules(now));
+    all.filter(|pending| seen.insert(pending.record().definition().id.clone())).take(MAX_BATCH).collect()
+}
+
+/// A command, with the capacity that it needs if it submits a graph.
+type Planned = (ScheduleCommand, Option<Demand>);
+
+/// Returns commands that fit in half an entry, or one command. What is left out is planned again for the next entry.
+fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Planned> {
+    let mut bytes = 0;
+    let fits = |(command, _): &Planned| {
+        let is_first = bytes == 0;
+        bytes += COMMAND_BYTES + command.size();
+        is_first || bytes <= limits.entry_bytes as usize / 2
+    };
+    // Graphs come last, so that a shortage of capacity cannot keep a cursor from moving.
+    let plans: Vec<_> = pending.iter().map(|pending| (pending, plan_times(pending, now))).collect();
+    let advances = plans.iter().filter_map(|(_, (command, _))| Some((command.clone()?, None)));
+    let starts = plans.iter().flat_map(|(pending, (_, runs))| {
+        runs.iter().map(|&(run, time)| match build_graph(pending.record().definition(), run.kind, time, limits) {
+            Ok((graph, demand)) => (pending.start(run, Ok(graph.into())), Some(demand)),
+            Err(cause) => (pending.start(run, Err(Arc::from(cause))), None),
+        })
+    });
+    advances.chain(starts).take_while(fits).collect()
+}
+
+/// Returns the command that advances a schedule if it is due, and the runs that can start with their local times.
+fn plan_times(pending: &PendingSchedule, now: WallTime) -> (Option<ScheduleCommand>, Vec<(Run, ScheduledTime)>) {
+    let definition = pending.record().definition();
+    let calendar = match Calendar::of(definition) {
+        Ok(calendar) => calendar,
+        // The leader that accepted it may have had a newer time zone database.
+        Err(error) => {
+            tracing::error!(schedule = %definition.id, %error, "cannot evaluate the schedule; pausing it");
+            return (Some(ScheduleCommand::Pause(definition.id.clone())), Vec::new());
+        }
+    };
+    let former = OnceCell::new();
+    let plan = pending.plan(now, &|schedule, after| {
+        let is_current = std::ptr::eq(schedule, definition.as_ref());
+        let calendar =
+            if is_current { &calendar } else { former.get_or_init(|| Calendar::of(schedule)).as_ref().ok()? };
+        Some(calendar.next_after(after)?.at)
+    });
+    (plan.advance, plan.starts.into_iter().map(|run| (run, calendar.localize(run.time))).collect())
+}
+
+/// Reserves capacity for the graphs, and drops the commands of those that get none.
+async fn admit(context: &Context, planned: Vec<Planned>) -> (Vec<Command>, Vec<Reservation>) {
+    let (mut commands, mut room) = (Vec::new(), Vec::new());
+    for (command, demand) in planned {
+        if let Some(demand) = demand {
+            let Ok(reservation) = context.shared.capacity.admit(demand).await else { continue };
+            room.push(reservation);
+        }
+        commands.push(Command::Schedule(command));
+    }
+    (commands, room)
+}

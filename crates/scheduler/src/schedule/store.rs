@@ -1,0 +1,158 @@
+//! All schedules, their snapshot records, and the indexes derived from them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, Name, Schedule, WallTime};
+
+use super::history::{RunKind, RunOutcome, RunRecord, SkipReason};
+use super::record::{Next, Queued, ScheduleRecord};
+use crate::memory::{COUNTERS, allocated, of_set, of_text};
+use crate::shared_map::SharedMap;
+use crate::state::{Core, State};
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub(crate) struct Schedules {
+    pub(crate) records: SharedMap<Name, Arc<ScheduleRecord>>,
+    /// The schedule that submitted each graph. An entry lasts as long as its graph, even if the schedule is deleted.
+    pub(crate) owners: SharedMap<GraphNo, Name>,
+}
+
+#[derive(Debug)]
+pub(crate) enum SchedulesRecord {
+    Schedule(Arc<ScheduleRecord>),
+    Owner { graph: GraphNo, id: Name },
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct ScheduleIndex {
+    /// The schedules that are not paused, by the time at which they must be advanced.
+    pub(super) due: BTreeSet<(WallTime, Name)>,
+    /// The schedules whose first queued run may start, by that run's time.
+    pub(super) startable: BTreeSet<(WallTime, Name)>,
+    unfinished: BTreeSet<(Name, GraphNo)>,
+}
+
+impl Schedules {
+    pub(crate) fn records(&self) -> impl Iterator<Item = SchedulesRecord> + Send + '_ {
+        self.records.iter().map(|(_, record)| SchedulesRecord::Schedule(Arc::clone(record))).chain(self.owner_records())
+    }
+
+    pub(crate) fn owner_records(&self) -> impl Iterator<Item = SchedulesRecord> + Send + '_ {
+        self.owners.iter().map(|(graph, id)| SchedulesRecord::Owner { graph: *graph, id: id.clone() })
+    }
+
+    /// Returns `None` for a record that `apply` cannot have written.
+    pub(crate) fn load(core: &mut Core, record: SchedulesRecord) -> Option<()> {
+        match record {
+            SchedulesRecord::Schedule(record) if record.is_sound() => {
+                core.schedules.records.insert(record.definition.id.clone(), record);
+            }
+            SchedulesRecord::Owner { graph, id } if core.graphs.contains_key(&graph) => {
+                core.schedules.owners.insert(graph, id);
+            }
+            SchedulesRecord::Schedule(_) | SchedulesRecord::Owner { .. } => return None,
+        }
+        Some(())
+    }
+
+    /// Pauses all schedules and empties their queues, for a restore.
+    pub(crate) fn pause_all(&mut self) {
+        for (id, record) in self.records.clone().iter() {
+            let mut record = ScheduleRecord { paused: true, ..ScheduleRecord::clone(record) };
+            record.skip_queue(SkipReason::Restored);
+            self.records.insert(id.clone(), Arc::new(record));
+        }
+    }
+
+    /// The memory that they take. O(schedules).
+    pub(crate) fn bytes(&self) -> usize {
+        let records: usize = self.records.iter().map(|(_, record)| record.bytes()).sum();
+        records + self.records.bytes() + self.owners.bytes()
+    }
+}
+
+impl ScheduleRecord {
+    fn bytes(&self) -> usize {
+        let definition = allocated(COUNTERS + size_of::<Schedule>()) + super::definition_bytes(&self.definition);
+        let texts = self.history.iter().map(|record| match &record.outcome {
+            RunOutcome::Started { id, .. } => of_text(id.as_str()),
+            RunOutcome::Failed(cause) => of_text(cause),
+            RunOutcome::Skipped(_) => 0,
+        });
+        allocated(COUNTERS + size_of::<Self>())
+            + definition
+            + texts.sum::<usize>()
+            + allocated(self.history.capacity() * size_of::<RunRecord>())
+            + allocated(self.queue.capacity() * size_of::<Queued>())
+            + allocated((self.triggers.capacity() + self.covered.capacity()) * size_of::<(WallTime, WallTime)>())
+    }
+
+    fn is_sound(&self) -> bool {
+        !matches!(self.next, Next::At(next) if next <= self.cursor)
+            && self.queued(RunKind::Scheduled) <= Self::MAX_QUEUED
+            && self.queued(RunKind::Backfill) <= Self::MAX_BACKFILL
+            && self.queued(RunKind::Manual).max(self.triggers.len()) <= Self::MAX_TRIGGERS
+            && self.history.len() <= Self::MAX_HISTORY
+            && self.covered.len() <= Self::MAX_COVERED
+    }
+}
+
+impl ScheduleIndex {
+    pub(crate) fn rebuild(core: &Core) -> Self {
+        let mut index = Self::default();
+        for (graph, id) in core.schedules.owners.iter() {
+            index.set_unfinished(id, *graph, core.graphs.get(graph).is_some_and(|graph| graph.finished_at.is_none()));
+        }
+        core.schedules.records.iter().for_each(|(_, record)| index.insert(record));
+        index
+    }
+
+    pub(crate) fn insert(&mut self, record: &ScheduleRecord) {
+        let id = &record.definition.id;
+        self.due.extend(record.due_at().filter(|_| !record.paused).map(|time| (time, id.clone())));
+        self.startable.extend(record.startable(self.is_running(id)).map(|run| (run.time, id.clone())));
+    }
+
+    pub(crate) fn remove(&mut self, record: &ScheduleRecord) {
+        let id = &record.definition.id;
+        if let Some(time) = record.due_at() {
+            self.due.remove(&(time, id.clone()));
+        }
+        if let Some(run) = record.queue().next() {
+            self.startable.remove(&(run.time, id.clone()));
+        }
+    }
+
+    /// The caller must index the schedule again.
+    pub(crate) fn set_unfinished(&mut self, id: &Name, graph: GraphNo, is_unfinished: bool) {
+        if is_unfinished {
+            self.unfinished.insert((id.clone(), graph));
+        } else {
+            self.unfinished.remove(&(id.clone(), graph));
+        }
+    }
+
+    pub(super) fn unfinished_of(&self, id: &Name) -> impl Iterator<Item = GraphNo> + use<'_> {
+        self.unfinished.range((id.clone(), GraphNo(0))..=(id.clone(), GraphNo(u64::MAX))).map(|(_, graph)| *graph)
+    }
+
+    pub(crate) fn is_running(&self, id: &Name) -> bool {
+        self.unfinished_of(id).next().is_some()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        of_set(&self.due) + of_set(&self.startable) + of_set(&self.unfinished)
+    }
+}
+
+impl State {
+    pub(crate) fn check_schedules(&self) {
+        for (id, record) in self.core.schedules.records.iter() {
+            assert!(record.is_sound(), "schedule {id}: its next time follows its cursor, and its lists are bounded");
+        }
+        for (graph, id) in self.core.schedules.owners.iter() {
+            assert!(self.core.graphs.contains_key(graph), "schedule {id}: its graph {graph} exists");
+        }
+    }
+}

@@ -112,7 +112,7 @@ fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
 }
 
 /// Seeds that violated something once, and the faults that it took.
-const ONCE_VIOLATED: [(u64, &[u64]); 11] = [
+const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
     // S14: a queen showed fewer committed entries than she had applied.
     (43, &[]),
     // L1: a queen whose disk failed at a note went on as a zombie.
@@ -134,6 +134,8 @@ const ONCE_VIOLATED: [(u64, &[u64]); 11] = [
     (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
     // L7: a forager that was killed registered eleven seconds later, with the first leader that there was.
     (908_341, &[3, 6, 7, 8, 21, 24]),
+    // L7: a forager waited five seconds for a handshake with a queen that had lost power.
+    (1_048, &[0, 1]),
 ];
 
 #[test]

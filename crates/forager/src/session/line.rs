@@ -13,7 +13,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use crate::config::QueenAddress;
 use crate::session::pump::{Pump, pump};
 use crate::session::reachability::Reachability;
-use crate::session::socket::{Connection, connect};
+use crate::session::socket::{ConnectError, Connection, connect};
 use crate::session::watchdog::Watchdog;
 use crate::session::{Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
@@ -26,7 +26,10 @@ const LONGEST_WAIT: Duration = Duration::from_secs(2);
 /// Opening a connection, greeting included, is given up after this.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
-/// The same for a replacement, which must get several tries within a lease.
+/// While no try has an answer, further ones start beside it after these times.
+const OVERLAP_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
+
+/// The time limit for opening a replacement, which must get several tries within a lease.
 const REPLACE_WITHIN: Duration = Duration::from_secs(2);
 
 /// The shortest pause between two tries to replace a connection.
@@ -127,7 +130,7 @@ impl Line {
 async fn keep(address: &QueenAddress, around: &Surroundings) {
     let mut wait = FIRST_WAIT;
     loop {
-        match tokio::time::timeout(CONNECT_WITHIN, connect(address, around)).await {
+        match tokio::time::timeout(CONNECT_WITHIN, connect_overlapping(address, around)).await {
             Ok(Ok(mut connection)) => {
                 let session = OpenSession::new(address, around);
                 while let Some(replacement) = serve(connection, address, around).await {
@@ -149,6 +152,21 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
         // The wait goes on growing: who hurries in vain waits as long as before.
         let _ = tokio::time::timeout(wait / 2 + jitter, around.hurry.notified()).await;
         wait = (wait * 2).min(LONGEST_WAIT);
+    }
+}
+
+/// Returns the first result of overlapping tries. A queen that loses power during a handshake never answers it, and
+/// waiting that out could cost the lease. A try over a slow link is left to finish.
+async fn connect_overlapping(address: &QueenAddress, around: &Surroundings) -> Result<Connection, ConnectError> {
+    let after = async |delay| {
+        tokio::time::sleep(delay).await;
+        Box::pin(connect(address, around)).await
+    };
+    tokio::select! {
+        biased;
+        result = connect(address, around) => result,
+        result = after(OVERLAP_AFTER[0]) => result,
+        result = after(OVERLAP_AFTER[1]) => result,
     }
 }
 

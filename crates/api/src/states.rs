@@ -156,6 +156,11 @@ string_enum! {
         NoForagerAvailable = "no_forager_available",
         NoFreeSlot = "no_free_slot",
         InQueue = "in_queue",
+        FairShare = "fair_share",
+        ToolAtLimit = "tool_at_limit",
+        RateLimited = "rate_limited",
+        GraphAtLimit = "graph_at_limit",
+        NoForagerWithLabels = "no_forager_with_labels",
         OutOfCapacity = "out_of_capacity",
         AboutToBeAssigned = "about_to_be_assigned",
         Assigned = "assigned",
@@ -188,6 +193,7 @@ string_enum! {
         Full = "full",
         Stopped = "stopped",
         Outdated = "outdated",
+        LacksLabels = "lacks_labels",
     }
 }
 

@@ -41,7 +41,7 @@ use crate::executor::BUILT_IN;
 ///     [class_slots]                                     # attempts of one class at once, at most `slots`
 ///     model = 2
 ///
-///     [labels]                                          # for people
+///     [labels]                                          # for `requires`
 ///     rack = "b4"
 ///
 ///     [tools.clean]
@@ -79,7 +79,7 @@ pub struct ForagerConfig {
     /// Whether it has the built-in tools.
     #[serde(default = "default_builtin_tools")]
     pub builtin_tools: bool,
-    /// For people; they have no effect.
+    /// Matched against the `requires` of nodes.
     #[serde(default)]
     pub labels: BTreeMap<Name, String>,
     /// Its programs.

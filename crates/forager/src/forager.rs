@@ -149,6 +149,7 @@ impl Forager {
             hurry: Notify::new(),
             level,
             goodbye: std::sync::OnceLock::new(),
+            labels: session::announce(&config.labels),
             reachability: std::sync::Mutex::default(),
         };
         let foreman = Foreman::new(Parts {

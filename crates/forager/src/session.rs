@@ -1,5 +1,6 @@
 //! Connections to queens: one line for each address, which always has a session or tries to open one.
 
+mod labels;
 mod large_arguments;
 mod line;
 mod pump;
@@ -13,6 +14,7 @@ use tokio::sync::mpsc;
 use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
+pub(crate) use labels::announce;
 pub(crate) use line::{Line, Surroundings};
 pub(crate) use socket::secure;
 

@@ -2,7 +2,9 @@
 
 use sha2::{Digest, Sha256};
 
-use crate::{Control, Dependency, ForEach, Graph, Node, OnDeadline, OnFailure, Placeholder, Variable, Workflow};
+use crate::{
+    Constraints, Control, Dependency, ForEach, Graph, Node, OnDeadline, OnFailure, Placeholder, Variable, Workflow,
+};
 
 impl Graph {
     /// SHA-256 over the compiled graph. Documents that differ only in language, spaces or defaults have the same.
@@ -32,9 +34,29 @@ impl Graph {
 }
 
 impl Workflow {
-    /// Like [`Graph::digest`], and equal to it if no node has a control.
+    /// Like [`Graph::digest`], and equal to it if there are no controls and no constraints.
     pub fn digest(&self) -> [u8; 32] {
-        let Self { graph, controls } = self;
+        let Constraints { max_parallel, requires } = &self.constraints;
+        if self.constraints.is_empty() {
+            return self.digest_without_constraints();
+        }
+        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 3\n"));
+        form.0.update(self.digest_without_constraints());
+        form.optional(max_parallel.map(u64::from), Form::number);
+        form.number(requires.len() as u64);
+        for (node, labels) in requires {
+            form.number(u64::from(node.0));
+            form.number(labels.len() as u64);
+            for (name, value) in labels.iter() {
+                form.text(name.as_str());
+                form.text(value);
+            }
+        }
+        form.0.finalize().into()
+    }
+
+    fn digest_without_constraints(&self) -> [u8; 32] {
+        let Self { graph, controls, constraints: _ } = self;
         if controls.is_empty() {
             return graph.digest();
         }

@@ -3,6 +3,7 @@
 //! Pure: no clock, socket, disk, thread or random number. Everything that arrives from outside becomes one of these
 //! types or a list of [`Fault`]s that names every fault by its path.
 
+mod constraints;
 mod digest;
 pub mod document;
 mod drill_id;
@@ -17,6 +18,7 @@ mod instance_name;
 mod limits;
 mod manifest;
 pub mod pointer;
+mod policies;
 mod program;
 mod render;
 mod rfc3339;
@@ -25,9 +27,11 @@ mod size;
 mod soundness;
 mod time;
 mod token;
+mod tool_limits;
 mod warnings;
 mod workflow;
 
+pub use constraints::{Constraints, Labels, MAX_LABEL_BYTES, MAX_LABELS, label_bytes, labels_fit};
 pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
 pub use fault::Fault;
@@ -37,6 +41,7 @@ pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogInd
 pub use instance_name::{InstanceName, InvalidInstanceName};
 pub use limits::Limits;
 pub use manifest::{Backoff, CostClass, EffectClass, Manifest};
+pub use policies::{Order, Placement};
 pub use program::{
     InvalidVariable, MAX_ARGUMENT_BYTES, OutputFormat, PERMANENT_FAILURE, SHELL_TOOL, check_variable_name,
 };
@@ -47,4 +52,5 @@ pub use size::{InvalidSize, Size};
 pub use soundness::Unsound;
 pub use time::{Elapsed, Span, WallTime};
 pub use token::{InvalidTokenHash, TokenHash, TokenRole, TokenSecret};
+pub use tool_limits::{Rate, ToolLimits};
 pub use workflow::{Control, ForEach, Placeholder, Variable, When, Workflow};

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{Dependency, Fault, Graph, Node, NodeNo, Reference, Span, Unsound, WallTime};
+use crate::{Constraints, Dependency, Fault, Graph, Node, NodeNo, Reference, Span, Unsound, WallTime, labels_fit};
 
 /// A checked graph and the controls of its nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct Workflow {
     pub graph: Graph,
     /// Only nodes whose controls differ from the default have an entry.
     pub controls: BTreeMap<NodeNo, Control>,
+    /// Its `max_parallel` and `requires`.
+    pub constraints: Constraints,
 }
 
 /// When and how often a node runs.
@@ -78,7 +80,7 @@ pub enum Variable {
 
 impl From<Graph> for Workflow {
     fn from(graph: Graph) -> Self {
-        Self { graph, controls: BTreeMap::new() }
+        Self { graph, controls: BTreeMap::new(), constraints: Constraints::default() }
     }
 }
 
@@ -104,6 +106,11 @@ impl Workflow {
             }
             if !control.has_places_in(node) {
                 return Err(Unsound::Reference(no));
+            }
+        }
+        for (&no, labels) in &self.constraints.requires {
+            if no.0 as usize >= self.graph.nodes.len() || labels.is_empty() || !labels_fit(labels) {
+                return Err(Unsound::Dependency(no));
             }
         }
         Ok(())

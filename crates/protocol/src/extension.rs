@@ -1,6 +1,6 @@
 //! Protocol levels, and the messages that levels above 1 add. Each is one JSON text frame, under either subprotocol.
 
-use antfarm_model::{Epoch, FeatureLevel, Name};
+use antfarm_model::{Epoch, FeatureLevel, Labels, Name, labels_fit};
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
@@ -39,6 +39,9 @@ pub enum Extension {
     /// From a forager.
     #[serde(rename = "task.log_chunk")]
     LogChunk(LogChunk),
+    /// From a forager.
+    #[serde(rename = "forager.labels")]
+    Labels(ForagerLabels),
 }
 
 /// The cluster's limits. Precedes a leader's first assignment.
@@ -68,6 +71,13 @@ pub struct Goodbye {
     pub process: u64,
     /// Attempts that have ended and are not confirmed.
     pub ended: Vec<AttemptRef>,
+}
+
+/// The first message of a session, if the forager has labels.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForagerLabels {
+    /// The labels, within [`labels_fit`].
+    pub labels: Labels,
 }
 
 /// A part of arguments that are too large for an assignment. A session holds one set of them at a time.
@@ -125,6 +135,7 @@ impl Extension {
             Self::Limits(_)
             | Self::Grace(_)
             | Self::Goodbye(_)
+            | Self::Labels(_)
             | Self::ArgsPart(_)
             | Self::UseArgs(_)
             | Self::LogRead(_)
@@ -148,6 +159,10 @@ impl Extension {
                 let goodbye: Option<Goodbye> = serde_json::from_slice(frame).ok();
                 Self::Goodbye(goodbye.filter(|goodbye| goodbye.ended.len() <= MAX_ATTEMPTS)?)
             }
+            "forager.labels" => {
+                let sent: Option<ForagerLabels> = serde_json::from_slice(frame).ok();
+                Self::Labels(sent.filter(|sent| labels_fit(&sent.labels))?)
+            }
             "queen.args" => {
                 let part: Option<ArgsPart> = serde_json::from_slice(frame).ok();
                 Self::ArgsPart(part.filter(|part| part.total <= LARGEST_ARGS_BYTES)?)
@@ -168,7 +183,8 @@ impl Extension {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) const GOLDEN: [&str; 7] = [
+    pub(crate) const GOLDEN: [&str; 8] = [
+        r#"{"type":"forager.labels","labels":{"gpu":"a100"}}"#,
         r#"{"type":"queen.limits","epoch":7,"result_bytes":65536}"#,
         r#"{"type":"task.grace","attempt":{"graph":1,"node":2,"index":0,"fence":77},"grace_ms":300000}"#,
         r#"{"type":"forager.goodbye","name":"forager-1","process":4242,"ended":[]}"#,

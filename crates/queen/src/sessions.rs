@@ -13,7 +13,7 @@ mod transfer;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use antfarm_model::{FeatureLevel, ForagerNo};
+use antfarm_model::{FeatureLevel, ForagerNo, Labels};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{Extension, ForagerMessage, Goodbye, LogChunk, QueenMessage};
 use antfarm_replication::QueueLength;
@@ -47,6 +47,8 @@ pub(crate) struct SessionId(u64);
 pub(crate) enum SessionEvent {
     /// A forager connected.
     Opened(SessionId, SessionSender, FeatureLevel),
+    /// The forager sent its labels.
+    Labels(SessionId, Labels),
     /// The forager has stopped cleanly.
     Goodbye(SessionId, Goodbye),
     /// Messages arrived. The permit holds their share of the size limit until they are handled.

@@ -32,7 +32,14 @@ impl ClusterSettings {
         let (policy, limits) = (config.policy(), config.limits.limits());
         let args_bytes = options.args_bytes.map(|size| u32::try_from(size.0).unwrap_or(Settings::MAX_ARGS_BYTES));
         let args_bytes = args_bytes.unwrap_or(Settings::DEFAULT_ARGS_BYTES);
-        let configured = Settings { policy, limits, poison_limit: config.scheduler.poison_limit, args_bytes };
+        let configured = Settings {
+            policy,
+            limits,
+            poison_limit: config.scheduler.poison_limit,
+            args_bytes,
+            order: antfarm_model::Order::default(),
+            placement: antfarm_model::Placement::default(),
+        };
         Self { configured, observed: Mutex::default() }
     }
 
@@ -89,7 +96,7 @@ pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
     actual.iter().filter_map(phrase).collect()
 }
 
-pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes }: &Settings) -> Values {
+pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes, .. }: &Settings) -> Values {
     let Policy { heartbeat, lease_ttl, drift_percent, retention, dedupe_window } = *policy;
     let Limits { graph_bytes, nodes, entry_bytes, result_bytes, frame_bytes } = *limits;
     let all = [

@@ -15,6 +15,7 @@ mod forget;
 mod graphs;
 mod hand_back;
 mod lease;
+mod limits;
 mod lose;
 mod nodes;
 mod pause_graph;
@@ -42,7 +43,7 @@ mod tools;
 mod upload;
 mod work;
 
-use antfarm_model::{Elapsed, MemberId};
+use antfarm_model::{Elapsed, MemberId, ToolLimits};
 
 use step::Step;
 
@@ -126,7 +127,8 @@ impl Step<'_> {
     fn apply(&mut self, command: &Command) -> Answer {
         self.state.permits(command)?;
         match command {
-            Command::PutTool(manifest) => self.put_tool(manifest, None),
+            Command::PutTool(manifest) => self.put_tool(manifest, None, ToolLimits::default()),
+            Command::PutLimitedTool(tool) => self.put_tool(&tool.manifest, tool.grace, tool.limits),
             Command::Lease(command) => self.lease(command),
             Command::Drill(command) => self.drill(command),
             Command::Schedule(command) => self.schedule_command(command),

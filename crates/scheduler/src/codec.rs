@@ -88,7 +88,7 @@ pub(crate) fn encode_graph(graph: &Graph) -> Vec<u8> {
 }
 
 pub(crate) fn encode_workflow(workflow: &Workflow) -> Vec<u8> {
-    if workflow.controls.is_empty() {
+    if workflow.controls.is_empty() && workflow.constraints.is_empty() {
         encode_graph(&workflow.graph)
     } else {
         encode(Kind::Graph, 2, &WorkflowV2::borrowed(workflow))

@@ -171,6 +171,8 @@ pub enum Command {
     RetryGraph(crate::Retry),
     /// Changes a schedule or starts one of its runs. Needs feature level 2.
     Schedule(crate::ScheduleCommand),
+    /// Like `PutTool`, for a manifest with limits. Needs feature level 2.
+    PutLimitedTool(Box<crate::LimitedTool>),
 }
 
 impl Command {

@@ -5,8 +5,12 @@
 
 mod assign;
 mod drill;
+mod fair;
 mod foresee;
 mod judge;
+mod permits;
+mod placer;
+mod queue;
 mod recall;
 mod retire;
 

@@ -14,6 +14,7 @@ impl Command {
         match self {
             Self::RaiseFeatureLevel { level } => FeatureLevel::V2.max(*level),
             Self::RemoveForager { .. }
+            | Self::PutLimitedTool(_)
             | Self::SetClusterUid(_)
             | Self::RewindWall
             | Self::Activate(_)

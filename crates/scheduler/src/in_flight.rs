@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo};
+use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, ToolNo};
 
 use crate::command::Command;
 use crate::decide::Foreseen;
-use crate::instances::{AttemptId, Attempts, InstanceId};
+use crate::graph_record::GraphRecord;
+use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
 use crate::state::State;
 use crate::turns::Turns;
 
@@ -15,6 +16,34 @@ const CLASSES: usize = CostClass::ALL.len();
 /// Slots by forager and class.
 type Taken = BTreeMap<ForagerNo, [u32; CLASSES]>;
 
+/// Attempts that count against a limit or a fair share.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    pub(crate) tools: BTreeMap<ToolNo, u32>,
+    /// By cost class.
+    pub(crate) graphs: BTreeMap<GraphNo, [u32; CLASSES]>,
+}
+
+impl Tally {
+    fn count(&mut self, state: &State, instances: &Instances) {
+        let Some(shape) = state.graph(instances.graph).map(GraphRecord::shape) else { return };
+        let used = shape.tool(instances.node);
+        if state.limiter(used.tool).is_some() {
+            *self.tools.entry(used.tool).or_default() += instances.len;
+        }
+        if shape.max_parallel().is_some() || state.index.shares.is_some() {
+            self.graphs.entry(instances.graph).or_default()[used.class.index()] += instances.len;
+        }
+    }
+
+    fn add(&mut self, more: &Self) {
+        for (tool, count) in &more.tools {
+            *self.tools.entry(*tool).or_default() += count;
+        }
+        add_up(&mut self.graphs, &more.graphs);
+    }
+}
+
 /// Proposals on their way through the log.
 #[derive(Debug, Default)]
 pub struct InFlight {
@@ -22,6 +51,7 @@ pub struct InFlight {
     assigned: BTreeSet<InstanceId>,
     taken: Taken,
     turns: Option<Turns>,
+    last_assigned: Option<ForagerNo>,
     /// Proposals that judge or register a forager.
     touched: BTreeMap<ForagerNo, usize>,
 }
@@ -32,6 +62,8 @@ struct Proposal {
     taken: Taken,
     /// Attempts that it closes.
     freed: Taken,
+    opened: Tally,
+    closed: Tally,
     /// One of those. As long as it is open the proposal has not been applied.
     open: Option<(AttemptId, ForagerNo)>,
     foragers: BTreeSet<ForagerNo>,
@@ -65,6 +97,8 @@ impl InFlight {
                     noted.assigned.extend(instances.iter());
                     noted.taken.entry(*forager).or_default()[class.index()] += instances.len;
                     self.turns.get_or_insert(state.core.turns).serve(class);
+                    noted.opened.count(state, instances);
+                    self.last_assigned = Some(*forager);
                 }
                 Command::Suspect { forager, .. } | Command::Trust { forager, .. } | Command::Lose { forager, .. } => {
                     noted.foragers.insert(*forager);
@@ -80,6 +114,7 @@ impl InFlight {
                 Command::Submit(_) => noted.submits = true,
                 Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
                 Command::PutTool(_)
+                | Command::PutLimitedTool(_)
                 | Command::DeleteTool { .. }
                 | Command::Upload { .. }
                 | Command::CancelGraph { .. }
@@ -143,7 +178,7 @@ impl InFlight {
             }
         }
         if self.proposals.is_empty() {
-            self.turns = None;
+            (self.turns, self.last_assigned) = (None, None);
         }
     }
 
@@ -167,11 +202,28 @@ impl InFlight {
 
     /// How many attempts of each forager are open, and closed when everything on its way has been applied.
     pub(crate) fn freed(&self, state: &State) -> Taken {
-        let is_open =
-            |proposal: &&Proposal| proposal.open.is_some_and(|(id, holder)| state.holder(&id) == Some(holder));
         let mut freed = BTreeMap::new();
-        self.proposals.values().filter(is_open).for_each(|proposal| add_up(&mut freed, &proposal.freed));
+        self.closing(state).for_each(|proposal| add_up(&mut freed, &proposal.freed));
         freed
+    }
+
+    /// The attempts that are being opened, and the open ones that are being closed. The first may include some that are
+    /// open already, which errs on the side of the limits.
+    pub(crate) fn tallies(&self, state: &State) -> (Tally, Tally) {
+        let (mut opened, mut closed) = (Tally::default(), Tally::default());
+        self.proposals.values().for_each(|proposal| opened.add(&proposal.opened));
+        self.closing(state).for_each(|proposal| closed.add(&proposal.closed));
+        (opened, closed)
+    }
+
+    /// The proposals that close attempts and have not been applied.
+    fn closing(&self, state: &State) -> impl Iterator<Item = &Proposal> {
+        let is_open = |(id, holder): (AttemptId, ForagerNo)| state.holder(&id) == Some(holder);
+        self.proposals.values().filter(move |proposal| proposal.open.is_some_and(is_open))
+    }
+
+    pub(crate) fn last_assigned(&self) -> Option<ForagerNo> {
+        self.last_assigned
     }
 
     /// Whose turn it is when everything on its way has been applied.
@@ -192,17 +244,20 @@ impl InFlight {
 impl Proposal {
     fn note_ends(&mut self, state: &State, forager: ForagerNo, attempts: &Attempts) {
         let Some(graph) = state.graph(attempts.instances.graph) else { return };
-        for id in attempts.iter().filter(|id| state.holder(id) == Some(forager)) {
-            let class = graph.shape().tool(id.instance.node).class;
-            self.freed.entry(forager).or_default()[class.index()] += 1;
-            self.open.get_or_insert((id, forager));
-        }
+        let mut open = attempts.iter().filter(|id| state.holder(id) == Some(forager));
+        let Some(first) = open.next() else { return };
+        let len = open.fold(1, |len, _| len + 1);
+        self.freed.entry(forager).or_default()[graph.shape().tool(first.instance.node).class.index()] += len;
+        self.closed.count(state, &Instances { len, ..attempts.instances });
+        self.open.get_or_insert((first, forager));
     }
 
     fn absorb(&mut self, more: Self) {
         self.assigned.extend(more.assigned);
         add_up(&mut self.taken, &more.taken);
         add_up(&mut self.freed, &more.freed);
+        self.opened.add(&more.opened);
+        self.closed.add(&more.closed);
         self.open = self.open.or(more.open);
         self.foragers.extend(more.foragers);
         self.graphs.extend(more.graphs);
@@ -210,9 +265,9 @@ impl Proposal {
     }
 }
 
-fn add_up(sums: &mut Taken, more: &Taken) {
-    for (forager, counts) in more {
-        let sum = sums.entry(*forager).or_default();
+fn add_up<K: Ord + Copy>(sums: &mut BTreeMap<K, [u32; CLASSES]>, more: &BTreeMap<K, [u32; CLASSES]>) {
+    for (key, counts) in more {
+        let sum = sums.entry(*key).or_default();
         (0..CLASSES).for_each(|class| sum[class] += counts[class]);
     }
 }

@@ -8,19 +8,24 @@ mod holding;
 mod lanes;
 mod ready;
 mod roots;
+mod shares;
+mod throttle;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{ForagerNo, GraphNo, LogIndex, Name, ToolNo};
+use antfarm_model::{ForagerNo, GraphNo, LogIndex, Name, Order, ToolNo};
 
 pub(crate) use free::{FreeSlots, Wanted};
 use holding::Holding;
 pub(crate) use lanes::{Head, Lane};
 pub(crate) use ready::ReadyQueues;
 pub(crate) use roots::Roots;
+pub(crate) use shares::{Rank, Shares};
+use throttle::Throttle;
 pub(crate) use timers::{Timer, Timers};
 
+use crate::limiter::ToolUsage;
 use crate::memory::{of_map, of_set};
 use crate::schedule::ScheduleIndex;
 use crate::state::Core;
@@ -41,6 +46,11 @@ pub(crate) struct Index {
     pub(crate) timers: Timers,
     pub(crate) free: FreeSlots,
     pub(crate) changed: Changed,
+    pub(crate) throttle: Throttle,
+    /// Kept only under the fair order.
+    pub(crate) shares: Option<Shares>,
+    /// The forager after which `spread` continues. It is not stored, and `apply` never reads it.
+    pub(crate) last_assigned: Option<ForagerNo>,
 }
 
 impl Index {
@@ -55,7 +65,11 @@ impl Index {
                 *index.holders.entry(*tool).or_default() += 1;
             }
             index.foragers.insert(forager.name.clone(), forager.no);
-            forager.attempts().for_each(|(id, _)| index.holding.open(id.instance.graph, forager.no, 1));
+            for (class, open) in forager.open.iter().enumerate() {
+                for id in open.keys() {
+                    index.holding.open(id.instance.graph, class, forager.no, 1);
+                }
+            }
             index.free.refresh(forager);
             index.changed.touch(forager.no, core.applied.index);
             index.timers.add_forager(core, forager);
@@ -68,7 +82,9 @@ impl Index {
             index.ready.add_graph(graph);
             index.timers.add_graph(graph);
         }
-        index.ready.settle();
+        index.count_usage(core, core.limiters.keys().copied());
+        index.follow_order(core);
+        index.settle(core, core.limiters.keys().copied().collect(), core.graphs.keys().copied().collect());
         for (upload, parts) in &core.uploads {
             index.timers.at_elapsed(parts.dropped_at, Timer::Upload(*upload));
         }
@@ -77,15 +93,64 @@ impl Index {
         }
         index
     }
-}
 
-impl Index {
+    /// Counts the attempts of tools that have just got limits. O(open attempts).
+    pub(crate) fn count_usage(&mut self, core: &Core, tools: impl IntoIterator<Item = ToolNo>) {
+        let mut counted: BTreeMap<ToolNo, ToolUsage> =
+            tools.into_iter().map(|tool| (tool, ToolUsage::default())).collect();
+        if counted.keys().any(|tool| core.tools.get(tool).is_some_and(|record| record.users > 0)) {
+            for (id, attempt) in core.foragers.values().flat_map(|forager| forager.attempts()) {
+                let tool = core.graphs.get(&id.instance.graph).map(|graph| graph.shape().tool(id.instance.node).tool);
+                if let Some(usage) = tool.and_then(|tool| counted.get_mut(&tool)) {
+                    usage.open += 1;
+                    usage.unstarted += u32::from(attempt.started_at.is_none());
+                }
+            }
+        }
+        self.throttle.usage.extend(counted);
+    }
+
+    /// Starts or stops keeping the index of the fair order. O(graphs) when it starts.
+    pub(crate) fn follow_order(&mut self, core: &Core) {
+        if core.settings.is_none_or(|settings| settings.order != Order::Fair) {
+            self.shares = None;
+        } else if self.shares.is_none() {
+            self.shares = Some(Shares::default());
+            self.ready.changed.extend(core.graphs.keys());
+        }
+    }
+
+    /// Updates what only decisions read, after the attempts or limits of these tools and graphs have changed.
+    pub(crate) fn settle(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
+        let Self { ready, throttle, holding, shares, .. } = self;
+        tools.extend(throttle.due(core.elapsed));
+        for tool in tools {
+            if throttle.refresh_tool(tool, core.limiters.get(&tool).map(AsRef::as_ref), core.elapsed) {
+                ready.touch_tool(tool);
+            }
+        }
+        for &graph in &graphs {
+            let most = core.graphs.get(&graph).and_then(|graph| graph.shape().max_parallel());
+            if throttle.refresh_graph(graph, most.is_some_and(|most| holding.open_of(graph) >= most)) {
+                ready.touch_graph(graph);
+            }
+        }
+        if let Some(shares) = shares {
+            graphs.extend(&ready.changed);
+            for graph in graphs {
+                shares.refresh(graph, ready, holding);
+            }
+        }
+        ready.settle(throttle);
+    }
+
     /// The bytes that the indexes take. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
         let graphs = of_map(&self.graphs) + of_set(&self.finished) + self.schedules.bytes();
         let foragers =
             of_map(&self.foragers) + of_map(&self.changed.of) + of_set(&self.changed.order) + self.free.bytes();
-        graphs + foragers + self.holding.bytes() + self.ready.bytes() + self.timers.bytes()
+        let limits = of_map(&self.throttle.usage) + self.shares.as_ref().map_or(0, Shares::bytes);
+        graphs + foragers + limits + self.holding.bytes() + self.ready.bytes() + self.timers.bytes()
     }
 }
 

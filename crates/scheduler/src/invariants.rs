@@ -7,7 +7,7 @@ use antfarm_model::{Dependency, EffectClass, ForagerNo, ToolNo};
 
 use crate::garbage::Garbage;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord};
-use crate::index::{Index, Timers};
+use crate::index::{Index, Shares, Timers};
 use crate::instance::{Instance, InstanceState};
 use crate::instances::{AttemptId, InstanceId};
 use crate::result_index::ResultIndex;
@@ -30,6 +30,8 @@ impl State {
         let core = &self.core;
         for graph in core.graphs.values() {
             counts_are_true(graph);
+            let most = graph.shape.max_parallel().unwrap_or(u32::MAX);
+            assert!(self.index.holding.open_of(graph.no) <= most, "graph {}: exceeds max_parallel", graph.no);
             open_attempts_have_open_states(graph);
             only_some_effects_overlap(graph);
             progress_is_true(graph);
@@ -43,6 +45,7 @@ impl State {
         self.check_leases();
         self.check_access();
         self.check_schedules();
+        assert!(core.limiters.keys().all(|tool| core.tools.contains_key(tool)), "limits of an unknown tool");
         only_active_graphs_have_tasks(core);
         self.tools_are_known_for_a_reason();
         self.indexes_are_derived();
@@ -65,8 +68,22 @@ impl State {
 
     fn indexes_are_derived(&self) {
         let derived = Index::rebuild(&self.core);
-        let Index { tools, holders, foragers, graphs, schedules, holding, finished, ready, timers, free, changed: _ } =
-            &self.index;
+        let Index {
+            tools,
+            holders,
+            foragers,
+            graphs,
+            schedules,
+            holding,
+            finished,
+            ready,
+            timers,
+            free,
+            throttle,
+            shares,
+            changed: _,
+            last_assigned: _,
+        } = &self.index;
         assert_eq!(*tools, derived.tools, "the index of tools is derived");
         assert_eq!(*holders, derived.holders, "the holders of tools are derived");
         assert_eq!(*foragers, derived.foragers, "the index of foragers is derived");
@@ -76,8 +93,14 @@ impl State {
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");
         let mut ready = ready.clone();
         ready.advance(usize::MAX, &mut Garbage::default());
-        ready.settle();
+        ready.settle(throttle);
         assert_eq!(ready, derived.ready, "the ready queues are derived");
+        assert_eq!(*throttle, derived.throttle, "what is at a limit is derived");
+        assert!(
+            self.index.ready.is_moving()
+                || shares.as_ref().map(Shares::without_turns) == derived.shares.as_ref().map(Shares::without_turns),
+            "the shares of graphs are derived"
+        );
         assert_eq!(*free, derived.free, "the index of free slots is derived");
         assert!(timers.covers(&derived.timers, self.core.elapsed), "every timer that is needed is set");
         let of_foragers = |timers: &Timers| timers.of_foragers(self.core.elapsed).cloned().collect::<Vec<_>>();

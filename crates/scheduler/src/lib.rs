@@ -29,6 +29,7 @@ mod instance;
 mod instances;
 mod invariants;
 mod lease;
+mod limiter;
 mod memo;
 mod memory;
 mod outcome;
@@ -69,6 +70,7 @@ pub use instance::{
 };
 pub use instances::{AttemptId, Attempts, InstanceId, Instances};
 pub use lease::{LeaseCommand, LeaseTerms, stall};
+pub use limiter::{LimitedTool, ToolUsage};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use restore::{Activation, RestorePlan};
 pub use retry::Retry;

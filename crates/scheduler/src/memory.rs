@@ -63,6 +63,8 @@ pub(crate) fn of_core(core: &Core) -> usize {
         + core.tombstones.bytes()
         + of_map(&core.graphs)
         + of_map(&core.foragers)
+        + of_map(&core.limiters)
+        + core.limiters.values().map(|limiter| size_of_val(&**limiter) + size_of_val(&*limiter.starts)).sum::<usize>()
         + of_map(&core.tools);
     graphs + foragers + uploads + names + summaries + maps + core.leases.bytes() + core.backlog.bytes()
 }

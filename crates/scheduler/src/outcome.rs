@@ -154,6 +154,12 @@ pub enum Refusal {
     /// The node is pinned to another forager.
     #[error("the node is pinned to another forager")]
     PinnedElsewhere,
+    /// The node requires labels that the forager does not have.
+    #[error("the forager lacks a label that the node requires")]
+    LabelsNotMet,
+    /// The assignment would exceed `max_concurrent`, `rate` or `max_parallel`.
+    #[error("the tool or the graph is at its limit")]
+    AtLimit,
     /// There is no such instance.
     #[error("there is no such instance")]
     UnknownInstance,

@@ -1,6 +1,6 @@
 //! The settings on which all queens must agree.
 
-use antfarm_model::{Elapsed, FeatureLevel, Limits};
+use antfarm_model::{Elapsed, FeatureLevel, Limits, Order, Placement};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::Policy;
@@ -18,6 +18,10 @@ pub struct Settings {
     pub poison_limit: u32,
     /// The size limit of a node's arguments, after references are resolved.
     pub args_bytes: u32,
+    /// Which ready instance gets the next slot.
+    pub order: Order,
+    /// Which forager gets it.
+    pub placement: Placement,
 }
 
 impl Settings {

@@ -12,8 +12,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Backoff, Control, CostClass, EffectClass, Manifest, Name, NodeNo, OnDeadline, OnFailure, Span, ToolNo, WallTime,
-    When, Workflow,
+    Backoff, Control, CostClass, EffectClass, Labels, Manifest, Name, NodeNo, OnDeadline, OnFailure, Span, ToolNo,
+    WallTime, When, Workflow, label_bytes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -93,6 +93,7 @@ pub struct Shape {
     dependencies: Vec<u32>,
     by_name: Vec<NodeNo>,
     controls: BTreeMap<NodeNo, Control>,
+    max_parallel: Option<u32>,
     anchor: Anchor,
     lookups: Lookups,
     digest: Memo<[u8; 32]>,
@@ -152,6 +153,22 @@ impl Shape {
     pub(crate) fn pin_and_deadline(&self, node: NodeNo) -> (Option<&Name>, Option<WallTime>) {
         let kind = self.kind(node);
         (kind.pin.as_ref(), kind.deadline_from(self.anchor))
+    }
+
+    /// The labels that a forager needs to run a node.
+    pub fn requires(&self, node: NodeNo) -> Option<&Arc<Labels>> {
+        self.kind(node).requires.as_ref()
+    }
+
+    /// The nodes that require labels. O(nodes) if there are any, else O(kinds).
+    pub(crate) fn requirements(&self) -> impl Iterator<Item = (NodeNo, Arc<Labels>)> {
+        let nodes = if self.kinds.iter().any(|kind| kind.requires.is_some()) { self.node_count() } else { 0 };
+        (0..).map(NodeNo).take(nodes).filter_map(|node| Some((node, Arc::clone(self.requires(node)?))))
+    }
+
+    /// The most attempts of the graph that may be open at one time.
+    pub fn max_parallel(&self) -> Option<u32> {
+        self.max_parallel
     }
 
     /// The kinds of nodes that have a deadline, and that.
@@ -287,6 +304,7 @@ impl Shape {
             + lists
             + self.lookups.bytes()
             + pointers
+            + self.kinds.iter().filter_map(|kind| kind.requires.as_deref()).map(label_bytes).sum::<usize>()
             + self.controls.values().map(Control::bytes).sum::<usize>()
             + columns * size_of::<u32>()
             + self.kinds.capacity() * size_of::<Kind>()

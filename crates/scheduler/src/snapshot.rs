@@ -22,6 +22,7 @@ use crate::graph_record::NodeProgress;
 use crate::instance::Instance;
 use crate::instances::AttemptId;
 use crate::lease::LeaseRecord;
+use crate::limiter::Limiter;
 use crate::memory;
 use crate::restore::Restore;
 use crate::schedule::{Schedules, SchedulesRecord};
@@ -106,6 +107,7 @@ pub(crate) enum Record {
     /// Follows the graphs.
     Schedules(SchedulesRecord),
     Access(AccessRecord),
+    Limiter(ToolNo, Arc<Limiter>),
     /// Precedes `GraphEnd`.
     Workflow(WorkflowRecord),
     /// A tombstone with a summary.
@@ -188,6 +190,7 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .chain(core.cluster_uid.map(Record::ClusterUid))
         .chain(core.drill.clone().map(Record::Drill))
         .chain(tools)
+        .chain(core.limiters.iter().map(|(tool, limiter)| Record::Limiter(*tool, Arc::clone(limiter))))
         .chain(foragers)
         .chain(uploads)
         .chain(tombstones)
@@ -251,6 +254,10 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         }
         Record::RemovedGraph { name, until, summary } => {
             core.tombstones.insert(name, Tombstone { until, summary: Some(summary) });
+        }
+        Record::Limiter(tool, limiter) => {
+            core.tools.get(&tool)?;
+            core.limiters.insert(tool, limiter);
         }
         Record::Lease(record) => core.leases.load(record),
         Record::Access(record) => core.access.load(record),

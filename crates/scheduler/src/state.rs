@@ -20,6 +20,7 @@ use crate::index::Index;
 use crate::instance::{Instance, InstanceState};
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::Leases;
+use crate::limiter::Limiter;
 use crate::restore::Restore;
 use crate::schedule::Schedules;
 use crate::settings::Settings;
@@ -76,6 +77,8 @@ pub(crate) struct Core {
     pub(crate) next_tool: ToolNo,
     pub(crate) next_forager: ForagerNo,
     pub(crate) tools: BTreeMap<ToolNo, ToolRecord>,
+    /// Only tools with limits have one.
+    pub(crate) limiters: BTreeMap<ToolNo, Arc<Limiter>>,
     pub(crate) foragers: BTreeMap<ForagerNo, Arc<Forager>>,
     pub(crate) graphs: BTreeMap<GraphNo, Arc<GraphRecord>>,
     pub(crate) backlog: Backlog,
@@ -107,6 +110,7 @@ impl Core {
             next_tool: ToolNo(0),
             next_forager: ForagerNo(0),
             tools: BTreeMap::new(),
+            limiters: BTreeMap::new(),
             foragers: BTreeMap::new(),
             graphs: BTreeMap::new(),
             backlog: Backlog::default(),

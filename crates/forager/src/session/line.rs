@@ -7,7 +7,7 @@ use std::time::Duration;
 use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::Goodbye;
+use antfarm_protocol::{Extension, Goodbye};
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::config::QueenAddress;
@@ -56,6 +56,8 @@ pub(crate) struct Surroundings {
     pub(crate) hurry: Notify,
     /// The highest protocol level to offer.
     pub(crate) level: FeatureLevel,
+    /// The first message of every session, if the forager has labels.
+    pub(crate) labels: Option<Extension>,
     /// The last message of every session, once the forager has stopped cleanly.
     pub(crate) goodbye: OnceLock<Goodbye>,
     /// Connection results of all lines.

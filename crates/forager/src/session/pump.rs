@@ -131,6 +131,11 @@ async fn send(
     Pump { level, watchdog, around, .. }: Pump<'_>,
 ) -> Ended {
     let mut messages = Vec::new();
+    if let Some(labels) = around.labels.as_ref().filter(|labels| labels.level() <= level)
+        && let Err(error) = sink.send(Message::text(labels.encode())).await
+    {
+        return error.into();
+    }
     loop {
         let encoded = tokio::select! {
             biased;

@@ -69,11 +69,17 @@ fn examine(shared: &Shared, is_assigning: bool) -> Work {
     })
 }
 
-/// Whether the foragers that could run an instance are merely busy. Busy ones have a free slot now and then.
+/// Whether the foragers that could run an instance are merely busy, or a limit applies. Busy ones have a free slot now and then.
 fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
     matches!(
         reason,
-        Reason::NoFreeSlot { .. } | Reason::InQueue { .. } | Reason::PinNotMet { obstacle: Obstacle::Full, .. }
+        Reason::NoFreeSlot { .. }
+            | Reason::InQueue { .. }
+            | Reason::FairShare { .. }
+            | Reason::ToolAtLimit { .. }
+            | Reason::RateLimited { .. }
+            | Reason::GraphAtLimit { .. }
+            | Reason::PinNotMet { obstacle: Obstacle::Full, .. }
     ) || (is_assigning && *reason == Reason::AboutToBeAssigned)
 }
 

@@ -43,13 +43,14 @@ to_api! {
     antfarm_scheduler::VerdictKind => Verdict { Retry, Succeed, Fail }
     antfarm_scheduler::RejectReason => RejectReason { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch }
     antfarm_scheduler::Reason => Reason {
-        WaitsFor, WaitsForEnd, NotBefore, HeldBack, PreviousCluster, Paused, DeadlinePassed, NoForagerWithTool, PinNotMet, NoForagerAvailable,
+        WaitsFor, WaitsForEnd, ToolAtLimit, RateLimited, GraphAtLimit, NoForagerWithLabels, FairShare,
+        NotBefore, HeldBack, PreviousCluster, Paused, DeadlinePassed, NoForagerWithTool, PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
         Failed, Expired, Cancelled, Skipped, DisconnectGrace
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
-        Full, Stopped, Outdated
+        Full, Stopped, Outdated, LacksLabels
     }
 }
 

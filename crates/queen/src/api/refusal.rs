@@ -49,6 +49,8 @@ impl From<Refusal> for Problem {
             | Refusal::NoSlot
             | Refusal::NoSuchToolThere
             | Refusal::PinnedElsewhere
+            | Refusal::LabelsNotMet
+            | Refusal::AtLimit
             | Refusal::NothingToDecide
             | Refusal::WrongFence
             | Refusal::EndNotProven

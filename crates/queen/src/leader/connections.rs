@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, Labels};
 use antfarm_protocol::{AttemptRef, Extension, LogRead, LogRequest, MAX_ATTEMPTS, QueenMessage};
 use tokio::sync::oneshot;
 
@@ -27,6 +27,7 @@ impl Connections {
             id,
             sender,
             level,
+            labels: Labels::new(),
             extensions: Vec::new(),
             unsent: Vec::new(),
             arguments: SessionArguments::default(),
@@ -75,6 +76,7 @@ pub(super) struct Connection {
     id: SessionId,
     sender: SessionSender,
     level: FeatureLevel,
+    pub(super) labels: Labels,
     extensions: Vec<Extension>,
     unsent: Vec<QueenMessage>,
     pub(super) arguments: SessionArguments,

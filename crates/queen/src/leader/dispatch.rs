@@ -203,7 +203,11 @@ impl Pass<'_> {
         connection.arguments.keep_reserved_if(|id| {
             !attempts.contains_key(id) && forager.attempt(id).is_some_and(|attempt| attempt.cancel.is_none())
         });
-        for (&id, attempt) in forager.attempts() {
+        // Rate-limited attempts go first, or prefetched ones could take the slots that were meant for them.
+        let state = self.state;
+        let all = state.has_limited_tools().then(|| forager.attempts()).into_iter().flatten();
+        let paced = all.filter(|(id, _)| state.is_paced(id.instance));
+        for (&id, attempt) in paced.chain(forager.attempts()) {
             if let Some(reason) = attempt.cancel {
                 let held = attempts.entry(id).or_insert(Held::acknowledged(self.now));
                 if held.is_cancellable() {

@@ -85,9 +85,9 @@ impl Leadership {
         self.foragers.sessions().by_id(id).map(|session| session.incarnation)
     }
 
-    /// Time until [`flush`](Self::flush) must run to propose reported starts or to continue a dispatch.
+    /// Time until [`flush`](Self::flush) must run to propose reported starts, to continue a dispatch or to keep a rate.
     pub(super) fn flush_due_in(&self) -> Option<Duration> {
-        self.foragers.flush_due_in()
+        self.foragers.flush_due_in().into_iter().chain(self.planner.permit_due_in(&self.context)).min()
     }
 
     /// Whether the caller must run a quorum read.
@@ -256,6 +256,7 @@ impl Leadership {
     pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), Loss> {
         // This must also run during a quorum check: overdue starts would wake the task in a busy loop.
         self.foragers.queue_due_starts(&mut self.proposals);
+        self.planner.check_rates(&self.context);
         if self.quorum_check.is_pending() {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! Records the protocol level of each forager in the state, where placement reads it.
+//! Records the protocol level and the labels of each forager in the state, where placement reads them.
 
 use std::collections::BTreeSet;
 
@@ -31,9 +31,22 @@ impl Levels {
         }
         for forager in std::mem::take(&mut self.0) {
             let Some(Session { id, incarnation, .. }) = sessions.of(forager) else { continue };
-            let Some(level) = connections.get_mut(id).map(|connection| connection.level()) else { continue };
-            if level != context.read(|state| state.forager_level(forager)) {
-                let commands = vec![Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level })];
+            let Some(connection) = connections.get_mut(id) else { continue };
+            let (level, labels) = (connection.level(), &connection.labels);
+            let mut commands = Vec::new();
+            context.read(|state| {
+                if level != state.forager_level(forager) {
+                    commands.push(Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level }));
+                }
+                if state.forager_labels(forager).map_or(!labels.is_empty(), |stored| stored != labels) {
+                    commands.push(Command::Lease(LeaseCommand::SetLabels {
+                        forager,
+                        incarnation,
+                        labels: labels.clone(),
+                    }));
+                }
+            });
+            if !commands.is_empty() {
                 proposals.queue(Item { commands, origin: Origin::Internal });
             }
         }

@@ -1,7 +1,9 @@
 //! Adds the scheduler's decisions to each proposal.
 
 use std::cell::LazyCell;
+use std::time::Duration;
 
+use antfarm_model::Elapsed;
 use antfarm_scheduler::{Budget, Command, Forager, InFlight, Liveness, Now, State, decide, foresee, mark_silent};
 
 use super::context::Context;
@@ -16,11 +18,13 @@ pub(super) struct Planner {
     dirty: bool,
     /// The next decision also looks for suspect and lost foragers.
     sweep: bool,
+    /// When a rate allows the next assignment.
+    permit_at: Option<Elapsed>,
 }
 
 impl Planner {
     pub(super) fn new() -> Self {
-        Self { in_flight: InFlight::default(), dirty: true, sweep: true }
+        Self { in_flight: InFlight::default(), dirty: true, sweep: true, permit_at: None }
     }
 
     pub(super) fn in_flight(&self) -> &InFlight {
@@ -34,6 +38,16 @@ impl Planner {
     pub(super) fn request_sweep(&mut self) {
         self.dirty = true;
         self.sweep = true;
+    }
+
+    /// Time until [`check_rates`](Self::check_rates) must run.
+    pub(super) fn permit_due_in(&self, context: &Context) -> Option<Duration> {
+        self.permit_at.map(|at| at.since(context.clock.now().elapsed).to_std())
+    }
+
+    /// Requests a decision if a rate has begun to allow an assignment.
+    pub(super) fn check_rates(&mut self, context: &Context) {
+        self.dirty |= self.permit_at.take_if(|at| *at <= context.clock.now().elapsed).is_some();
     }
 
     /// Appends decisions to the items of proposal `number`. All of them count as in flight until it is settled.
@@ -77,6 +91,7 @@ impl Planner {
         let budget = Budget { instances, sweep: std::mem::take(&mut self.sweep) };
         let (now, policy) = (context.clock.now(), context.settings.policy);
         context.read(|state| {
+            self.permit_at = state.next_permit_after(now.elapsed);
             let mut commands = decide(state, &self.in_flight, now, liveness, &policy, budget);
             if !budget.sweep {
                 return decision(commands);

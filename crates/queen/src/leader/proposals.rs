@@ -175,7 +175,9 @@ fn size_of_command(command: &Command) -> usize {
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
         Command::Schedule(command) => command.size(),
         Command::Access(_) => Name::MAX_LENGTH,
+        Command::Lease(LeaseCommand::SetLabels { labels, .. }) => antfarm_model::label_bytes(labels),
         Command::PutTool(_)
+        | Command::PutLimitedTool(_)
         | Command::Lease(_)
         | Command::DeleteTool { .. }
         | Command::Submit(GraphSource::Uploaded { .. })

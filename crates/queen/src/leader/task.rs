@@ -302,6 +302,11 @@ impl Task {
     fn on_session_event(&mut self, event: SessionEvent) {
         match event {
             SessionEvent::Opened(id, sender, level) => self.connections.open(id, sender, level),
+            SessionEvent::Labels(id, labels) => {
+                if let Some(connection) = self.connections.get_mut(id) {
+                    connection.labels = labels;
+                }
+            }
             SessionEvent::Goodbye(id, goodbye) => {
                 if let Some(leadership) = &mut self.leadership {
                     leadership.on_goodbye(id, goodbye);

@@ -135,6 +135,9 @@ async fn receive(
                     let share = shared.sessions.reserve(frame.len()).await;
                     let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, share)).await; // the leader task may have ended
                 }
+                Some(Extension::Labels(sent)) => {
+                    let _ = shared.sessions.events.send(SessionEvent::Labels(id, sent.labels)).await; // as above
+                }
                 Some(Extension::Goodbye(goodbye)) => {
                     if name.allows(&goodbye.name, shared) {
                         let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await; // as above

@@ -1,5 +1,7 @@
 //! `Assign`: opens attempts, if everything that the decision relied on still holds.
 
+use std::sync::Arc;
+
 use antfarm_model::{ForagerNo, Incarnation};
 use antfarm_planted::{Bug, planted};
 
@@ -16,12 +18,13 @@ impl Step<'_> {
         self.check_assignment(forager, incarnation, instances)?;
         let fence = self.fence();
         let graph = self.graph(instances.graph)?;
-        let class = graph.shape().tool(instances.node).class;
+        let shape = Arc::clone(&graph.shape);
         let alike: Vec<Instances> = graph.alike(instances).collect();
         for instances in alike {
-            self.open(&Attempts { instances, fence }, forager, class.index());
+            self.open(&Attempts { instances, fence }, forager, &shape);
         }
-        self.state.core.turns.serve(class);
+        self.state.core.turns.serve(shape.tool(instances.node).class);
+        self.state.index.last_assigned = Some(forager);
         Ok(Reply::Done)
     }
 
@@ -50,7 +53,8 @@ impl Step<'_> {
         if record.standing.backs_off(instances.graph, instances.node, self.elapsed()).is_some() {
             return Err(Refusal::BacksOff);
         }
-        let left = if shape.is_irrevocable(instances.node) { Forager::free } else { Forager::room };
+        let needs_slot = shape.is_irrevocable(instances.node) || self.state.has_rate(tool.tool);
+        let left = if needs_slot { Forager::free } else { Forager::room };
         if left(record, tool.class, &[0; 3]) < instances.len {
             return Err(Refusal::NoSlot);
         }
@@ -58,6 +62,10 @@ impl Step<'_> {
         if node.pin.is_some_and(|pin| *pin != record.name) {
             return Err(Refusal::PinnedElsewhere);
         }
+        if !self.state.meets(forager, shape.requires(instances.node)) {
+            return Err(Refusal::LabelsNotMet);
+        }
+        self.check_limits(shape, instances)?;
         let expired = node.deadline.is_some_and(|deadline| deadline <= self.wall());
         let running =
             (graph.phase == GraphPhase::Running && !graph.bars(instances.node)) || planted(Bug::CancelNotChecked);

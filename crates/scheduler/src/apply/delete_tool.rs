@@ -1,6 +1,6 @@
 //! `DeleteTool`: withdraws a manifest that no graph uses.
 
-use antfarm_model::Name;
+use antfarm_model::{Name, ToolLimits};
 
 use super::Answer;
 use super::step::Step;
@@ -21,6 +21,7 @@ impl Step<'_> {
         }
         record.manifest = None;
         self.state.core.leases.tool_graces.remove(&no);
+        self.set_limits(no, ToolLimits::default());
         self.drop_tool_without_reason(no);
         self.tell(Event::Tool { name: name.clone() });
         Ok(Reply::Done)

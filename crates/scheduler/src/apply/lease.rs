@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{ForagerNo, Name};
+use antfarm_model::{ForagerNo, Name, ToolLimits};
 
 use super::Answer;
 use super::step::Step;
@@ -16,7 +16,16 @@ use crate::outcome::{Refusal, Reply};
 impl Step<'_> {
     pub(super) fn lease(&mut self, command: &LeaseCommand) -> Answer {
         match command {
-            LeaseCommand::PutToolWithGrace { manifest, grace } => self.put_tool(manifest, Some(*grace)),
+            LeaseCommand::PutToolWithGrace { manifest, grace } => {
+                self.put_tool(manifest, Some(*grace), ToolLimits::default())
+            }
+            LeaseCommand::SetLabels { forager, incarnation, labels } => {
+                self.incarnation(*forager, *incarnation)?;
+                let all = &mut self.state.core.leases.labels;
+                all.remove(forager);
+                all.extend((!labels.is_empty()).then(|| (*forager, Arc::new(labels.clone()))));
+                Ok(Reply::Done)
+            }
             LeaseCommand::SetLevel { forager, incarnation, level } => {
                 self.incarnation(*forager, *incarnation)?;
                 self.state.core.leases.levels.insert(*forager, *level);

@@ -19,14 +19,16 @@ impl Step<'_> {
             let run = Attempts { instances: left.instances.take_first(self.alike(&left, forager)), ..left };
             if self.state.holder(&run.first()) == Some(forager) {
                 any = true;
-                self.note_start(&run, forager, timeout_at);
+                if self.note_start(&run, forager, timeout_at) {
+                    self.meter_start(&shape, &run.instances, true);
+                }
             }
         }
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
-    /// Notes the start of attempts that are alike.
-    fn note_start(&mut self, attempts: &Attempts, forager: ForagerNo, timeout_at: Elapsed) {
+    /// Notes the start of attempts that are alike. Returns whether it is new.
+    fn note_start(&mut self, attempts: &Attempts, forager: ForagerNo, timeout_at: Elapsed) -> bool {
         let (now, wall) = (self.elapsed(), self.wall());
         let Attempts { instances, fence } = attempts;
         let mut new = false;
@@ -43,5 +45,6 @@ impl Step<'_> {
             let timers = &mut self.state.index.timers;
             attempts.iter().for_each(|id| timers.at_elapsed(timeout_at, Timer::Timeout(id)));
         }
+        new
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, Incarnation, Name, WallTime};
+use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, Incarnation, Name, ToolNo, WallTime};
 use antfarm_planted::{Bug, noise, planted};
 
 use super::work::{Work, cost};
@@ -30,12 +30,15 @@ pub(super) struct Step<'a> {
     events: Vec<Event>,
     /// Foragers whose indexes are brought up to date at the end.
     changed: BTreeSet<ForagerNo>,
+    /// The same for tools and graphs whose attempts count against a limit or a fair share.
+    pub(super) metered_tools: BTreeSet<ToolNo>,
+    pub(super) metered_graphs: BTreeSet<GraphNo>,
 }
 
 impl<'a> Step<'a> {
     pub(super) fn new(state: &'a mut State, drafts: &'a mut Drafts) -> Self {
-        let (work, events, changed) = Default::default();
-        Self { state, drafts, work, author: None, next_author: None, events, changed }
+        let (work, events, changed, metered_tools, metered_graphs) = Default::default();
+        Self { state, drafts, work, author: None, next_author: None, events, changed, metered_tools, metered_graphs }
     }
 
     /// Applies one command. If the previous command named its author, [`Event::Author`] encloses its events.
@@ -61,7 +64,7 @@ impl<'a> Step<'a> {
             index.changed.touch(forager.no, core.applied.index);
         }
         index.ready.advance((core.backlog.budget as usize).div_ceil(cost::MOVE), garbage);
-        index.ready.settle();
+        index.settle(core, self.metered_tools, self.metered_graphs);
         self.events
     }
 
@@ -228,12 +231,14 @@ impl<'a> Step<'a> {
     // Attempts.
 
     /// Opens attempts at instances that are alike, whose conditions have been checked.
-    pub(super) fn open(&mut self, attempts: &Attempts, forager: ForagerNo, class: usize) {
+    pub(super) fn open(&mut self, attempts: &Attempts, forager: ForagerNo, shape: &Shape) {
         let Attempts { instances, fence } = attempts;
+        let class = shape.tool(instances.node).class.index();
         let assigned_at = self.elapsed();
         let epoch = self.state.epoch(self.state.core.applied.term);
         let times = AttemptTimes { assigned_at: self.wall(), started_at: None };
-        self.state.index.holding.open(instances.graph, forager, instances.len);
+        self.state.index.holding.open(instances.graph, class, forager, instances.len);
+        self.meter_open(shape, instances);
         self.change_forager(forager, |record| {
             let incarnation = record.incarnation;
             let attempt = Attempt { incarnation, epoch, assigned_at, started_at: None, cancel: None, times };
@@ -258,11 +263,16 @@ impl<'a> Step<'a> {
         let remove = |record: &mut Forager, id| record.open.iter_mut().find_map(|open| open.remove(&id));
         let attempt =
             self.change_forager(forager, |record| attempts.iter().filter_map(|id| remove(record, id)).last())??;
-        self.state.index.holding.close(instances.graph, forager, instances.len);
+        let shape = self.shape(instances.graph)?;
+        let class = shape.tool(instances.node).class.index();
+        self.state.index.holding.close(instances.graph, class, forager, instances.len);
+        self.meter_close(&shape, &instances);
         let (ending, message) = how(&attempt);
-        if let (Some(started_at), Some(shape)) = (attempt.started_at, self.shape(instances.graph)) {
+        if let Some(started_at) = attempt.started_at {
             let timeout_at = started_at.plus(shape.timeout(instances.node));
             attempts.iter().for_each(|id| self.state.index.timers.forget_elapsed(timeout_at, Timer::Timeout(id)));
+        } else {
+            self.meter_start(&shape, &instances, !matches!(ending, Ending::Rejected(_) | Ending::Returned));
         }
         let closed_at = if planted(Bug::ClockInApply) { WallTime(noise()) } else { self.wall() };
         if let Some(graph) = self.graph_mut(instances.graph) {

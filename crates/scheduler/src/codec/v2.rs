@@ -4,11 +4,12 @@ mod access;
 mod backlog;
 mod drill;
 mod lease;
+mod limits;
 mod restore;
 mod schedule;
 pub(super) mod workflow;
 
-use antfarm_model::{FeatureLevel, Limits, Name};
+use antfarm_model::{FeatureLevel, Limits, Name, Order, Placement};
 use serde::{Deserialize, Serialize};
 
 use super::frozen::{Frozen, frozen};
@@ -44,7 +45,6 @@ frozen! {
     }
 }
 
-/// The settings without `args_bytes`, which is stored beside them unless it has this value.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SettingsV2 {
     policy: PolicyV2,
@@ -52,15 +52,24 @@ pub(super) struct SettingsV2 {
     poison_limit: u32,
 }
 
-const IMPLIED_ARGS_BYTES: u32 = 16 << 20;
+/// `args_bytes`, `order` and `placement`. They are stored beside the settings unless they equal [`IMPLIED`].
+type MoreSettingsV2 = (u32, limits::OrderV2, limits::PlacementV2);
+
+const IMPLIED: (u32, Order, Placement) = (16 << 20, Order::Deadline, Placement::RegistryOrder);
 
 impl SettingsV2 {
-    fn freeze(Settings { policy, limits, poison_limit, args_bytes: _ }: &Settings) -> Self {
-        Self { policy: Frozen::freeze(policy), limits: Frozen::freeze(limits), poison_limit: *poison_limit }
+    fn freeze(settings: &Settings) -> (Self, Option<MoreSettingsV2>) {
+        let Settings { policy, limits, poison_limit, args_bytes, order, placement } = *settings;
+        let more = ((args_bytes, order, placement) != IMPLIED)
+            .then(|| (args_bytes, Frozen::freeze(&order), Frozen::freeze(&placement)));
+        (Self { policy: Frozen::freeze(&policy), limits: Frozen::freeze(&limits), poison_limit }, more)
     }
 
-    fn thaw(self, args_bytes: u32) -> Settings {
-        Settings { policy: self.policy.thaw(), limits: self.limits.thaw(), poison_limit: self.poison_limit, args_bytes }
+    fn thaw(self, more: Option<MoreSettingsV2>) -> Settings {
+        let (args_bytes, order, placement) =
+            more.map_or(IMPLIED, |(args_bytes, order, placement)| (args_bytes, order.thaw(), placement.thaw()));
+        let (policy, limits) = (self.policy.thaw(), self.limits.thaw());
+        Settings { policy, limits, poison_limit: self.poison_limit, args_bytes, order, placement }
     }
 }
 
@@ -78,8 +87,9 @@ enum CommandV2 {
     Access(access::AccessCommandV2),
     Activate(restore::ActivationV2),
     RetryGraph(workflow::RetryV2),
-    ConfigureWithArgs(Box<SettingsV2>, u32),
+    ConfigureWithMore(Box<SettingsV2>, MoreSettingsV2),
     Schedule(schedule::ScheduleCommandV2),
+    PutLimitedTool(Box<limits::LimitedToolV2>),
 }
 
 impl Frozen<Command> for CommandV2 {
@@ -88,10 +98,11 @@ impl Frozen<Command> for CommandV2 {
         match command {
             Command::RaiseFeatureLevel { level } => Self::RaiseFeatureLevel { level: level.0 },
             Command::RemoveForager { forager } => Self::RemoveForager { forager: forager.0 },
-            Command::Configure(settings) => match (Box::new(SettingsV2::freeze(settings)), settings.args_bytes) {
-                (settings, IMPLIED_ARGS_BYTES) => Self::Configure(settings),
-                (settings, args_bytes) => Self::ConfigureWithArgs(settings, args_bytes),
+            Command::Configure(settings) => match SettingsV2::freeze(settings) {
+                (settings, None) => Self::Configure(Box::new(settings)),
+                (settings, Some(more)) => Self::ConfigureWithMore(Box::new(settings), more),
             },
+            Command::PutLimitedTool(tool) => Self::PutLimitedTool(Frozen::freeze(tool)),
             Command::SetWorkBudget { units } => Self::SetWorkBudget { units: *units },
             Command::Lease(command) => Self::Lease(Frozen::freeze(command)),
             Command::SetClusterUid(bits) => Self::SetClusterUid(*bits),
@@ -119,8 +130,9 @@ impl Frozen<Command> for CommandV2 {
             Self::Schedule(command) => Command::Schedule(command.thaw()),
             Self::Access(command) => Command::Access(command.thaw()),
             Self::RetryGraph(retry) => Command::RetryGraph(retry.thaw()),
-            Self::Configure(settings) => Command::Configure(Box::new(settings.thaw(IMPLIED_ARGS_BYTES))),
-            Self::ConfigureWithArgs(settings, args_bytes) => Command::Configure(Box::new(settings.thaw(args_bytes))),
+            Self::Configure(settings) => Command::Configure(Box::new(settings.thaw(None))),
+            Self::PutLimitedTool(tool) => Command::PutLimitedTool(tool.thaw()),
+            Self::ConfigureWithMore(settings, more) => Command::Configure(Box::new(settings.thaw(Some(more)))),
         }
     }
 }
@@ -137,8 +149,9 @@ pub(super) enum RecordV2 {
     Access(access::AccessRecordV2),
     Restore(restore::RestoreV2),
     Workflow(workflow::WorkflowRecordV2),
-    SettingsWithArgs { settings: SettingsV2, lease_horizon: u64, args_bytes: u32 },
+    SettingsWithMore { settings: SettingsV2, lease_horizon: u64, more: MoreSettingsV2 },
     Schedules(schedule::SchedulesRecordV2),
+    Limiter(u32, Box<limits::LimiterV2>),
 }
 
 impl RecordV2 {
@@ -148,14 +161,11 @@ impl RecordV2 {
         Some(match record {
             Record::Lease(record) => Self::Lease(Frozen::freeze(record)),
             Record::FeatureLevel(level) => Self::FeatureLevel(level.0),
-            Record::Settings { settings, lease_horizon } => {
-                match (SettingsV2::freeze(settings), lease_horizon.0, settings.args_bytes) {
-                    (settings, lease_horizon, IMPLIED_ARGS_BYTES) => Self::Settings { settings, lease_horizon },
-                    (settings, lease_horizon, args_bytes) => {
-                        Self::SettingsWithArgs { settings, lease_horizon, args_bytes }
-                    }
-                }
-            }
+            Record::Settings { settings, lease_horizon } => match SettingsV2::freeze(settings) {
+                (settings, None) => Self::Settings { settings, lease_horizon: lease_horizon.0 },
+                (settings, Some(more)) => Self::SettingsWithMore { settings, lease_horizon: lease_horizon.0, more },
+            },
+            Record::Limiter(tool, limiter) => Self::Limiter(tool.0, Frozen::freeze(limiter)),
             Record::Backlog(record) => Self::Backlog(Frozen::freeze(record)),
             Record::Restore(restore) => Self::Restore(Frozen::freeze(restore)),
             Record::ClusterUid(uid) => Self::ClusterUid(Frozen::freeze(uid)),
@@ -185,10 +195,11 @@ impl RecordV2 {
             }
             Self::FeatureLevel(level) => Record::FeatureLevel(FeatureLevel(level)),
             Self::Settings { settings, lease_horizon } => {
-                Record::Settings { settings: settings.thaw(IMPLIED_ARGS_BYTES), lease_horizon: lease_horizon.thaw() }
+                Record::Settings { settings: settings.thaw(None), lease_horizon: lease_horizon.thaw() }
             }
-            Self::SettingsWithArgs { settings, lease_horizon, args_bytes } => {
-                Record::Settings { settings: settings.thaw(args_bytes), lease_horizon: lease_horizon.thaw() }
+            Self::Limiter(tool, limiter) => Record::Limiter(tool.thaw(), Frozen::thaw(limiter)),
+            Self::SettingsWithMore { settings, lease_horizon, more } => {
+                Record::Settings { settings: settings.thaw(Some(more)), lease_horizon: lease_horizon.thaw() }
             }
         }
     }

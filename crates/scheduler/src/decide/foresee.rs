@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use antfarm_model::{CostClass, GraphNo, Name, NodeNo};
 
-use super::assign::{Place, Placement, Runs};
+use super::assign::Runs;
+use super::placer::{Place, Placer};
 use super::{Liveness, Now};
 use crate::command::{AttemptOutcome, Command, GraphSource};
 use crate::graph_record::{GraphPhase, GraphRecord};
@@ -66,7 +67,7 @@ pub fn foresee(
         state,
         in_flight,
         now,
-        placement: Placement::new(state, in_flight, now, liveness, &nobody),
+        placer: Placer::new(state, in_flight, now, liveness, &nobody),
         runs: Runs::default(),
         classes: BTreeMap::new(),
     };
@@ -152,7 +153,7 @@ struct Guess<'a> {
     state: &'a State,
     in_flight: &'a InFlight,
     now: Now,
-    placement: Placement<'a>,
+    placer: Placer<'a>,
     runs: Runs,
     classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
 }
@@ -164,15 +165,16 @@ impl Guess<'_> {
         let Some(spec) = shape.node(node) else { return };
         let too_early = spec.not_before.is_some_and(|moment| moment > self.now.wall);
         let too_late = spec.deadline.is_some_and(|deadline| deadline <= self.now.wall);
-        let (class, lane) = (shape.tool(node).class, Lane::of(shape, node));
-        if too_early || too_late || shape.control(node).is_some() || self.others_wait(class, &lane) {
+        let (class, lane) = (shape.tool(node).class, Lane::of(shape, graph, node));
+        let is_limited = lane.capped.is_some() || self.state.limiter(lane.tool).is_some();
+        if too_early || too_late || is_limited || shape.control(node).is_some() || self.others_wait(class, &lane) {
             return;
         }
         for instance in (Instances { graph, node, start: 0, len: spec.instances() }).iter() {
             if self.runs.len() == MAX_INSTANCES {
                 return;
             }
-            let Place::At(forager) = self.placement.place(class, &lane, instance) else { return };
+            let Place::At(forager) = self.placer.place(class, &lane, instance) else { return };
             self.runs.push(forager, instance);
             self.classes.insert((graph, node), class);
         }

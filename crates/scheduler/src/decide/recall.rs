@@ -23,7 +23,7 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
     if keepers.is_empty() {
         return recalled;
     }
-    for class in CostClass::ALL.into_iter().filter(|class| state.ready_count(*class) == 0) {
+    for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.lanes(*class).next().is_none()) {
         let mut idle: Vec<(&Forager, u32)> =
             state.foragers().filter(|forager| is_heard(forager, liveness)).filter_map(|f| slots_of(f, class)).collect();
         for keeper in &keepers {
@@ -54,6 +54,7 @@ fn recall_from(
             forager.no != keeper.no
                 && pinned_here
                 && forager.may_use(tool)
+                && state.meets(forager.no, shape.requires(id.instance.node))
                 && !state.is_too_old_for(forager.no, id.instance)
         };
         let Some(at) = idle.iter().position(|(forager, _)| may_run(forager)) else { continue };

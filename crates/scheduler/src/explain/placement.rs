@@ -1,6 +1,6 @@
 //! Why a ready instance has no forager.
 
-use antfarm_model::{CostClass, Name, ToolNo};
+use antfarm_model::{CostClass, Labels, Name, ToolNo};
 
 use super::{MAX_LISTED, Obstacle, Reason, View};
 use crate::forager::{Forager, ForagerState};
@@ -13,12 +13,12 @@ const MAX_PLACE: usize = 10_000;
 impl State {
     /// The first ready instance of each tool and pin in a class. The ones behind it wait for the same foragers.
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.index.ready.lanes(class).map(|(head, _)| head.instance)
+        self.index.ready.all_lanes(class).map(|(head, _)| head.instance)
     }
 
     /// The last ready instance of each tool and pin in a class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.index.ready.lanes(class).filter_map(move |(_, lane)| self.index.ready.last(class, lane))
+        self.index.ready.all_lanes(class).filter_map(move |(_, lane)| self.index.ready.last(class, lane))
     }
 }
 
@@ -32,16 +32,51 @@ impl View<'_> {
         if let Some(left) = self.state.restore_wait(self.id, self.now.elapsed) {
             return Reason::PreviousCluster { left };
         }
-        if let Some(pin) = node.pin {
-            return self.pinned(pin, tool.tool);
+        let placement = match node.pin {
+            Some(pin) => self.pinned(pin, tool.tool),
+            None => self.unpinned(name),
+        };
+        // A limit is the reason only if a forager could run the instance without it.
+        let has_forager = matches!(
+            placement,
+            Reason::AboutToBeAssigned
+                | Reason::NoFreeSlot { .. }
+                | Reason::InQueue { .. }
+                | Reason::FairShare { .. }
+                | Reason::PinNotMet { obstacle: Obstacle::Full, .. }
+        );
+        self.limit(name, tool.tool).filter(|_| has_forager).unwrap_or(placement)
+    }
+
+    fn limit(&self, name: &Name, tool: ToolNo) -> Option<Reason> {
+        let (index, now) = (&self.state.index, self.now.elapsed);
+        let open = index.holding.open_of(self.id.graph);
+        if let Some(limit) = self.graph.shape().max_parallel().filter(|limit| open >= *limit) {
+            return Some(Reason::GraphAtLimit { limit });
         }
+        let (limiter, usage) = (self.state.limiter(tool)?, index.throttle.usage(tool));
+        if let Some(limit) = limiter.limits.max_concurrent.filter(|limit| usage.open >= *limit) {
+            return Some(Reason::ToolAtLimit { tool: name.clone(), limit });
+        }
+        let rate = limiter.limits.rate.filter(|_| limiter.due(usage.unstarted, now) == 0)?;
+        Some(Reason::RateLimited { tool: name.clone(), rate, left: limiter.next_permit(usage).map(|at| at.since(now)) })
+    }
+
+    fn unpinned(&self, name: &Name) -> Reason {
+        let shape = self.graph.shape();
+        let tool = shape.tool(self.id.node);
         let with_tool: Vec<&Forager> =
             self.state.foragers().filter(|forager| forager.tools.contains(&tool.tool)).collect();
-        let (lost, there): (Vec<&Forager>, Vec<&Forager>) = with_tool.into_iter().partition(|forager| forager.lost);
+        let (lost, mut there): (Vec<&Forager>, Vec<&Forager>) = with_tool.into_iter().partition(|forager| forager.lost);
         if there.is_empty() {
             let lost = lost.into_iter().filter(|forager| self.state.forager_state(forager) == ForagerState::Lost);
             let lost = lost.take(MAX_LISTED).map(|forager| forager.name.clone()).collect();
             return Reason::NoForagerWithTool { tool: name.clone(), lost };
+        }
+        let requires = shape.requires(self.id.node);
+        there.retain(|forager| self.state.meets(forager.no, requires));
+        if let Some(requires) = requires.filter(|_| there.is_empty()) {
+            return Reason::NoForagerWithLabels { tool: name.clone(), requires: Labels::clone(requires) };
         }
         let obstacles: Vec<(&Forager, Option<Obstacle>)> =
             there.iter().map(|forager| (*forager, self.obstacle(forager, tool.tool))).collect();
@@ -57,6 +92,11 @@ impl View<'_> {
             .collect();
         if full == 0 {
             return Reason::NoForagerAvailable { tool: name.clone(), obstacles: others, count: there.len() };
+        }
+        let graphs = self.state.index.shares.as_ref().map_or(0, |shares| shares.waiting(tool.class));
+        if graphs > 1 {
+            let open = self.state.index.holding.open_in(self.id.graph)[tool.class.index()];
+            return Reason::FairShare { class: tool.class, open, others: graphs - 1 };
         }
         let before = self.state.index.ready.place(shape, self.id, MAX_PLACE);
         if before > 0 {
@@ -98,6 +138,9 @@ impl View<'_> {
         }
         if self.state.is_too_old_for(forager.no, self.id) {
             return Some(Obstacle::Outdated);
+        }
+        if !self.state.meets(forager.no, self.graph.shape().requires(self.id.node)) {
+            return Some(Obstacle::LacksLabels);
         }
         if let Some(until) = standing.tool_quarantined_until(tool) {
             return Some(Obstacle::ToolQuarantined { left: until.since(now) });

@@ -1,6 +1,6 @@
 //! The reasons that there are.
 
-use antfarm_model::{CostClass, EffectClass, Fence, Name, Span, WallTime, When};
+use antfarm_model::{CostClass, EffectClass, Fence, Labels, Name, Rate, Span, WallTime, When};
 
 use crate::command::RejectReason;
 use crate::forager::CancelReason;
@@ -171,6 +171,43 @@ pub enum Reason {
         /// Its condition.
         when: When,
     },
+    /// Its tool has as many open attempts as `max_concurrent` allows.
+    ToolAtLimit {
+        /// The tool.
+        tool: Name,
+        /// Its `max_concurrent`.
+        limit: u32,
+    },
+    /// Its tool's `rate` allows no start now.
+    RateLimited {
+        /// The tool.
+        tool: Name,
+        /// Its rate.
+        rate: Rate,
+        /// Time until the tool's next start; `None` while assigned attempts must start first.
+        left: Option<Span>,
+    },
+    /// Its graph has as many open attempts as `max_parallel` allows.
+    GraphAtLimit {
+        /// The graph's `max_parallel`.
+        limit: u32,
+    },
+    /// Foragers have the tool, but none of them has the required labels.
+    NoForagerWithLabels {
+        /// The tool.
+        tool: Name,
+        /// The node's `requires`.
+        requires: Labels,
+    },
+    /// Under the fair order, other graphs wait in its class too, and every forager that would take it is full.
+    FairShare {
+        /// The class.
+        class: CostClass,
+        /// The open attempts of its graph in the class.
+        open: u32,
+        /// The other graphs that wait in the class.
+        others: usize,
+    },
 }
 
 /// What made an instance end without its own doing.
@@ -233,6 +270,8 @@ pub enum Obstacle {
     Stopped,
     /// Its protocol level is too low for the instance.
     Outdated,
+    /// It lacks a label that the node requires.
+    LacksLabels,
 }
 
 impl Reason {
@@ -251,6 +290,11 @@ impl Reason {
             Self::NoForagerAvailable { .. } => "no_forager_available",
             Self::NoFreeSlot { .. } => "no_free_slot",
             Self::InQueue { .. } => "in_queue",
+            Self::ToolAtLimit { .. } => "tool_at_limit",
+            Self::RateLimited { .. } => "rate_limited",
+            Self::GraphAtLimit { .. } => "graph_at_limit",
+            Self::NoForagerWithLabels { .. } => "no_forager_with_labels",
+            Self::FairShare { .. } => "fair_share",
             Self::AboutToBeAssigned => "about_to_be_assigned",
             Self::Assigned { .. } => "assigned",
             Self::Runs { .. } => "runs",
@@ -282,6 +326,11 @@ impl Reason {
             | Self::DeadlinePassed
             | Self::NoForagerWithTool { .. }
             | Self::InQueue { .. }
+            | Self::ToolAtLimit { .. }
+            | Self::RateLimited { .. }
+            | Self::GraphAtLimit { .. }
+            | Self::NoForagerWithLabels { .. }
+            | Self::FairShare { .. }
             | Self::AboutToBeAssigned
             | Self::Assigned { .. }
             | Self::Runs { .. }
@@ -315,6 +364,7 @@ impl Obstacle {
             Self::Full => "full",
             Self::Stopped => "stopped",
             Self::Outdated => "outdated",
+            Self::LacksLabels => "lacks_labels",
         }
     }
 
@@ -327,6 +377,7 @@ impl Obstacle {
             | Self::Lost
             | Self::Stopped
             | Self::Outdated
+            | Self::LacksLabels
             | Self::Suspect
             | Self::NotConnected
             | Self::Draining

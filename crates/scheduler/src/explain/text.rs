@@ -49,6 +49,19 @@ impl fmt::Display for Reason {
                      use"
                 )
             }
+            Self::ToolAtLimit { tool, limit } => write!(f, "the tool {tool} is at its max_concurrent of {limit}"),
+            Self::RateLimited { tool, rate, .. } => {
+                write!(f, "the tool {tool} is at its rate of {} per {}", rate.count, rate.per)
+            }
+            Self::GraphAtLimit { limit } => write!(f, "its graph is at its max_parallel of {limit}"),
+            Self::NoForagerWithLabels { tool, requires } => {
+                write!(f, "no forager with the tool {tool} has the required labels:")?;
+                requires.iter().try_for_each(|(name, value)| write!(f, " {name}={value:?}"))
+            }
+            Self::FairShare { class, open, others } => {
+                let (others, open) = (Many(*others, "other graph"), Many(*open as usize, "open attempt"));
+                write!(f, "all slots are in use, and its graph shares class {class} with {others}; it has {open} there")
+            }
             Self::AboutToBeAssigned => f.write_str("it is about to be assigned"),
             Self::Assigned { forager, fence, ago } => {
                 write!(f, "it was assigned to the forager {forager} {} ago (fence {fence})", Rough(*ago))?;
@@ -126,6 +139,16 @@ impl Explanation {
             }
             Reason::NoFreeSlot { .. } => "a free slot, or another forager with the tool".into(),
             Reason::InQueue { .. } => "free slots, more foragers, or an earlier deadline".into(),
+            Reason::ToolAtLimit { .. } => "an attempt of the tool ends, or `antfarm tool put` raises the limit".into(),
+            Reason::RateLimited { left: Some(left), .. } => {
+                format!("the tool's next attempt starts in {}", Rough(*left))
+            }
+            Reason::RateLimited { left: None, .. } => "the tool's assigned attempts start, and a period passes".into(),
+            Reason::GraphAtLimit { .. } => "an attempt of the graph ends".into(),
+            Reason::NoForagerWithLabels { .. } => {
+                "set them under `[labels]` on a forager with the tool and restart it".into()
+            }
+            Reason::FairShare { .. } => "a free slot; it goes to the graph with the fewest open attempts".into(),
             Reason::Assigned { .. } => {
                 "the forager starts it or rejects it; an unacknowledged assignment is resent as the same attempt".into()
             }
@@ -209,6 +232,7 @@ impl fmt::Display for Obstacle {
         match self {
             Self::Unknown => f.write_str("has never registered, or was removed"),
             Self::LacksTool => f.write_str("does not have the tool"),
+            Self::LacksLabels => f.write_str("lacks a label that the node requires"),
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
             Self::Outdated => f.write_str("is too old for a disconnect_grace or for arguments over 1 MiB"),
@@ -235,6 +259,7 @@ impl Obstacle {
         match self {
             Self::Unknown => format!("start a forager named {forager}"),
             Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),
+            Self::LacksLabels => format!("set the required `[labels]` on {forager} and restart it"),
             Self::Stopped => format!("start {forager}"),
             Self::Outdated => format!("stop {forager} and start it with the current version"),
             Self::Lost | Self::Suspect | Self::NotConnected => {

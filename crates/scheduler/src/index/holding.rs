@@ -1,8 +1,9 @@
 //! Which foragers hold open attempts of which graph.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
-use antfarm_model::{ForagerNo, GraphNo};
+use antfarm_model::{CostClass, ForagerNo, GraphNo};
 
 use crate::memory;
 
@@ -10,18 +11,26 @@ use crate::memory;
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Holding {
     of: BTreeMap<(GraphNo, ForagerNo), usize>,
+    by_class: BTreeMap<GraphNo, [u32; CostClass::ALL.len()]>,
     total: usize,
 }
 
 impl Holding {
     /// So many attempts were opened.
-    pub(crate) fn open(&mut self, graph: GraphNo, forager: ForagerNo, number: u32) {
+    pub(crate) fn open(&mut self, graph: GraphNo, class: usize, forager: ForagerNo, number: u32) {
+        self.by_class.entry(graph).or_default()[class] += number;
         *self.of.entry((graph, forager)).or_default() += number as usize;
         self.total += number as usize;
     }
 
     /// So many attempts were closed.
-    pub(crate) fn close(&mut self, graph: GraphNo, forager: ForagerNo, number: u32) {
+    pub(crate) fn close(&mut self, graph: GraphNo, class: usize, forager: ForagerNo, number: u32) {
+        if let Entry::Occupied(mut counts) = self.by_class.entry(graph) {
+            counts.get_mut()[class] -= number;
+            if counts.get().iter().all(|count| *count == 0) {
+                counts.remove();
+            }
+        }
         let Some(count) = self.of.get_mut(&(graph, forager)) else { return };
         *count -= number as usize;
         self.total -= number as usize;
@@ -35,9 +44,19 @@ impl Holding {
         self.of.range((graph, ForagerNo(0))..=(graph, ForagerNo(u32::MAX))).map(|((_, forager), _)| *forager)
     }
 
+    /// The open attempts of a graph in each cost class.
+    pub(crate) fn open_in(&self, graph: GraphNo) -> [u32; CostClass::ALL.len()] {
+        self.by_class.get(&graph).copied().unwrap_or_default()
+    }
+
+    /// The open attempts of a graph.
+    pub(crate) fn open_of(&self, graph: GraphNo) -> u32 {
+        self.open_in(graph).iter().sum()
+    }
+
     /// The memory that it takes, nearly.
     pub(crate) fn bytes(&self) -> usize {
-        memory::of_map(&self.of)
+        memory::of_map(&self.of) + memory::of_map(&self.by_class)
     }
 
     /// The open attempts of all graphs.

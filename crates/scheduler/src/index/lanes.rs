@@ -1,24 +1,39 @@
 //! The lanes of one cost class, and the order in which what stands first in each of them comes.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use antfarm_model::{GraphNo, Name, NodeNo, ToolNo, WallTime};
+use antfarm_model::{GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
 
 use super::ready::Bucket;
+use super::throttle::Throttle;
 use crate::instances::InstanceId;
 use crate::shape::Shape;
 
-/// Instances that the same foragers may run.
+/// Instances that the same foragers may run, under the same limits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Lane {
     pub(crate) tool: ToolNo,
     pub(crate) pin: Option<Name>,
+    pub(crate) requires: Option<Arc<Labels>>,
+    /// The graph, if it has `max_parallel`.
+    pub(crate) capped: Option<GraphNo>,
 }
 
 impl Lane {
     /// The lane of a node's instances.
-    pub(crate) fn of(shape: &Shape, node: NodeNo) -> Self {
-        Self { tool: shape.tool(node).tool, pin: shape.pin_and_deadline(node).0.cloned() }
+    pub(crate) fn of(shape: &Shape, graph: GraphNo, node: NodeNo) -> Self {
+        Self {
+            tool: shape.tool(node).tool,
+            pin: shape.pin_and_deadline(node).0.cloned(),
+            requires: shape.requires(node).cloned(),
+            capped: shape.max_parallel().map(|_| graph),
+        }
+    }
+
+    /// Sorts before all other lanes of the tool.
+    pub(super) const fn first_of(tool: ToolNo) -> Self {
+        Self { tool, pin: None, requires: None, capped: None }
     }
 }
 
@@ -38,6 +53,8 @@ pub(super) struct Lanes {
     all: BTreeMap<Lane, Waiting>,
     /// The first instance of each lane, as of the last time that everything was brought up to date.
     fronts: BTreeMap<Head, Lane>,
+    /// The same for lanes that wait for a limit, which are not in `fronts`.
+    held: BTreeMap<Head, Lane>,
     /// Lanes that were changed since.
     changed: Vec<Lane>,
 }
@@ -48,6 +65,7 @@ struct Waiting {
     buckets: Buckets,
     /// Where the lane stands in the order.
     front: Option<Head>,
+    is_held: bool,
 }
 
 impl Lanes {
@@ -65,15 +83,17 @@ impl Lanes {
     }
 
     /// Brings the order up to date, in which a lane moves at most once for an entry. O(log n) for each change.
-    pub(super) fn settle(&mut self) {
-        let Self { all, fronts, changed } = self;
+    pub(super) fn settle(&mut self, throttle: &Throttle) {
+        let Self { all, fronts, held, changed } = self;
         for lane in changed.drain(..) {
             let Some(waiting) = all.get_mut(&lane) else { continue };
-            let front = first_of(&waiting.buckets);
-            if front != waiting.front {
-                waiting.front.take().map(|before| fronts.remove(&before));
-                waiting.front = front;
-                front.map(|front| fronts.insert(front, lane.clone()));
+            let (front, is_held) = (first_of(&waiting.buckets), throttle.holds(&lane));
+            if (front, is_held) != (waiting.front, waiting.is_held) {
+                let from = if waiting.is_held { &mut *held } else { &mut *fronts };
+                waiting.front.take().map(|before| from.remove(&before));
+                (waiting.front, waiting.is_held) = (front, is_held);
+                let to = if is_held { &mut *held } else { &mut *fronts };
+                front.map(|front| to.insert(front, lane.clone()));
             }
             if front.is_none() {
                 all.remove(&lane);
@@ -81,7 +101,21 @@ impl Lanes {
         }
     }
 
-    /// All lanes with their first instances, in the order of these.
+    /// Makes the next [`settle`](Self::settle) look at these lanes again.
+    pub(super) fn touch(&mut self, lanes: Vec<Lane>) {
+        self.changed.extend(lanes);
+    }
+
+    pub(super) fn of_tool(&self, tool: ToolNo) -> impl Iterator<Item = &Lane> {
+        self.all.range(Lane::first_of(tool)..).map(|(lane, _)| lane).take_while(move |lane| lane.tool == tool)
+    }
+
+    /// Like [`fronts`](Self::fronts), for the lanes that wait for a limit.
+    pub(super) fn held(&self) -> impl Iterator<Item = (&Head, &Lane)> {
+        self.held.iter()
+    }
+
+    /// The lanes that wait for no limit, with their first instances, in the order of these.
     pub(super) fn fronts(&self) -> impl Iterator<Item = (&Head, &Lane)> {
         self.fronts.iter()
     }

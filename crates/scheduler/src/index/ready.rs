@@ -8,11 +8,12 @@ mod moves;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::ops::{Bound, Range};
 
 use antfarm_model::{CostClass, GraphNo, NodeNo, ToolNo, WallTime};
 
 use super::lanes::{Head, Lane, Lanes};
+use super::throttle::Throttle;
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instance::InstanceState;
 use crate::instances::{InstanceId, Instances};
@@ -35,7 +36,7 @@ pub(super) struct Bucket {
 }
 
 /// Before all others of a graph.
-const FIRST_KEY: BucketKey = (0, Lane { tool: ToolNo(0), pin: None }, WallTime(0));
+const FIRST_KEY: BucketKey = (0, Lane::first_of(ToolNo(0)), WallTime(0));
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ReadyQueues {
@@ -46,14 +47,24 @@ pub(crate) struct ReadyQueues {
     /// Buckets that are in no lane, for each graph that is paused or has not finished moving since.
     parked: BTreeMap<GraphNo, BTreeMap<BucketKey, Bucket>>,
     moves: BTreeMap<GraphNo, Move>,
+    /// Graphs for which `of_graph` has changed in the current entry.
+    pub(super) changed: Vec<GraphNo>,
 }
 
-fn key_of(shape: &Shape, node: NodeNo) -> BucketKey {
+fn key_of(shape: &Shape, graph: GraphNo, node: NodeNo) -> BucketKey {
     let (_, deadline) = shape.pin_and_deadline(node);
-    (shape.tool(node).class.index(), Lane::of(shape, node), deadline.unwrap_or(NEVER))
+    (shape.tool(node).class.index(), Lane::of(shape, graph, node), deadline.unwrap_or(NEVER))
 }
 
 impl Bucket {
+    /// Its instances, from a node on.
+    fn heads(&self, (deadline, graph): (WallTime, GraphNo), from: NodeNo) -> impl Iterator<Item = Head> {
+        self.runs.range((from, 0)..).flat_map(move |((node, start), len)| {
+            (*start..start + len)
+                .map(move |index| Head { deadline, instance: InstanceId { graph, node: *node, index } })
+        })
+    }
+
     fn take(&mut self, instances: &Instances) -> bool {
         let taken = take_run(&mut self.runs, instances);
         self.size -= if taken { u64::from(instances.len) } else { 0 };
@@ -69,7 +80,7 @@ impl ReadyQueues {
 
     /// Adds instances that have become ready.
     pub(crate) fn add(&mut self, shape: &Shape, instances: Instances) {
-        let key = key_of(shape, instances.node);
+        let key = key_of(shape, instances.graph, instances.node);
         let graph = instances.graph;
         let bucket = if let Some(buckets) = self.parking_for(graph, &key) {
             buckets.entry(key).or_default()
@@ -80,6 +91,7 @@ impl ReadyQueues {
                 Entry::Occupied(bucket) => bucket.into_mut(),
                 Entry::Vacant(place) => {
                     self.of_graph.insert((graph, key));
+                    self.changed.push(graph);
                     place.insert(Bucket::default())
                 }
             }
@@ -94,7 +106,7 @@ impl ReadyQueues {
 
     /// Takes out instances, if they are there: those of a stopped graph are not.
     pub(crate) fn take(&mut self, shape: &Shape, instances: &Instances) {
-        let (graph, key) = (instances.graph, key_of(shape, instances.node));
+        let (graph, key) = (instances.graph, key_of(shape, instances.graph, instances.node));
         if let Some(buckets) = self.parking_for(graph, &key) {
             let Entry::Occupied(mut bucket) = buckets.entry(key) else { return };
             bucket.get_mut().take(instances);
@@ -111,6 +123,7 @@ impl ReadyQueues {
         if bucket.get().size == 0 {
             bucket.remove();
             self.of_graph.remove(&(graph, key));
+            self.changed.push(graph);
         }
     }
 
@@ -125,6 +138,7 @@ impl ReadyQueues {
         self.counts[*class] += bucket.size;
         self.classes[*class].change(lane).insert((*deadline, graph), bucket);
         self.of_graph.insert((graph, key));
+        self.changed.push(graph);
     }
 
     /// Adds what is ready of a graph, when the index is made anew.
@@ -142,11 +156,48 @@ impl ReadyQueues {
     }
 
     /// Brings the order of the lanes up to date, which only decisions look at.
-    pub(crate) fn settle(&mut self) {
-        self.classes.iter_mut().for_each(Lanes::settle);
+    pub(crate) fn settle(&mut self, throttle: &Throttle) {
+        self.classes.iter_mut().for_each(|lanes| lanes.settle(throttle));
+        self.changed.clear();
     }
 
-    /// The lanes of a class that hold something, in the order of their first instances.
+    /// A tool has reached or left its limit.
+    pub(super) fn touch_tool(&mut self, tool: ToolNo) {
+        for lanes in &mut self.classes {
+            lanes.touch(lanes.of_tool(tool).cloned().collect());
+        }
+    }
+
+    /// A graph has reached or left its limit.
+    pub(super) fn touch_graph(&mut self, graph: GraphNo) {
+        for class in CostClass::ALL {
+            let lanes = self.lanes_of_graph(class, graph).cloned().collect();
+            self.classes[class.index()].touch(lanes);
+        }
+    }
+
+    pub(crate) fn lanes_of_tool(&self, class: CostClass, tool: ToolNo) -> impl Iterator<Item = &Lane> {
+        self.classes[class.index()].of_tool(tool)
+    }
+
+    /// The lanes of a class in which a graph waits. O(log n) for each.
+    pub(crate) fn lanes_of_graph(&self, class: CostClass, graph: GraphNo) -> impl Iterator<Item = &Lane> {
+        let from = move |bound| {
+            let (of, (at, lane, _)) = self.of_graph.range((bound, Bound::Unbounded)).next()?;
+            (*of == graph && *at == class.index()).then_some(lane)
+        };
+        let first = from(Bound::Included((graph, (class.index(), FIRST_KEY.1, WallTime(0)))));
+        std::iter::successors(first, move |lane| {
+            from(Bound::Excluded((graph, (class.index(), (*lane).clone(), NEVER))))
+        })
+    }
+
+    /// Like [`lanes`](Self::lanes), followed by those that wait for a limit.
+    pub(crate) fn all_lanes(&self, class: CostClass) -> impl Iterator<Item = (&Head, &Lane)> {
+        self.lanes(class).chain(self.classes[class.index()].held())
+    }
+
+    /// The lanes of a class that hold something and wait for no limit, in the order of their first instances.
     pub(crate) fn lanes(&self, class: CostClass) -> impl Iterator<Item = (&Head, &Lane)> {
         self.classes[class.index()].fronts()
     }
@@ -168,14 +219,26 @@ impl ReadyQueues {
         let first = (deadline, graph);
         let buckets = self.classes[class.index()].buckets(lane);
         let buckets = buckets.into_iter().flat_map(move |buckets| buckets.range(first..));
-        buckets.filter(|((_, graph), _)| !self.is_hidden(*graph)).flat_map(move |(key, bucket)| {
-            let (deadline, graph) = *key;
-            let from = if *key == first { node } else { NodeNo(0) };
-            bucket.runs.range((from, 0)..).flat_map(move |((node, start), len)| {
-                (*start..start + len)
-                    .map(move |index| Head { deadline, instance: InstanceId { graph, node: *node, index } })
-            })
-        })
+        buckets
+            .filter(|((_, graph), _)| !self.is_hidden(*graph))
+            .flat_map(move |(key, bucket)| bucket.heads(*key, if *key == first { node } else { NodeNo(0) }))
+    }
+
+    /// Like [`walk_from`](Self::walk_from), for the instances of one graph.
+    pub(crate) fn walk_graph<'a>(
+        &'a self,
+        class: CostClass,
+        lane: &Lane,
+        deadline: WallTime,
+        graph: GraphNo,
+        node: NodeNo,
+    ) -> impl Iterator<Item = Head> + use<'a> {
+        let key = |deadline| (graph, (class.index(), lane.clone(), deadline));
+        let buckets = self.classes[class.index()].buckets(lane).filter(|_| !self.is_hidden(graph));
+        let deadlines = self.of_graph.range(key(deadline)..=key(NEVER)).map(|(_, (_, _, deadline))| *deadline);
+        deadlines
+            .map_while(move |at| Some((at, buckets?.get(&(at, graph))?)))
+            .flat_map(move |(at, bucket)| bucket.heads((at, graph), if at == deadline { node } else { NodeNo(0) }))
     }
 
     /// The last instance of a lane.
@@ -187,7 +250,7 @@ impl ReadyQueues {
 
     /// How many instances of its class stand before this one, counted up to `bound`.
     pub(crate) fn place(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
-        let (class, _, deadline) = key_of(shape, id.node);
+        let (class, _, deadline) = key_of(shape, id.graph, id.node);
         let head = Head { deadline, instance: id };
         let mut before = 0;
         for (_, lane) in self.lanes(CostClass::ALL[class]).take_while(|(front, _)| **front < head).take(bound) {

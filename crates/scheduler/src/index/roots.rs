@@ -40,10 +40,10 @@ impl Roots {
 impl ReadyQueues {
     /// Adds what is ready at once of a graph that is new. O(log n) for each queue.
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
-        for ((tool, pin, deadline), bucket) in roots.0 {
+        for ((tool, pin, requires, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];
-            let key = (tool.class.index(), Lane { tool: tool.tool, pin }, deadline.unwrap_or(NEVER));
-            self.attach(graph, key, bucket);
+            let lane = Lane { tool: tool.tool, pin, requires, capped: shape.max_parallel().map(|_| graph) };
+            self.attach(graph, (tool.class.index(), lane, deadline.unwrap_or(NEVER)), bucket);
         }
     }
 }

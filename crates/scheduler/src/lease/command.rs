@@ -1,6 +1,6 @@
 //! The commands that extend leases and registrations at feature level 2.
 
-use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, Incarnation, Manifest, Name, Span};
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, Incarnation, Labels, Manifest, Name, Span};
 use serde::{Deserialize, Serialize};
 
 use crate::instances::AttemptId;
@@ -59,6 +59,15 @@ pub enum LeaseCommand {
         /// Attempts whose results it has not seen confirmed.
         unconfirmed: Vec<AttemptId>,
     },
+    /// Records the labels of a registration, which starts with none.
+    SetLabels {
+        /// The forager.
+        forager: ForagerNo,
+        /// The registration.
+        incarnation: Incarnation,
+        /// Its labels.
+        labels: Labels,
+    },
 }
 
 impl LeaseCommand {
@@ -67,7 +76,9 @@ impl LeaseCommand {
         match self {
             Self::MarkSilent { forager, .. } | Self::ExpireGrace { forager, .. } => Some(*forager),
             Self::Leave { name, .. } => state.forager_named(name.as_str()).map(|forager| forager.no),
-            Self::PutToolWithGrace { .. } | Self::SetLevel { .. } | Self::Interrupt { .. } => None,
+            Self::PutToolWithGrace { .. } | Self::SetLevel { .. } | Self::SetLabels { .. } | Self::Interrupt { .. } => {
+                None
+            }
         }
     }
 }

@@ -1,8 +1,9 @@
 //! The replicated state behind [`LeaseCommand`](super::LeaseCommand). It is empty at feature level 1.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, NodeNo, Span, ToolNo};
+use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, Labels, NodeNo, Span, ToolNo, label_bytes};
 
 use crate::forager::{Forager, ForagerState};
 use crate::instances::InstanceId;
@@ -18,6 +19,7 @@ pub(crate) struct Leases {
     /// The graces as they were when each graph was submitted.
     pub(crate) graph_graces: BTreeMap<GraphNo, BTreeMap<ToolNo, Span>>,
     pub(crate) levels: BTreeMap<ForagerNo, FeatureLevel>,
+    pub(crate) labels: BTreeMap<ForagerNo, Arc<Labels>>,
     pub(crate) absences: BTreeMap<ForagerNo, Absence>,
     /// The nodes whose arguments were found too large for a forager of level 1.
     pub(crate) large_arguments: BTreeMap<GraphNo, BTreeSet<NodeNo>>,
@@ -44,6 +46,7 @@ pub(crate) enum LeaseRecord {
     Level { forager: ForagerNo, level: FeatureLevel },
     Absence { forager: ForagerNo, absence: Absence },
     LargeArguments { graph: GraphNo, nodes: Vec<NodeNo> },
+    Labels { forager: ForagerNo, labels: Arc<Labels> },
 }
 
 impl Leases {
@@ -58,6 +61,7 @@ impl Leases {
 
     pub(crate) fn end_registration(&mut self, forager: ForagerNo) {
         self.levels.remove(&forager);
+        self.labels.remove(&forager);
         self.absences.remove(&forager);
     }
 
@@ -69,7 +73,8 @@ impl Leases {
         let absences = self.absences.iter().map(|(&forager, &absence)| LeaseRecord::Absence { forager, absence });
         let large = (self.large_arguments.iter())
             .map(|(&graph, nodes)| LeaseRecord::LargeArguments { graph, nodes: nodes.iter().copied().collect() });
-        tools.chain(graphs).chain(levels).chain(absences).chain(large)
+        let labels = self.labels.iter().map(|(&forager, all)| LeaseRecord::Labels { forager, labels: Arc::clone(all) });
+        tools.chain(graphs).chain(levels).chain(absences).chain(large).chain(labels)
     }
 
     pub(crate) fn load(&mut self, record: LeaseRecord) {
@@ -77,6 +82,7 @@ impl Leases {
             LeaseRecord::ToolGrace { tool, grace } => drop(self.tool_graces.insert(tool, grace)),
             LeaseRecord::GraphGraces { graph, graces } => drop(self.graph_graces.insert(graph, graces)),
             LeaseRecord::Level { forager, level } => drop(self.levels.insert(forager, level)),
+            LeaseRecord::Labels { forager, labels } => drop(self.labels.insert(forager, labels)),
             LeaseRecord::Absence { forager, absence } => drop(self.absences.insert(forager, absence)),
             LeaseRecord::LargeArguments { graph, nodes } => {
                 self.large_arguments.entry(graph).or_default().extend(nodes);
@@ -88,7 +94,8 @@ impl Leases {
         let graphs = of_map(&self.graph_graces) + self.graph_graces.values().map(of_map).sum::<usize>();
         let nodes = self.large_arguments.values().map(|nodes| allocated(2 * nodes.len() * size_of::<NodeNo>()));
         let large = of_map(&self.large_arguments) + nodes.sum::<usize>();
-        graphs + large + of_map(&self.tool_graces) + of_map(&self.levels) + of_map(&self.absences)
+        let labels = of_map(&self.labels) + self.labels.values().map(|labels| label_bytes(labels)).sum::<usize>();
+        graphs + large + labels + of_map(&self.tool_graces) + of_map(&self.levels) + of_map(&self.absences)
     }
 }
 
@@ -107,6 +114,19 @@ impl State {
     /// The recorded protocol level of a forager.
     pub fn forager_level(&self, forager: ForagerNo) -> FeatureLevel {
         self.core.leases.levels.get(&forager).copied().unwrap_or(FeatureLevel::V1)
+    }
+
+    /// The recorded labels of a forager, if it has any.
+    pub fn forager_labels(&self, forager: ForagerNo) -> Option<&Labels> {
+        self.core.leases.labels.get(&forager).map(Arc::as_ref)
+    }
+
+    /// Whether a forager has all of the required labels.
+    pub(crate) fn meets(&self, forager: ForagerNo, requires: Option<&Arc<Labels>>) -> bool {
+        requires.is_none_or(|requires| {
+            let labels = self.forager_labels(forager);
+            labels.is_some_and(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))
+        })
     }
 
     /// Whether an instance needs a higher protocol level than the forager has.
@@ -143,12 +163,12 @@ impl State {
     }
 
     pub(crate) fn check_leases(&self) {
-        let Leases { tool_graces, graph_graces, levels, absences, large_arguments } = &self.core.leases;
+        let Leases { tool_graces, graph_graces, levels, labels, absences, large_arguments } = &self.core.leases;
         assert!(large_arguments.keys().all(|graph| self.graph(*graph).is_some()), "arguments of an unknown graph");
         assert!(tool_graces.keys().all(|tool| self.core.tools.contains_key(tool)), "a grace of an unknown tool");
         assert!(graph_graces.keys().all(|graph| self.graph(*graph).is_some()), "a grace of an unknown graph");
         assert!(
-            levels.keys().chain(absences.keys()).all(|no| self.forager(*no).is_some()),
+            levels.keys().chain(labels.keys()).chain(absences.keys()).all(|no| self.forager(*no).is_some()),
             "a record of an unknown forager"
         );
         for forager in self.foragers().filter(|forager| forager.lost) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Control, Dependency, Name, Node, NodeNo, When};
+use antfarm_model::{Control, Dependency, Labels, Name, Node, NodeNo, When};
 
 use super::kind::{Anchor, Distinct, Kind};
 use super::lookups::Lookups;
@@ -26,7 +26,12 @@ pub(super) struct Builder {
 
 impl Builder {
     /// A graph that is to have so many nodes.
-    pub(super) fn new(graph: GraphSpec, nodes: usize, controls: BTreeMap<NodeNo, Control>) -> Self {
+    pub(super) fn new(
+        graph: GraphSpec,
+        nodes: usize,
+        controls: BTreeMap<NodeNo, Control>,
+        max_parallel: Option<u32>,
+    ) -> Self {
         let shape = Shape {
             graph,
             tools: Vec::new(),
@@ -44,6 +49,7 @@ impl Builder {
             dependencies: Vec::with_capacity(nodes),
             by_name: Vec::new(),
             controls,
+            max_parallel,
             anchor: Anchor::default(),
             lookups: Lookups::default(),
             digest: Memo::default(),
@@ -53,14 +59,14 @@ impl Builder {
     }
 
     /// Adds a node behind the others.
-    pub(super) fn add(&mut self, node: &Node) {
+    pub(super) fn add(&mut self, node: &Node, requires: Option<Arc<Labels>>) {
         let shape = &mut self.shape;
         let no = NodeNo(u32::try_from(shape.names.len()).expect("a sound graph has at most 2²⁸ instances"));
         let number = self.tool_names.number(node.tool.clone());
         let control = shape.controls.get(&no);
         let list = control.and_then(Control::list_source);
         let conditional = control.is_some_and(|control| control.when != When::Success);
-        shape.kind_of.push(self.kinds.number(Kind::new(number, node, control)));
+        shape.kind_of.push(self.kinds.number(Kind::new(number, node, control, requires)));
         shape.names.push(node.id.as_str());
         shape.args.push(&node.args.json);
         let pointers = &mut self.pointers;

@@ -1,8 +1,9 @@
 //! What many nodes have in common, kept once.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use antfarm_model::{Control, Name, Node, Span, WallTime, When};
+use antfarm_model::{Control, Labels, Name, Node, Span, WallTime, When};
 
 /// What a node has beside its name, its arguments and its dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,6 +15,7 @@ pub(super) struct Kind {
     pub(super) timeout: Option<Span>,
     pub(super) retries: Option<u32>,
     pub(super) pin: Option<Name>,
+    pub(super) requires: Option<Arc<Labels>>,
     pub(super) array: Option<u32>,
     pub(super) when: When,
     /// Its `for_each` list comes from a result.
@@ -30,7 +32,7 @@ pub(crate) struct Anchor {
 }
 
 impl Kind {
-    pub(super) fn new(tool: u32, node: &Node, control: Option<&Control>) -> Self {
+    pub(super) fn new(tool: u32, node: &Node, control: Option<&Control>, requires: Option<Arc<Labels>>) -> Self {
         Self {
             tool,
             deadline: node.deadline,
@@ -38,6 +40,7 @@ impl Kind {
             timeout: node.timeout,
             retries: node.retries,
             pin: node.pin.clone(),
+            requires,
             array: node.array,
             when: control.map(|control| control.when).unwrap_or_default(),
             expands: control.is_some_and(|control| control.list_source().is_some()),

@@ -1,6 +1,8 @@
 //! A shape before it is known how its tools are to be used: everything that a graph says by itself.
 
-use antfarm_model::{Graph, Name, NodeNo, WallTime, Workflow};
+use std::sync::Arc;
+
+use antfarm_model::{Constraints, Graph, Labels, Name, NodeNo, WallTime, Workflow};
 
 use super::builder::Builder;
 use super::{GraphSpec, Shape, ToolUse};
@@ -9,16 +11,18 @@ use super::{GraphSpec, Shape, ToolUse};
 #[derive(Debug)]
 pub(crate) struct Outline(Shape);
 
-/// What decides in which queue a node waits: the position of its tool among those of the graph, its pin and its deadline.
-pub(crate) type QueueKey = (u32, Option<Name>, Option<WallTime>);
+/// What decides in which queue a node waits: the position of its tool among those of the graph, its pin, its
+/// required labels and its deadline.
+pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, Option<WallTime>);
 
 impl Outline {
     /// Compiles a sound graph. O(n log n) in nodes and dependencies.
-    pub(crate) fn new(Workflow { graph, controls }: Workflow) -> Self {
+    pub(crate) fn new(Workflow { graph, controls, constraints }: Workflow) -> Self {
+        let Constraints { max_parallel, mut requires } = constraints;
         let Graph { id, on_failure, on_deadline, nodes } = graph;
-        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), controls);
-        for node in nodes {
-            builder.add(&node);
+        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), controls, max_parallel);
+        for (no, node) in (0..).map(NodeNo).zip(nodes) {
+            builder.add(&node, requires.remove(&no));
         }
         Self(builder.finish())
     }
@@ -36,7 +40,7 @@ impl Outline {
     /// Where the nodes of a kind wait.
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
         let kind = &self.0.kinds[kind as usize];
-        (kind.tool, kind.pin.clone(), kind.deadline)
+        (kind.tool, kind.pin.clone(), kind.requires.clone(), kind.deadline)
     }
 
     /// The whole shape; `tool` tells how it uses each tool by name. O(tools).

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Control, Elapsed, Graph, GraphNo, Name, Node, NodeNo, OnDeadline, OnFailure, WallTime, Workflow};
+use antfarm_model::{
+    Constraints, Control, Elapsed, Graph, GraphNo, Labels, Name, Node, NodeNo, OnDeadline, OnFailure, WallTime,
+    Workflow, label_bytes,
+};
 
 use super::Record;
 use crate::backlog::Checkpoint;
@@ -42,6 +45,8 @@ pub(crate) enum WorkflowRecord {
     Retried { run: u32, at: WallTime },
     Expanded { node: NodeNo, instances: Vec<Instance> },
     Gates(Vec<Gate>),
+    MaxParallel(u32),
+    Requires(Vec<(NodeNo, Arc<Labels>)>),
 }
 
 impl WorkflowRecord {
@@ -65,8 +70,12 @@ pub(super) fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record>
 
 pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {
     let controls = shape.controls().iter().map(|(node, control)| (*node, control.clone()));
-    let controls = pieces(controls, |(_, control)| control.bytes()).map(WorkflowRecord::Controls).map(Record::Workflow);
-    pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node).map(Record::Nodes).chain(controls)
+    let controls = pieces(controls, |(_, control)| control.bytes()).map(WorkflowRecord::Controls);
+    let requires = pieces(shape.requirements(), |(_, labels)| label_bytes(labels)).map(WorkflowRecord::Requires);
+    let added = controls.chain(shape.max_parallel().map(WorkflowRecord::MaxParallel)).chain(requires);
+    pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node)
+        .map(Record::Nodes)
+        .chain(added.map(Record::Workflow))
 }
 
 impl GraphHead {
@@ -120,6 +129,7 @@ pub(super) struct Partial {
     pub(super) progress: Chunked<NodeProgress>,
     pub(super) instances: Chunked<Instance>,
     controls: BTreeMap<NodeNo, Control>,
+    constraints: Constraints,
     retried: Option<(u32, WallTime)>,
     expanded: BTreeMap<NodeNo, Chunked<Instance>>,
     gates: Chunked<Gate>,
@@ -127,13 +137,15 @@ pub(super) struct Partial {
 
 impl Partial {
     pub(super) fn new(head: GraphHead) -> Self {
-        let (nodes, progress, instances, controls, retried, expanded, gates) = Default::default();
-        Self { head, nodes, progress, instances, controls, retried, expanded, gates }
+        let (nodes, progress, instances, controls, constraints, retried, expanded, gates) = Default::default();
+        Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates }
     }
 
     pub(super) fn add(&mut self, record: WorkflowRecord) {
         match record {
             WorkflowRecord::Controls(controls) => self.controls.extend(controls),
+            WorkflowRecord::MaxParallel(most) => self.constraints.max_parallel = Some(most),
+            WorkflowRecord::Requires(requires) => self.constraints.requires.extend(requires),
             WorkflowRecord::Retried { run, at } => self.retried = Some((run, at)),
             WorkflowRecord::Expanded { node, instances } => {
                 for instance in instances {
@@ -146,9 +158,9 @@ impl Partial {
 
     /// Returns `None` if the records do not fit together.
     pub(super) fn complete(self, core: &Core) -> Option<GraphRecord> {
-        let Self { head, nodes, progress, instances, controls, retried, expanded, gates } = self;
+        let Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates } = self;
         let graph = Graph { id: head.id, on_failure: head.on_failure, on_deadline: head.on_deadline, nodes };
-        let workflow = Workflow { graph, controls };
+        let workflow = Workflow { graph, controls, constraints };
         let mut uses = BTreeMap::new();
         for tool in head.tools {
             uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);

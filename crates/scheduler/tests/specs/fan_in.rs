@@ -8,7 +8,14 @@ use crate::farm::Farm;
 const FORAGER: ForagerNo = ForagerNo(0);
 
 pub(crate) fn limit_arguments(args_bytes: u32) -> Command {
-    let settings = Settings { policy: Policy::default(), limits: Limits::default(), poison_limit: 3, args_bytes };
+    let settings = Settings {
+        policy: Policy::default(),
+        limits: Limits::default(),
+        poison_limit: 3,
+        args_bytes,
+        order: antfarm_model::Order::Deadline,
+        placement: antfarm_model::Placement::RegistryOrder,
+    };
     Command::Configure(Box::new(settings))
 }
 

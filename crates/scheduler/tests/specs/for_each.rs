@@ -67,7 +67,14 @@ fn a_list_cannot_exceed_the_limits_of_instances_and_arguments() {
         let mut pipeline =
             Pipeline::new(r#"nodes: {a: {tool: work}, b: {tool: work, for_each: {$ref: a}, args: {$item: ""}}}"#);
         let limits = Limits { nodes: 1, ..Limits::default() };
-        let settings = Settings { policy: pipeline.farm.policy, limits, poison_limit: 3, args_bytes: 8 };
+        let settings = Settings {
+            policy: pipeline.farm.policy,
+            limits,
+            poison_limit: 3,
+            args_bytes: 8,
+            order: antfarm_model::Order::Deadline,
+            placement: antfarm_model::Placement::RegistryOrder,
+        };
         pipeline.farm.one(Command::Configure(Box::new(settings))).expect("it is level 2");
         reason(pipeline.succeed("a", list), 0)
     };

@@ -7,7 +7,14 @@ use crate::farm::Farm;
 
 fn configure(ttl_secs: u64) -> Command {
     let policy = Policy { lease_ttl: Span::from_secs(ttl_secs), ..Policy::default() };
-    Command::Configure(Box::new(Settings { policy, limits: Limits::default(), poison_limit: 3, args_bytes: 1 << 20 }))
+    Command::Configure(Box::new(Settings {
+        policy,
+        limits: Limits::default(),
+        poison_limit: 3,
+        args_bytes: 1 << 20,
+        order: antfarm_model::Order::Deadline,
+        placement: antfarm_model::Placement::RegistryOrder,
+    }))
 }
 
 fn farm(ttls: &[u64]) -> Farm {
@@ -52,7 +59,14 @@ fn the_command_keeps_its_bytes() {
         Policy { heartbeat: Span(4), lease_ttl: Span(5), drift_percent: 6, retention: Span(7), dedupe_window: Span(8) };
     let limits = Limits { graph_bytes: 9, nodes: 10, entry_bytes: 11, result_bytes: 12, frame_bytes: 13 };
     for (args_bytes, variant, end) in [(16 << 20, 3, &[][..]), (15, 12, &[15])] {
-        let commands = vec![Command::Configure(Box::new(Settings { policy, limits, poison_limit: 14, args_bytes }))];
+        let commands = vec![Command::Configure(Box::new(Settings {
+            policy,
+            limits,
+            poison_limit: 14,
+            args_bytes,
+            order: antfarm_model::Order::Deadline,
+            placement: antfarm_model::Placement::RegistryOrder,
+        }))];
         let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
         assert_eq!(
             entry.encode(),

@@ -64,7 +64,7 @@ pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fa
 }
 
 /// Refuses what a [`Graph`] cannot express, instead of dropping it.
-fn plain(Workflow { graph, controls }: Workflow) -> Result<Graph, Vec<Fault>> {
+fn plain(Workflow { graph, controls, .. }: Workflow) -> Result<Graph, Vec<Fault>> {
     let Some(node) = controls.keys().next() else { return Ok(graph) };
     let message = "has for_each, when or a relative time; read this document with `graph_with`".to_owned();
     Err(vec![Fault { path: format!("nodes.{}", graph.nodes[node.0 as usize].id), position: None, message }])
@@ -112,7 +112,11 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> R
     match (id, nodes) {
         (Some(id), Some((nodes, controls))) if faults.is_empty() => {
             let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
-            Ok(Workflow { graph: Graph { id, on_failure, on_deadline, nodes }, controls })
+            Ok(Workflow {
+                graph: Graph { id, on_failure, on_deadline, nodes },
+                controls,
+                constraints: crate::Constraints::default(),
+            })
         }
         _ => Err(faults.finish()),
     }

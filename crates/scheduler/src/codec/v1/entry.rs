@@ -35,7 +35,7 @@ frozen! {
         Return { forager: u32, attempts: AttemptsV1 },
         End { forager: u32, attempts: AttemptsV1, outcome: AttemptOutcomeV1 },
     }
-    except Command::Lease(_)
+    except Command::PutLimitedTool(_) | Command::Lease(_)
         | Command::Activate(_)
         | Command::Schedule(_)
         | Command::RaiseFeatureLevel { .. } | Command::RemoveForager { .. } | Command::Configure(_)

@@ -46,7 +46,7 @@ frozen! {
         RemovedMembers(members: Vec<u64>),
     }
     except Record::FeatureLevel(_) | Record::Lease(_) | Record::Settings { .. }
-        | Record::Backlog(_) | Record::Access(_) | Record::Schedules(_)
+        | Record::Backlog(_) | Record::Access(_) | Record::Schedules(_) | Record::Limiter(..)
         | Record::Restore(_) | Record::Workflow(_)
         | Record::ClusterUid(_) | Record::RemovedGraph { .. } | Record::Drill(_)
 }

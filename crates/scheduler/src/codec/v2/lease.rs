@@ -2,6 +2,7 @@
 
 use antfarm_model::{FeatureLevel, Name};
 
+use super::limits::LabelsV2;
 use crate::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::codec::v1::values::{AttemptIdV1, ManifestV1};
 use crate::lease::{Absence, LeaseCommand, LeaseRecord};
@@ -16,6 +17,7 @@ frozen! {
         ExpireGrace { forager: u32, incarnation: u64, up_to: u64 },
         Interrupt { forager: u32, attempt: AttemptIdV1 },
         Leave { name: Name, process: u64, unconfirmed: Vec<AttemptIdV1> },
+        SetLabels { forager: u32, incarnation: u64, labels: LabelsV2 },
     }
 }
 
@@ -26,6 +28,7 @@ frozen! {
         Level { forager: u32, level: u16 },
         Absence { forager: u32, absence: AbsenceV2 },
         LargeArguments { graph: u64, nodes: Vec<u32> },
+        Labels { forager: u32, labels: Box<LabelsV2> },
     }
 }
 

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Control, ForEach, NodeNo, Placeholder, Variable, When, Workflow};
+use antfarm_model::{Constraints, Control, ForEach, NodeNo, Placeholder, Variable, When, Workflow};
 use serde::Serialize;
 
+use super::limits::LabelsV2;
 use crate::codec::frozen::{Frozen, frozen};
 use crate::codec::v1::graph::{DependencyV1, GraphV1};
 use crate::codec::v1::snapshot::InstanceV1;
@@ -13,12 +14,14 @@ use crate::gate::Gate;
 use crate::retry::Retry;
 use crate::snapshot::WorkflowRecord;
 
-frozen! { struct WorkflowV2 for Workflow { graph: GraphV1, controls: Vec<(u32, ControlV2)> } }
+frozen! { struct WorkflowV2 for Workflow { graph: GraphV1, controls: Vec<(u32, ControlV2)>, constraints: ConstraintsV2 } }
+frozen! { struct ConstraintsV2 for Constraints { max_parallel: Option<u32>, requires: Vec<(u32, Box<LabelsV2>)> } }
 
 impl WorkflowV2 {
     /// Serializes like `WorkflowV2::freeze(workflow)` without copying the nodes.
-    pub(in crate::codec) fn borrowed(Workflow { graph, controls }: &Workflow) -> impl Serialize {
-        (GraphV1::borrowed(graph), <Vec<(u32, ControlV2)> as Frozen<BTreeMap<NodeNo, Control>>>::freeze(controls))
+    pub(in crate::codec) fn borrowed(Workflow { graph, controls, constraints }: &Workflow) -> impl Serialize {
+        let controls = <Vec<(u32, ControlV2)> as Frozen<BTreeMap<NodeNo, Control>>>::freeze(controls);
+        (GraphV1::borrowed(graph), controls, ConstraintsV2::freeze(constraints))
     }
 }
 
@@ -45,5 +48,7 @@ frozen! {
         Retried { run: u32, at: u64 },
         Expanded { node: u32, instances: Vec<InstanceV1> },
         Gates(gates: Vec<GateV2>),
+        MaxParallel(most: u32),
+        Requires(requires: Vec<(u32, Box<LabelsV2>)>),
     }
 }

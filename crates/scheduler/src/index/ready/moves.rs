@@ -90,6 +90,7 @@ impl ReadyQueues {
     fn detach(&mut self, graph: GraphNo) -> Option<(BucketKey, Bucket)> {
         let place = self.first_attached(graph)?.clone();
         self.of_graph.remove(&place);
+        self.changed.push(graph);
         let (class, lane, deadline) = &place.1;
         let bucket = self.classes[*class].change(lane).remove(&(*deadline, graph))?;
         self.counts[*class] -= bucket.size;

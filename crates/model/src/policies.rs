@@ -1,0 +1,27 @@
+//! The scheduling policies that an operator can choose.
+
+use serde::{Deserialize, Serialize};
+
+/// Which ready instance of a cost class gets the next slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Order {
+    /// The earliest deadline, then submission order.
+    #[default]
+    Deadline,
+    /// One of the graph with the fewest open attempts in the class.
+    Fair,
+}
+
+/// Which of the eligible foragers gets an instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Placement {
+    /// The one that registered first.
+    #[default]
+    RegistryOrder,
+    /// The one with the smallest share of its slots in use.
+    LeastLoaded,
+    /// Each in turn.
+    Spread,
+}

@@ -1,0 +1,39 @@
+//! Cluster-wide limits on the attempts of one tool.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Span;
+
+/// The limits in a tool's manifest. The default is no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct ToolLimits {
+    /// The most attempts that are open at one time.
+    pub max_concurrent: Option<u32>,
+    /// How often attempts start.
+    pub rate: Option<Rate>,
+}
+
+/// `count` evenly spaced starts in each period.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rate {
+    /// The starts per period; at least 1.
+    pub count: u32,
+    /// The period.
+    pub per: Span,
+    /// How many may start at once after a pause; at least 1.
+    pub burst: u32,
+}
+
+impl ToolLimits {
+    /// Whether no limit is set.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl Rate {
+    /// The most starts in any window of one period.
+    pub fn window_limit(&self) -> u64 {
+        (u64::from(self.count) + u64::from(self.burst)).saturating_sub(1)
+    }
+}

@@ -1,0 +1,79 @@
+//! Enforces `max_concurrent`, `rate` and `max_parallel`, and counts attempts against them.
+
+use std::sync::Arc;
+
+use antfarm_model::{ToolLimits, ToolNo};
+
+use super::step::Step;
+use crate::instances::Instances;
+use crate::limiter::{Limiter, ToolUsage};
+use crate::outcome::Refusal;
+use crate::shape::Shape;
+use crate::state::State;
+
+impl Step<'_> {
+    /// Returns the former limits.
+    pub(super) fn set_limits(&mut self, tool: ToolNo, limits: ToolLimits) -> ToolLimits {
+        let State { core, index, .. } = &mut *self.state;
+        let former = core.limiters.get(&tool).map(|limiter| limiter.limits).unwrap_or_default();
+        if limits.is_empty() {
+            core.limiters.remove(&tool);
+            index.throttle.usage.remove(&tool);
+        } else {
+            Arc::make_mut(core.limiters.entry(tool).or_default()).set(limits, core.elapsed);
+            if former.is_empty() {
+                index.count_usage(core, [tool]);
+            }
+        }
+        self.metered_tools.insert(tool);
+        former
+    }
+
+    pub(super) fn check_limits(&self, shape: &Shape, instances: &Instances) -> Result<(), Refusal> {
+        let (index, tool) = (&self.state.index, shape.tool(instances.node).tool);
+        let of_tool =
+            self.state.limiter(tool).map(|limiter| limiter.permits(index.throttle.usage(tool), self.elapsed()));
+        let of_graph = shape.max_parallel().map(|most| most.saturating_sub(index.holding.open_of(instances.graph)));
+        let is_over = of_tool.into_iter().chain(of_graph).any(|permits| permits < instances.len);
+        if is_over { Err(Refusal::AtLimit) } else { Ok(()) }
+    }
+
+    pub(super) fn meter_open(&mut self, shape: &Shape, instances: &Instances) {
+        let now = self.elapsed();
+        if let Some(shares) = &mut self.state.index.shares {
+            shares.serve(instances.graph, shape.tool(instances.node).class);
+        }
+        self.meter(shape, instances, |limiter, usage| {
+            usage.open += instances.len;
+            usage.unstarted += instances.len;
+            limiter.note_assigned(instances.len, now);
+        });
+    }
+
+    /// Attempts that were not known to have started now are, or never will.
+    pub(super) fn meter_start(&mut self, shape: &Shape, instances: &Instances, may_have_run: bool) {
+        let now = self.elapsed();
+        self.meter(shape, instances, |limiter, usage| {
+            usage.unstarted -= instances.len;
+            if may_have_run {
+                limiter.note_started(instances.len, now);
+            }
+        });
+    }
+
+    pub(super) fn meter_close(&mut self, shape: &Shape, instances: &Instances) {
+        self.meter(shape, instances, |_, usage| usage.open -= instances.len);
+    }
+
+    fn meter(&mut self, shape: &Shape, instances: &Instances, change: impl FnOnce(&mut Limiter, &mut ToolUsage)) {
+        let State { core, index, .. } = &mut *self.state;
+        if shape.max_parallel().is_some() || index.shares.is_some() {
+            self.metered_graphs.insert(instances.graph);
+        }
+        let tool = shape.tool(instances.node).tool;
+        if let Some(limiter) = core.limiters.get_mut(&tool) {
+            change(Arc::make_mut(limiter), index.throttle.usage.entry(tool).or_default());
+            self.metered_tools.insert(tool);
+        }
+    }
+}

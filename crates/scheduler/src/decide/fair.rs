@@ -1,0 +1,134 @@
+//! The fair order: the next instance of a class comes from the graph with the lowest [`Rank`].
+//!
+//! A decision looks once at each lane that waits for no limit, and at a graph only when it is first in a lane that has a
+//! place. Graphs that wait for a busy or missing tool therefore cost nothing.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::iter::Peekable;
+
+use antfarm_model::{CostClass, ForagerNo, GraphNo};
+
+use super::placer::Placer;
+use super::queue::{ClassQueue, Queue};
+use crate::index::{Lane, Rank, Shares};
+use crate::instances::InstanceId;
+
+/// Turns given during a decision come after all turns in the index.
+const FIRST_NEW_TURN: u64 = u64::MAX / 2;
+
+type Graphs<'a> = Peekable<Box<dyn Iterator<Item = &'a Rank> + 'a>>;
+
+pub(super) struct FairQueue<'a> {
+    shares: &'a Shares,
+    class: CostClass,
+    /// The graphs of each lane that have not been looked at.
+    lanes: Vec<(&'a Lane, Graphs<'a>)>,
+    /// The first of those in each lane that may have a place.
+    fronts: BinaryHeap<Reverse<(Rank, usize)>>,
+    /// The graphs that have been looked at.
+    queues: BTreeMap<GraphNo, (Rank, Queue<'a>)>,
+    /// Those of them that may have something to place.
+    active: BTreeSet<Rank>,
+    next_turn: u64,
+    gives_room: bool,
+    holds_up_prefetching: bool,
+}
+
+impl<'a> FairQueue<'a> {
+    pub(super) fn new(shares: &'a Shares, placer: &mut Placer<'a>, class: CostClass) -> Self {
+        let (lanes, fronts, queues, active) = Default::default();
+        let (next_turn, gives_room, holds_up_prefetching) = (FIRST_NEW_TURN, false, false);
+        let mut queue =
+            Self { shares, class, lanes, fronts, queues, active, next_turn, gives_room, holds_up_prefetching };
+        if !placer.has_room_anywhere() {
+            return queue;
+        }
+        let state = placer.state;
+        for lane in state.index.ready.lanes(class).map(|(_, lane)| lane).chain(placer.permits.released_lanes(class)) {
+            if placer.could_place(class, lane) {
+                let graphs: Box<dyn Iterator<Item = &Rank>> = Box::new(shares.waiting_in(class, lane));
+                queue.lanes.push((lane, graphs.peekable()));
+                queue.enter_lane(queue.lanes.len() - 1);
+            }
+        }
+        // Attempts that end in flight move their graphs ahead of their place in the index.
+        for graph in placer.permits.graphs_with_ends() {
+            queue.open(placer, graph);
+        }
+        queue
+    }
+
+    fn enter_lane(&mut self, at: usize) {
+        self.fronts.extend(self.lanes[at].1.peek().map(|rank| Reverse((**rank, at))));
+    }
+
+    /// Opens the graphs that may come before all active ones.
+    fn let_in(&mut self, placer: &mut Placer<'a>) {
+        while let Some(&Reverse((rank, at))) = self.fronts.peek() {
+            if self.active.first().is_some_and(|first| *first <= rank) {
+                return;
+            }
+            self.fronts.pop();
+            if placer.has_place(self.class, self.lanes[at].0) {
+                self.open_first(placer, at);
+            }
+        }
+    }
+
+    fn open_first(&mut self, placer: &mut Placer<'a>, at: usize) {
+        if let Some(rank) = self.lanes[at].1.next() {
+            self.open(placer, rank.graph);
+            self.enter_lane(at);
+        }
+    }
+
+    fn open(&mut self, placer: &mut Placer<'a>, graph: GraphNo) {
+        let known = self.shares.of(self.class, graph).filter(|_| !self.queues.contains_key(&graph));
+        let Some((rank, lanes)) = known else { return };
+        let rank = Rank { open: placer.permits.open_in(graph, self.class), ..*rank };
+        let mut queue = Queue::of_graph(placer, self.class, graph, lanes);
+        if self.gives_room {
+            queue.enter_again(placer);
+            self.holds_up_prefetching |= queue.holds_up_prefetching();
+        }
+        self.queues.insert(graph, (rank, queue));
+        self.active.insert(rank);
+    }
+}
+
+impl<'a> ClassQueue<'a> for FairQueue<'a> {
+    fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
+        while placer.has_left(self.class) {
+            self.let_in(placer);
+            if self.holds_up_prefetching {
+                break;
+            }
+            let (rank, queue) = self.queues.get_mut(&self.active.pop_first()?.graph)?;
+            let next = queue.next(placer);
+            self.holds_up_prefetching |= queue.holds_up_prefetching();
+            if next.is_some() {
+                (rank.open, rank.turn) = (rank.open + 1, self.next_turn);
+                self.next_turn += 1;
+                self.active.insert(*rank);
+                return next;
+            }
+        }
+        None
+    }
+
+    fn enter_again(&mut self, placer: &mut Placer<'a>) {
+        self.gives_room = true;
+        for (rank, queue) in self.queues.values_mut() {
+            queue.enter_again(placer);
+            self.holds_up_prefetching |= queue.holds_up_prefetching();
+            self.active.insert(*rank);
+        }
+        self.fronts.clear();
+        (0..self.lanes.len()).for_each(|at| self.open_first(placer, at));
+    }
+
+    fn holds_up_prefetching(&self) -> bool {
+        self.holds_up_prefetching
+    }
+}

@@ -1,0 +1,77 @@
+//! What the limits of tools and graphs still allow while a decision is made.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_model::{CostClass, Elapsed, GraphNo, ToolNo};
+
+use crate::in_flight::{InFlight, Tally};
+use crate::index::Lane;
+use crate::state::State;
+
+pub(super) struct Permits<'a> {
+    state: &'a State,
+    now: Elapsed,
+    /// The attempts that the proposals in flight open and close.
+    opened: Tally,
+    closed: Tally,
+    /// The permits that are left, for the limited tools and graphs that have been looked at.
+    of_tools: BTreeMap<ToolNo, u32>,
+    of_graphs: BTreeMap<GraphNo, u32>,
+}
+
+impl<'a> Permits<'a> {
+    pub(super) fn new(state: &'a State, in_flight: &InFlight, now: Elapsed) -> Self {
+        let (opened, closed) = in_flight.tallies(state);
+        Self { state, now, opened, closed, of_tools: BTreeMap::new(), of_graphs: BTreeMap::new() }
+    }
+
+    /// Whether the limits allow one more attempt from the lane.
+    pub(super) fn allow(&mut self, lane: &Lane) -> bool {
+        self.of_tool(lane.tool).is_none_or(|left| *left > 0)
+            && lane.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
+    }
+
+    /// Uses up what [`allow`](Self::allow) found.
+    pub(super) fn take(&mut self, lane: &Lane) {
+        let of_graph = lane.capped.and_then(|graph| self.of_graphs.get_mut(&graph));
+        self.of_tools.get_mut(&lane.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);
+    }
+
+    /// The lanes that the index holds back, although time or an end in flight may have given them a permit.
+    pub(super) fn released_lanes(&self, class: CostClass) -> BTreeSet<&'a Lane> {
+        let (ready, throttle) = (&self.state.index.ready, &self.state.index.throttle);
+        let tools = throttle.due(self.now).chain(self.closed.tools.keys().copied());
+        let of_tools = tools.flat_map(|tool| ready.lanes_of_tool(class, tool));
+        let of_graphs = self.closed.graphs.keys().flat_map(|graph| ready.lanes_of_graph(class, *graph));
+        of_tools.chain(of_graphs).filter(|lane| throttle.holds(lane)).collect()
+    }
+
+    pub(super) fn graphs_with_ends(&self) -> Vec<GraphNo> {
+        self.closed.graphs.keys().copied().collect()
+    }
+
+    /// The open attempts that a graph has in a class once everything in flight is applied.
+    pub(super) fn open_in(&self, graph: GraphNo, class: CostClass) -> u32 {
+        let of = |tally: &Tally| tally.graphs.get(&graph).map_or(0, |counts| counts[class.index()]);
+        (self.state.index.holding.open_in(graph)[class.index()] + of(&self.opened)).saturating_sub(of(&self.closed))
+    }
+
+    fn of_tool(&mut self, tool: ToolNo) -> Option<&mut u32> {
+        let limiter = self.state.limiter(tool)?;
+        Some(self.of_tools.entry(tool).or_insert_with(|| {
+            let of = |tally: &Tally| tally.tools.get(&tool).copied().unwrap_or(0);
+            let usage = self.state.index.throttle.usage(tool);
+            let free = limiter.free(usage.open.saturating_sub(of(&self.closed)));
+            free.min(limiter.due(usage.unstarted, self.now)).saturating_sub(of(&self.opened))
+        }))
+    }
+
+    fn of_graph(&mut self, graph: GraphNo) -> &mut u32 {
+        if !self.of_graphs.contains_key(&graph) {
+            let most = self.state.graph(graph).and_then(|graph| graph.shape().max_parallel()).unwrap_or(0);
+            let open = CostClass::ALL.into_iter().map(|class| self.open_in(graph, class)).sum();
+            self.of_graphs.insert(graph, most.saturating_sub(open));
+        }
+        self.of_graphs.entry(graph).or_default()
+    }
+}

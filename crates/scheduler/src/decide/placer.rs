@@ -1,0 +1,298 @@
+//! Chooses the forager for an instance.
+//!
+//! `registry_order` and `spread` take O(log n) for each assignment. `least_loaded` also sorts the foragers that have room,
+//! once per decision. A lane with `requires` compares labels with each forager that has its tool and a place.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use antfarm_model::{CostClass, ForagerNo, Labels, Placement, ToolNo};
+
+use super::permits::Permits;
+use super::{Liveness, Now};
+use crate::forager::{Forager, ForagerState};
+use crate::in_flight::InFlight;
+use crate::index::{Lane, Wanted};
+use crate::instance::{ClosedAttempt, Ending};
+use crate::instances::InstanceId;
+use crate::state::State;
+
+const CLASSES: usize = CostClass::ALL.len();
+const NOBODY: ForagerNo = ForagerNo(u32::MAX);
+
+pub(super) enum Place {
+    At(ForagerNo),
+    /// Others of its lane may have a place.
+    NotThisOne,
+    /// Other nodes of its lane may have a place: every forager with a free slot would not run this one not long ago.
+    NotThisNode,
+    /// No instance of its lane has a place.
+    Full,
+}
+
+/// A class, and optionally a tool and required labels.
+type Demand = (CostClass, Option<ToolNo>, Option<Arc<Labels>>);
+
+/// The slots, or the room, that are left while a decision is being made.
+pub(super) struct Placer<'a> {
+    pub(super) state: &'a State,
+    pub(super) in_flight: &'a InFlight,
+    pub(super) now: Now,
+    pub(super) permits: Permits<'a>,
+    liveness: &'a Liveness,
+    /// Foragers on which the same decision judges.
+    judged: &'a BTreeSet<ForagerNo>,
+    /// Open attempts whose ends are on their way: when what is assigned now is applied, they are closed.
+    freed: BTreeMap<ForagerNo, [u32; CLASSES]>,
+    /// What is being given away.
+    wanted: Wanted,
+    /// How many more attempts a forager will have than it has, or fewer.
+    more: BTreeMap<ForagerNo, [i64; CLASSES]>,
+    /// The first forager that may still have what is wanted for a demand. It only moves on.
+    first: BTreeMap<Demand, ForagerNo>,
+    policy: Placement,
+    /// For `spread`: the forager that got the last instance.
+    last: Option<ForagerNo>,
+    /// For `least_loaded`: the foragers with room, by load. Filled at the first use.
+    by_load: BTreeSet<(i64, ForagerNo)>,
+}
+
+impl<'a> Placer<'a> {
+    /// Gives slots away first.
+    pub(super) fn new(
+        state: &'a State,
+        in_flight: &'a InFlight,
+        now: Now,
+        liveness: &'a Liveness,
+        judged: &'a BTreeSet<ForagerNo>,
+    ) -> Self {
+        Self {
+            state,
+            in_flight,
+            now,
+            permits: Permits::new(state, in_flight, now.elapsed),
+            liveness,
+            judged,
+            freed: in_flight.freed(state),
+            wanted: Wanted::Slot,
+            more: BTreeMap::new(),
+            first: BTreeMap::new(),
+            policy: state.settings().map(|settings| settings.placement).unwrap_or_default(),
+            last: in_flight.last_assigned().or(state.index.last_assigned),
+            by_load: BTreeSet::new(),
+        }
+    }
+
+    /// From now on this is given away.
+    pub(super) fn want(&mut self, wanted: Wanted) {
+        self.wanted = wanted;
+        self.first.clear();
+    }
+
+    /// Whether anybody has any left of what is being given away, whatever the tool.
+    pub(super) fn has_left(&mut self, class: CostClass) -> bool {
+        self.first_for((class, None, None)).is_some()
+    }
+
+    /// Whether any forager may have a slot or room, in any class.
+    pub(super) fn has_room_anywhere(&self) -> bool {
+        CostClass::ALL
+            .into_iter()
+            .any(|class| self.candidates(Wanted::Room, class, None, ForagerNo(0)).next().is_some())
+    }
+
+    /// Whether any forager may have a place for a lane, now or while this decision is made.
+    pub(super) fn could_place(&self, class: CostClass, lane: &Lane) -> bool {
+        let meets = |no| self.state.meets(no, lane.requires.as_ref());
+        match &lane.pin {
+            Some(_) => self.pinned(lane).is_some_and(|no| self.has(Wanted::Room, class, no)),
+            None => self.candidates(Wanted::Room, class, Some(lane.tool), ForagerNo(0)).any(meets),
+        }
+    }
+
+    /// Whether the lane has a permit, and a forager that could run it has what is being given away.
+    pub(super) fn has_place(&mut self, class: CostClass, lane: &Lane) -> bool {
+        self.first_place(class, lane).is_some()
+    }
+
+    /// Whether an instance must not be prefetched.
+    pub(super) fn needs_slot(&self, lane: &Lane, id: InstanceId) -> bool {
+        self.state.has_rate(lane.tool)
+            || self.state.graph(id.graph).is_some_and(|graph| graph.shape().is_irrevocable(id.node))
+    }
+
+    pub(super) fn place(&mut self, class: CostClass, lane: &Lane, id: InstanceId) -> Place {
+        if self.state.restore_wait(id, self.now.elapsed).is_some() {
+            return Place::Full; // the rest of the lane uses the same tool, so it waits too
+        }
+        let Some(first) = self.first_place(class, lane) else { return Place::Full };
+        let from = |start| self.candidates(self.wanted, class, Some(lane.tool), start);
+        let place = match (self.policy, self.last) {
+            _ if lane.pin.is_some() => self.choose(class, lane, id, first, [first].into_iter()),
+            (Placement::Spread, Some(last)) if last >= first => {
+                let in_turn = from(ForagerNo(last.0.saturating_add(1))).chain(from(first).take_while(|no| *no <= last));
+                self.choose(class, lane, id, first, in_turn)
+            }
+            (Placement::RegistryOrder | Placement::Spread, _) => {
+                let others = [ForagerNo(first.0.saturating_add(1))].into_iter().flat_map(from);
+                self.choose(class, lane, id, first, [first].into_iter().chain(others))
+            }
+            (Placement::LeastLoaded, _) => {
+                self.sort_by_load();
+                let may_use =
+                    |no: &ForagerNo| self.state.forager(*no).is_some_and(|forager| forager.may_use(lane.tool));
+                self.choose(class, lane, id, first, self.by_load.iter().map(|(_, no)| *no).filter(may_use))
+            }
+        };
+        if let Place::At(no) = place {
+            self.permits.take(lane);
+            self.take(class, no);
+        }
+        place
+    }
+
+    /// The first forager in registry order that has a place for the lane, if the limits allow one.
+    fn first_place(&mut self, class: CostClass, lane: &Lane) -> Option<ForagerNo> {
+        match &lane.pin {
+            _ if !self.permits.allow(lane) => None,
+            Some(_) => self.pinned(lane).filter(|no| self.has(self.wanted, class, *no)),
+            None => self.first_for((class, Some(lane.tool), lane.requires.clone())),
+        }
+    }
+
+    /// The forager that the lane is pinned to, if it can run the lane.
+    fn pinned(&self, lane: &Lane) -> Option<ForagerNo> {
+        let forager = self.state.forager_named(lane.pin.as_ref()?.as_str())?;
+        (forager.may_use(lane.tool) && self.state.meets(forager.no, lane.requires.as_ref())).then_some(forager.no)
+    }
+
+    fn first_for(&mut self, demand: Demand) -> Option<ForagerNo> {
+        let (class, tool, requires) = &demand;
+        let known = |demand| self.first.get(demand).copied().unwrap_or_default();
+        let from = known(&demand).max(known(&(*class, None, None)));
+        let fits = |no: &ForagerNo| self.has(self.wanted, *class, *no) && self.state.meets(*no, requires.as_ref());
+        let found = self.candidates(self.wanted, *class, *tool, from).find(fits);
+        if found != Some(from) {
+            self.first.insert(demand, found.unwrap_or(NOBODY));
+        }
+        found
+    }
+
+    /// Chooses among foragers with the lane's tool, in their order. `first` is known to have a place.
+    fn choose(
+        &self,
+        class: CostClass,
+        lane: &Lane,
+        id: InstanceId,
+        first: ForagerNo,
+        foragers: impl Iterator<Item = ForagerNo>,
+    ) -> Place {
+        let story = self.state.instance(id).map(|(_, instance)| instance);
+        let mut all_back_off = true;
+        let eligible = foragers.filter(|&no| {
+            let fits =
+                no == first || (self.has(self.wanted, class, no) && self.state.meets(no, lane.requires.as_ref()));
+            if !fits || self.avoids(no, id) {
+                return false;
+            }
+            all_back_off = false;
+            !story.is_some_and(|story| story.open.iter().any(|open| open.forager == no))
+        });
+        match with_fewest_failures(eligible, story.map_or(&[], |story| &story.closed)) {
+            Some(no) => Place::At(no),
+            None if all_back_off => Place::NotThisNode,
+            None => Place::NotThisOne,
+        }
+    }
+
+    fn sort_by_load(&mut self) {
+        if self.by_load.is_empty() {
+            let with_room = |class| self.candidates(Wanted::Room, class, None, ForagerNo(0));
+            let foragers: BTreeSet<ForagerNo> = CostClass::ALL.into_iter().flat_map(with_room).collect();
+            self.by_load = foragers.into_iter().map(|no| (self.load(no), no)).collect();
+        }
+    }
+
+    /// The share of a forager's slots that is in use, in units of 2⁻²⁴.
+    fn load(&self, no: ForagerNo) -> i64 {
+        self.state.forager(no).map_or(i64::MAX, |forager| {
+            let open = i64::from(forager.open_count()) + self.more(no).iter().sum::<i64>();
+            (open << 24) / i64::from(forager.slots.max(1))
+        })
+    }
+
+    /// Who may have what is wanted, in registry order: now, or when what is on its way has been applied.
+    fn candidates(
+        &self,
+        wanted: Wanted,
+        class: CostClass,
+        tool: Option<ToolNo>,
+        first: ForagerNo,
+    ) -> impl Iterator<Item = ForagerNo> {
+        let may_use = move |forager: &Forager| tool.is_none_or(|tool| forager.may_use(tool));
+        let runs = move |no: &ForagerNo| self.state.forager(*no).is_some_and(may_use);
+        let mut free = self.state.index.free.with(wanted, class, tool, first).peekable();
+        let mut freed = self.freed.range(first..).map(|(no, _)| *no).filter(runs).peekable();
+        std::iter::from_fn(move || match (free.peek().copied(), freed.peek().copied()) {
+            (Some(one), Some(other)) if other < one => freed.next(),
+            (Some(one), other) => {
+                freed.next_if(|_| other == Some(one));
+                free.next()
+            }
+            (None, _) => freed.next(),
+        })
+    }
+
+    fn has(&self, wanted: Wanted, class: CostClass, no: ForagerNo) -> bool {
+        let Some(forager) = self.state.forager(no) else { return false };
+        let contact = self.liveness.contact(forager);
+        let heard = contact.is_some_and(|contact| contact.broken_at.is_none() && !contact.draining);
+        heard
+            && forager.state() == ForagerState::Ready
+            && wanted.at(forager, class, &self.more(no)) > 0
+            && !self.judged.contains(&no)
+            && !self.in_flight.touches_forager(no)
+    }
+
+    /// Whether the forager rejected the node recently, or is too old for it.
+    fn avoids(&self, no: ForagerNo, id: InstanceId) -> bool {
+        let standing = self.state.forager(no).map(|forager| &forager.standing);
+        standing.is_some_and(|standing| standing.backs_off(id.graph, id.node, self.now.elapsed).is_some())
+            || self.state.is_too_old_for(no, id)
+    }
+
+    fn more(&self, no: ForagerNo) -> [i64; CLASSES] {
+        self.more.get(&no).copied().unwrap_or_else(|| more_than_open(self.in_flight, &self.freed, no))
+    }
+
+    fn take(&mut self, class: CostClass, no: ForagerNo) {
+        let is_sorted = !self.by_load.is_empty() && self.by_load.remove(&(self.load(no), no));
+        let (in_flight, freed) = (self.in_flight, &self.freed);
+        self.more.entry(no).or_insert_with(|| more_than_open(in_flight, freed, no))[class.index()] += 1;
+        if is_sorted {
+            self.by_load.insert((self.load(no), no));
+        }
+        self.last = Some(no);
+    }
+}
+
+/// The first of the foragers on which the instance has failed least often, so that one broken host does not use up its
+/// retries. Looks at no more than one forager beyond those in `closed`.
+fn with_fewest_failures(foragers: impl Iterator<Item = ForagerNo>, closed: &[ClosedAttempt]) -> Option<ForagerNo> {
+    let mut best = None;
+    for no in foragers {
+        let there = closed.iter().filter(|attempt| attempt.forager == no);
+        let failures = there.filter(|attempt| matches!(attempt.ending, Ending::Failed(_) | Ending::TimedOut)).count();
+        if failures == 0 {
+            return Some(no);
+        }
+        best = best.into_iter().chain([(failures, no)]).min();
+    }
+    best.map(|(_, no)| no)
+}
+
+/// How many more attempts a forager will have when everything on its way has been applied, or fewer.
+fn more_than_open(in_flight: &InFlight, freed: &BTreeMap<ForagerNo, [u32; CLASSES]>, no: ForagerNo) -> [i64; CLASSES] {
+    let (taken, freed) = (in_flight.taken(no), freed.get(&no).copied().unwrap_or_default());
+    std::array::from_fn(|class| i64::from(taken[class]) - i64::from(freed[class]))
+}

@@ -1,0 +1,165 @@
+//! Ready instances in order of deadline, then submission.
+//!
+//! A decision costs O(log n) for each assignment; it looks at a lane only when the lane's first instance has its turn, and
+//! at none when nothing is left to give. Before it gives room, it looks once at all lanes that wait for no limit.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, BinaryHeap};
+use std::iter::Peekable;
+
+use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Span, WallTime};
+
+use super::placer::{Place, Placer};
+use crate::index::{Head, Lane};
+use crate::instances::InstanceId;
+
+/// The order of one cost class during a decision.
+pub(super) trait ClassQueue<'a> {
+    /// The next instance that can be placed, and where. A lane whose foragers are all full leaves the queue.
+    fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)>;
+
+    /// Prepares to give room: lanes that left the queue for want of a slot come back.
+    fn enter_again(&mut self, placer: &mut Placer<'a>);
+
+    /// Whether something would be next that cannot be prefetched, and waits for a slot.
+    fn holds_up_prefetching(&self) -> bool;
+}
+
+/// What waits in one lane.
+type Waiting<'a> = Peekable<Box<dyn Iterator<Item = Head> + 'a>>;
+
+/// The lanes of a class, with the first instance of each.
+type Fronts<'a> = Peekable<Box<dyn Iterator<Item = (&'a Head, &'a Lane)> + 'a>>;
+
+/// The ready instances of one class, or of one graph in it, merged from their lanes in order.
+pub(super) struct Queue<'a> {
+    class: CostClass,
+    only: Option<GraphNo>,
+    /// Lanes that had no turn yet: nothing of them is before the first instance.
+    behind: Fronts<'a>,
+    lanes: Vec<(&'a Lane, Waiting<'a>)>,
+    heads: BinaryHeap<Reverse<(Head, usize)>>,
+    /// Once room is given away: the lanes whose next instance waits only for a slot.
+    need_slots: Option<BTreeSet<usize>>,
+}
+
+impl<'a> Queue<'a> {
+    pub(super) fn of_class(placer: &mut Placer<'a>, class: CostClass) -> Self {
+        let fronts = Box::new(placer.state.index.ready.lanes(class));
+        let released = placer.permits.released_lanes(class);
+        Self::new(placer, class, None, fronts, released)
+    }
+
+    pub(super) fn of_graph(placer: &mut Placer<'a>, class: CostClass, graph: GraphNo, lanes: &'a [Lane]) -> Self {
+        Self::new(placer, class, Some(graph), Box::new(std::iter::empty()), lanes)
+    }
+
+    fn new(
+        placer: &mut Placer<'a>,
+        class: CostClass,
+        only: Option<GraphNo>,
+        fronts: Box<dyn Iterator<Item = (&'a Head, &'a Lane)> + 'a>,
+        at_once: impl IntoIterator<Item = &'a Lane>,
+    ) -> Self {
+        let (behind, lanes, heads) = (fronts.peekable(), Vec::new(), BinaryHeap::new());
+        let mut queue = Self { class, only, behind, lanes, heads, need_slots: None };
+        at_once.into_iter().for_each(|lane| queue.add(placer, lane));
+        queue
+    }
+
+    /// Lets in the lanes of which something may come before everything that is in, as long as there is something to give.
+    fn let_in(&mut self, placer: &mut Placer<'a>) {
+        while let Some(&(front, lane)) = self.behind.peek() {
+            let is_next = self.heads.peek().is_none_or(|Reverse((head, _))| front < head);
+            if !is_next || !placer.has_left(self.class) {
+                return;
+            }
+            self.behind.next();
+            self.add(placer, lane);
+        }
+    }
+
+    fn add(&mut self, placer: &mut Placer<'a>, lane: &'a Lane) {
+        if placer.could_place(self.class, lane) {
+            // Seeks past overdue instances, which stay in the lane until their expiry is applied.
+            let (in_time, graph) = (placer.now.wall.plus(Span(1)), self.only.unwrap_or(GraphNo(0)));
+            self.lanes.push((lane, self.waiting(placer, lane, in_time, graph, NodeNo(0))));
+            self.enter(placer, self.lanes.len() - 1);
+        }
+    }
+
+    /// What of a lane is not on its way already, from a place in its order on.
+    fn waiting(
+        &self,
+        placer: &Placer<'a>,
+        lane: &Lane,
+        deadline: WallTime,
+        graph: GraphNo,
+        node: NodeNo,
+    ) -> Waiting<'a> {
+        let (ready, in_flight) = (&placer.state.index.ready, placer.in_flight);
+        let waits = move |head: &Head| !in_flight.is_assigned(&head.instance);
+        let waiting: Box<dyn Iterator<Item = Head> + 'a> = match self.only {
+            Some(_) => Box::new(ready.walk_graph(self.class, lane, deadline, graph, node).filter(waits)),
+            None => Box::new(ready.walk_from(self.class, lane, deadline, graph, node).filter(waits)),
+        };
+        waiting.peekable()
+    }
+
+    fn enter(&mut self, placer: &mut Placer<'a>, at: usize) {
+        let (lane, waiting) = &mut self.lanes[at];
+        let head = waiting.peek().copied();
+        self.heads.extend(head.map(|head| Reverse((head, at))));
+        let Some(need_slots) = &mut self.need_slots else { return };
+        if head.is_some_and(|head| placer.needs_slot(lane, head.instance) && placer.permits.allow(lane)) {
+            need_slots.insert(at);
+        } else {
+            need_slots.remove(&at);
+        }
+    }
+}
+
+impl<'a> ClassQueue<'a> for Queue<'a> {
+    fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
+        self.let_in(placer);
+        while let Some(Reverse((head, at))) = self.heads.pop() {
+            let lane = self.lanes[at].0;
+            match placer.place(self.class, lane, head.instance) {
+                Place::At(forager) => {
+                    self.lanes[at].1.next();
+                    self.enter(placer, at);
+                    return Some((forager, head.instance));
+                }
+                Place::NotThisOne => {
+                    self.lanes[at].1.next();
+                    self.enter(placer, at);
+                }
+                Place::NotThisNode => {
+                    let InstanceId { graph, node, .. } = head.instance;
+                    self.lanes[at].1 = self.waiting(placer, lane, head.deadline, graph, NodeNo(node.0 + 1));
+                    self.enter(placer, at);
+                }
+                Place::Full if !placer.has_left(self.class) => return None,
+                Place::Full => {}
+            }
+            if self.holds_up_prefetching() {
+                return None;
+            }
+            self.let_in(placer);
+        }
+        None
+    }
+
+    fn enter_again(&mut self, placer: &mut Placer<'a>) {
+        self.heads.clear();
+        self.need_slots = Some(BTreeSet::new());
+        (0..self.lanes.len()).for_each(|lane| self.enter(placer, lane));
+        while let Some((_, lane)) = self.behind.next() {
+            self.add(placer, lane);
+        }
+    }
+
+    fn holds_up_prefetching(&self) -> bool {
+        self.need_slots.as_ref().is_some_and(|lanes| !lanes.is_empty())
+    }
+}

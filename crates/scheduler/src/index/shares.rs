@@ -1,0 +1,105 @@
+//! For the fair order: the graphs that wait in each lane, by their claim to the next slot.
+//!
+//! Turns are not stored. A replica that loads a snapshot starts with submission order, which `apply` never reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_model::{CostClass, GraphNo};
+
+use super::holding::Holding;
+use super::lanes::Lane;
+use super::ready::ReadyQueues;
+use crate::memory::{of_map, of_set};
+
+/// A graph's claim in one cost class. The lowest is served first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank {
+    /// Its open attempts in the class.
+    pub(crate) open: u32,
+    /// When it was last served, or began to wait.
+    pub(crate) turn: u64,
+    pub(crate) graph: GraphNo,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Shares {
+    classes: [Class; CostClass::ALL.len()],
+    next_turn: u64,
+}
+
+#[derive(Debug, Default, PartialEq)]
+struct Class {
+    graphs: BTreeMap<GraphNo, (Rank, Vec<Lane>)>,
+    lanes: BTreeMap<Lane, BTreeSet<Rank>>,
+    /// The new turns of the graphs that the current entry has served.
+    served: BTreeMap<GraphNo, u64>,
+}
+
+impl Shares {
+    /// Moves a graph behind its equals at its next refresh.
+    pub(crate) fn serve(&mut self, graph: GraphNo, class: CostClass) {
+        self.classes[class.index()].served.insert(graph, self.next_turn);
+        self.next_turn += 1;
+    }
+
+    /// O(log n) for each lane of the graph.
+    pub(super) fn refresh(&mut self, graph: GraphNo, ready: &ReadyQueues, holding: &Holding) {
+        for class in CostClass::ALL {
+            let own = &mut self.classes[class.index()];
+            let (served, before) = (own.served.remove(&graph), own.remove(graph));
+            let lanes: Vec<Lane> = ready.lanes_of_graph(class, graph).cloned().collect();
+            if lanes.is_empty() {
+                continue;
+            }
+            let turn = served.or(before.map(|rank| rank.turn)).unwrap_or(self.next_turn);
+            self.next_turn += 1;
+            let rank = Rank { open: holding.open_in(graph)[class.index()], turn, graph };
+            for lane in &lanes {
+                own.lanes.entry(lane.clone()).or_default().insert(rank);
+            }
+            own.graphs.insert(graph, (rank, lanes));
+        }
+    }
+
+    /// The graphs that wait in a lane, in order.
+    pub(crate) fn waiting_in<'a>(&'a self, class: CostClass, lane: &Lane) -> impl Iterator<Item = &'a Rank> + use<'a> {
+        self.classes[class.index()].lanes.get(lane).into_iter().flatten()
+    }
+
+    /// The rank and the lanes of a graph that waits in a class.
+    pub(crate) fn of(&self, class: CostClass, graph: GraphNo) -> Option<&(Rank, Vec<Lane>)> {
+        self.classes[class.index()].graphs.get(&graph)
+    }
+
+    /// The number of graphs that wait in a class.
+    pub(crate) fn waiting(&self, class: CostClass) -> usize {
+        self.classes[class.index()].graphs.len()
+    }
+
+    /// Everything that follows from the state: the class, lane, open attempts and number of each waiting graph.
+    pub(crate) fn without_turns(&self) -> BTreeSet<(usize, &Lane, u32, GraphNo)> {
+        let lanes =
+            self.classes.iter().enumerate().flat_map(|(at, class)| class.lanes.iter().map(move |one| (at, one)));
+        lanes.flat_map(|(at, (lane, ranks))| ranks.iter().map(move |rank| (at, lane, rank.open, rank.graph))).collect()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let of_class = |class: &Class| {
+            of_map(&class.graphs)
+                + class.lanes.values().map(|ranks| of_set(ranks) + ranks.len() * size_of::<Lane>()).sum::<usize>()
+        };
+        self.classes.iter().map(of_class).sum()
+    }
+}
+
+impl Class {
+    fn remove(&mut self, graph: GraphNo) -> Option<Rank> {
+        let (rank, lanes) = self.graphs.remove(&graph)?;
+        for lane in &lanes {
+            if self.lanes.get_mut(lane).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
+                self.lanes.remove(lane);
+            }
+        }
+        Some(rank)
+    }
+}

@@ -1,0 +1,58 @@
+//! The tools and graphs that are at a limit, so that decisions need not look at their ready instances.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_model::{Elapsed, GraphNo, ToolNo};
+
+use super::lanes::Lane;
+use crate::limiter::{Limiter, ToolUsage};
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Throttle {
+    /// Has an entry for every limited tool.
+    pub(crate) usage: BTreeMap<ToolNo, ToolUsage>,
+    /// Tools without a permit, and the time at which they get one if nothing else happens.
+    tools: BTreeMap<ToolNo, Option<Elapsed>>,
+    by_time: BTreeSet<(Elapsed, ToolNo)>,
+    graphs: BTreeSet<GraphNo>,
+}
+
+impl Throttle {
+    pub(crate) fn usage(&self, tool: ToolNo) -> ToolUsage {
+        self.usage.get(&tool).copied().unwrap_or_default()
+    }
+
+    /// Whether the lane's tool or graph had no permit when the last entry was applied.
+    pub(crate) fn holds(&self, lane: &Lane) -> bool {
+        self.tools.contains_key(&lane.tool) || lane.capped.is_some_and(|graph| self.graphs.contains(&graph))
+    }
+
+    /// Updates a tool. Returns whether it has reached or left its limit.
+    pub(super) fn refresh_tool(&mut self, tool: ToolNo, limiter: Option<&Limiter>, now: Elapsed) -> bool {
+        let before = self.tools.remove(&tool);
+        if let Some(Some(at)) = before {
+            self.by_time.remove(&(at, tool));
+        }
+        let next = limiter.map_or(Some(now), |limiter| limiter.next_permit(self.usage(tool)));
+        let is_held = next.is_none_or(|at| at > now);
+        if is_held {
+            self.tools.insert(tool, next);
+            self.by_time.extend(next.map(|at| (at, tool)));
+        }
+        is_held != before.is_some()
+    }
+
+    /// Updates a graph. Returns whether it has reached or left its limit.
+    pub(super) fn refresh_graph(&mut self, graph: GraphNo, is_held: bool) -> bool {
+        if is_held { self.graphs.insert(graph) } else { self.graphs.remove(&graph) }
+    }
+
+    /// The held tools whose time has come.
+    pub(crate) fn due(&self, now: Elapsed) -> impl Iterator<Item = ToolNo> {
+        self.by_time.iter().take_while(move |(at, _)| *at <= now).map(|(_, tool)| *tool)
+    }
+
+    pub(crate) fn next_after(&self, now: Elapsed) -> Option<Elapsed> {
+        self.by_time.range((Elapsed(now.0.saturating_add(1)), ToolNo(0))..).next().map(|(at, _)| *at)
+    }
+}

@@ -152,3 +152,15 @@ fn a_calendar_ends_instead_of_overflowing() {
         assert_eq!(Calendar::new(&timing, "UTC").expect("a valid timing").next_after(WallTime(u64::MAX)), None);
     }
 }
+
+#[test]
+fn the_bounds_of_a_range_are_local_unless_they_have_an_offset() {
+    let calendar = Calendar::new(&cron("@daily"), "Europe/Berlin").expect("a valid timing");
+    let range = |text| format!("{} {}", calendar.start_of(text).expect(text), calendar.end_of(text).expect(text));
+    assert_eq!(range("2027-10-31"), "2027-10-30T22:00:00Z 2027-10-31T22:59:59.999Z");
+    assert_eq!(range("2027-10-31 02:30"), "2027-10-31T00:30:00Z 2027-10-31T01:30:00Z");
+    assert_eq!(range("2027-10-31T02:30Z"), "2027-10-31T02:30:00Z 2027-10-31T02:30:00Z");
+    for text in ["2027-02-30", "01/02/2027", "2027-10-31T02:30[Asia/Tokyo]", "1969-01-01"] {
+        assert!(calendar.start_of(text).is_err(), "{text}");
+    }
+}

@@ -302,3 +302,21 @@ fn names_times_and_spans() {
             |_, all| assert!(!all.contains(&Some(false)), "what was written is not read as the same: {all:?}"),
         );
 }
+
+#[test]
+fn schedule_files() {
+    let time = crate::ScheduledTime::utc(WallTime(1_796_104_800_000));
+    let read = |bytes: &[u8]| {
+        let limits = limits(bytes);
+        let file = told(document::ScheduleFile::parse(bytes, &limits, document::Format::Detect))?;
+        told(file.check(&limits, &document::ReadOptions::default(), &|_, _| Ok(time)))
+    };
+    Target::new(FOLDER, "schedule_files")
+        .sample(format!(r#"{{"id": "s", "every": "1h", "catch_up": "all", "graph": {GRAPH}}}"#))
+        .sample("id: s\ncron: '0 2 * * *'\ntimezone: UTC\noverlap: queue\nparams: {n: [1]}\ngraph:\n  params: {n: []}\n  nodes: {a: {tool: t, args: [{$param: n}, '{{ scheduled_date }}']}}\n")
+        .tokens(TOKENS)
+        // The graph's tree is copied for the sample run.
+        .takes(2 * GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(2 * FAULTS_BYTES + LOOK_AHEAD_BYTES)
+        .run(read, |_, (schedule, workflow)| assert_eq!(schedule.workflow(time, &Limits::default()), Ok(workflow)));
+}

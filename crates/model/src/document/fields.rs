@@ -7,11 +7,14 @@ use super::quote::quote;
 use super::{Key, Tree, Value, suggestion};
 
 /// What other schedulers call a field.
-const SYNONYMS: [(&[&str], &str); 4] = [
+const SYNONYMS: [(&[&str], &str); 7] = [
     (&["depends_on", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
     (&["command", "script"], "run"),
     (&["with_items", "matrix"], "for_each"),
+    (&["schedule", "crontab"], "cron"),
+    (&["interval"], "every"),
+    (&["concurrencyPolicy", "concurrency"], "overlap"),
 ];
 
 /// The fields of a map. All keys are known ones; the others were faults.

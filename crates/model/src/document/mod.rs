@@ -27,6 +27,7 @@ mod place;
 mod quote;
 mod read;
 mod schedule;
+mod schedule_file;
 mod suggestion;
 mod tree;
 mod write;
@@ -42,8 +43,20 @@ pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};
 pub use read::parse;
 pub(crate) use schedule::run_graph;
+pub use schedule_file::{NextTime, ScheduleFile};
 pub use suggestion::ending as did_you_mean;
 pub use tree::{Key, Position, Tree, Value};
 
 /// The JSON Schema (draft 7) of a graph document, for editors. It accepts some graphs that [`graph_with`] rejects.
 pub const GRAPH_SCHEMA: &str = include_str!("../../graph.schema.json");
+
+/// The JSON Schema (draft 7) of a schedule file, which contains [`GRAPH_SCHEMA`].
+pub fn schedule_schema() -> String {
+    let parse = |text: &str| text.parse::<serde_json::Value>().expect("the schemas are JSON");
+    let (mut schema, mut graph) = (parse(include_str!("../../schedule.schema.json")), parse(GRAPH_SCHEMA));
+    let fields = graph.as_object_mut().expect("a schema is an object");
+    fields.remove("$schema");
+    schema["definitions"] = fields.remove("definitions").expect("the graph schema has definitions");
+    schema["definitions"]["graph"] = graph;
+    format!("{schema:#}\n")
+}

@@ -19,6 +19,9 @@ const PATH: Path<'static> = Path::Key(&Path::Root, "params");
 /// Declares a parameter that has a type but no default: `{$required: number}`.
 const REQUIRED_KEY: &str = "$required";
 
+/// The start of the message about a required parameter.
+pub(super) const REQUIRED: &str = "is required and has no value";
+
 /// Names that a message lists.
 const MAX_LISTED: usize = 20;
 
@@ -160,7 +163,7 @@ fn value<'a>(
         }
         None if is_required => {
             faults.add(&path, position, || {
-                format!("is required and has no value; give one with --param {name:.64}=VALUE (HTTP: ?param.{name:.64}=VALUE)")
+                format!("{REQUIRED}; give one with --param {name:.64}=VALUE (HTTP: ?param.{name:.64}=VALUE)")
             });
             None
         }

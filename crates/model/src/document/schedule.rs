@@ -1,4 +1,4 @@
-//! Schedule files, and the graph that one run of a schedule submits.
+//! Builds the graph that one run of a schedule submits.
 
 use std::borrow::Cow;
 
@@ -22,7 +22,7 @@ pub(crate) fn run_graph(
 }
 
 /// Compiles `tree`, which is the schedule's graph. A time parameter that the graph mentions needs no declaration.
-fn compile_run(
+pub(super) fn compile_run(
     schedule: &Schedule,
     id: Name,
     tree: Tree<'_>,

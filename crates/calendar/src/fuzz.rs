@@ -1,0 +1,24 @@
+//! Fuzzes cron expressions.
+
+use antfarm_model::{Timing, WallTime};
+
+use crate::Calendar;
+
+#[test]
+fn cron_expressions() {
+    let read =
+        |bytes: &[u8]| Calendar::new(&Timing::Cron(str::from_utf8(bytes).ok()?.into()), "Australia/Lord_Howe").ok();
+    antfarm_fuzzing::Target::new(env!("CARGO_MANIFEST_DIR"), "cron_expressions")
+        .sample("*/15 0-6,22 1,L jan-nov/2 mon-fri")
+        .sample("5/20 30 2 15W * 5#2")
+        .sample("@weekly")
+        .tokens(&[
+            "*", "/", "-", ",", " ", "L", "W", "#", "?", "+", "0", "7", "31", "59", "65535", "sun", "feb", "\u{df}",
+        ])
+        .run(read, |_, calendar| {
+            let after = WallTime(1_796_104_800_000);
+            let next = calendar.next_after(after).expect("an accepted expression matches");
+            assert!(next.at > after);
+            assert_eq!(calendar.last_until(next.at), Some(next));
+        });
+}

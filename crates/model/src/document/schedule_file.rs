@@ -1,0 +1,298 @@
+//! Reads a schedule file and checks its graph with the values of a sample run.
+
+use std::collections::BTreeMap;
+
+use crate::{CatchUp, Fault, Limits, Name, Overlap, Schedule, ScheduledTime, Span, Timing, Workflow};
+
+use super::faults::Faults;
+use super::fields::Fields;
+use super::path::Path;
+use super::place::{Place, parsed};
+use super::schedule::compile_run;
+use super::{Format, ReadOptions, Tree, Value, params, read};
+
+const FIELDS: [&str; 8] = ["id", "cron", "every", "timezone", "overlap", "catch_up", "params", "graph"];
+
+/// A parsed schedule file. Its `graph` may still be a path.
+pub struct ScheduleFile<'a> {
+    tree: Tree<'a>,
+}
+
+/// Evaluates a timing in a time zone. Returns the next time, or the name of the invalid field and a message.
+pub type NextTime<'f> = &'f dyn Fn(&Timing, &str) -> Result<ScheduledTime, (&'static str, String)>;
+
+impl<'a> ScheduleFile<'a> {
+    /// Whether a document is meant as a schedule rather than a graph. It may be invalid as either.
+    pub fn is_schedule(bytes: &[u8], limits: &Limits, format: Format) -> bool {
+        match read::read(bytes, limits, format) {
+            Ok(read::Reading { tree, .. }) => ["cron", "every", "graph"].iter().any(|key| field(&tree, key).is_some()),
+            Err(_) => cron_line(bytes).is_some(),
+        }
+    }
+
+    /// Parses JSON or YAML. The errors are those of the text.
+    pub fn parse(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Self, Vec<Fault>> {
+        let mut tree = parse(bytes, limits, format).map_err(|mut faults| {
+            let line = cron_line(bytes);
+            for fault in faults.iter_mut().filter(|fault| line.is_some() && fault.position.unzip().0 == line) {
+                fault.message.push_str("; in YAML, put a cron expression in quotes");
+            }
+            faults
+        })?;
+        if let Value::Map(entries) = &mut tree.value {
+            entries.retain(|(key, _)| !key.text.starts_with("x-") && key.text != "$schema");
+        }
+        Ok(Self { tree })
+    }
+
+    /// The document. After [`Self::set_graph`], positions under `graph` are in the graph's own file.
+    pub fn tree(&self) -> &Tree<'a> {
+        &self.tree
+    }
+
+    /// The value of `graph`.
+    pub fn graph(&self) -> Option<&Tree<'a>> {
+        field(&self.tree, "graph")
+    }
+
+    /// The value of `graph`, if it is a path.
+    pub fn graph_path(&self) -> Option<&str> {
+        if let Value::String(path) = &self.graph()?.value { Some(path) } else { None }
+    }
+
+    /// Replaces `graph` with the content of a graph file. The errors are those of that text.
+    pub fn set_graph(&mut self, bytes: &'a [u8], limits: &Limits, format: Format) -> Result<(), Vec<Fault>> {
+        let graph = parse(bytes, limits, format)?;
+        if !matches!(graph.value, Value::Map(_)) {
+            let mut faults = Faults::default();
+            Place { tree: &graph, path: &Path::Root }.wrong_type(&mut faults, "a graph");
+            return Err(faults.finish());
+        }
+        if let Value::Map(entries) = &mut self.tree.value
+            && let Some((_, value)) = entries.iter_mut().find(|(key, _)| key.text == "graph")
+        {
+            *value = graph;
+        }
+        Ok(())
+    }
+
+    /// Returns the schedule and the graph of its next run, or all errors. It does not check that the tools exist.
+    ///
+    /// The file may omit `options.id` but not differ from it. `options.params` override the file's.
+    pub fn check(
+        &self,
+        limits: &Limits,
+        options: &ReadOptions,
+        next_time: NextTime<'_>,
+    ) -> Result<(Schedule, Workflow), Vec<Fault>> {
+        let mut faults = Faults::default();
+        let place = Place { tree: &self.tree, path: &Path::Root };
+        let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
+        let id = self.id(&fields, options.id.as_ref(), &mut faults);
+        let timing = self.timing(&fields, &mut faults);
+        let timezone = fields.optional("timezone", &mut faults, text).unwrap_or("UTC");
+        let overlap = fields.optional("overlap", &mut faults, |place, faults| place.one_of(&Overlap::NAMED, faults));
+        let catch_up = fields.optional("catch_up", &mut faults, |place, faults| place.one_of(&CatchUp::NAMED, faults));
+        let mut params = fields.optional("params", &mut faults, param_values).unwrap_or_default();
+        params.extend(options.params.clone());
+        for name in Schedule::TIME_PARAMS.into_iter().filter(|name| params.remove(*name).is_some()) {
+            self.fault("params", &mut faults, format!("cannot set {name}, because each run sets it"));
+        }
+        let graph = fields.required("graph", &mut faults, |place, faults| graph_text(place, &params, faults));
+
+        // Placeholders stand for invalid fields, so that the other fields are checked too.
+        let timing = timing.unwrap_or(Timing::Every(Span::from_secs(1)));
+        let time = next_time(&timing, timezone).map_err(|(name, message)| self.fault(name, &mut faults, message));
+        let (Some(graph), Some(tree)) = (graph, self.graph()) else { return Err(faults.finish()) };
+        let schedule = Schedule {
+            id: id.unwrap_or_else(|| Name::new("schedule").expect("a valid name")),
+            timing,
+            timezone: timezone.into(),
+            overlap: overlap.unwrap_or_default(),
+            catch_up: catch_up.unwrap_or_default(),
+            graph: graph.into(),
+            params,
+        };
+        let time = time.unwrap_or(ScheduledTime::utc(crate::WallTime(0)));
+        let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, Faults::default());
+        match run {
+            Ok(workflow) if faults.is_empty() => Ok((schedule, workflow)),
+            run => {
+                Err(faults.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
+            }
+        }
+    }
+
+    /// Turns an error of the graph into one of the schedule.
+    pub fn in_graph(Fault { path, position, message }: Fault) -> Fault {
+        let dot = if path.is_empty() || path.starts_with('[') { "" } else { "." };
+        let message = match message.strip_prefix(params::REQUIRED) {
+            Some(_) => format!("{}; set it under the schedule's params", params::REQUIRED),
+            None => message,
+        };
+        Fault { path: format!("graph{dot}{path}"), position, message }
+    }
+
+    fn id(&self, fields: &Fields<'_, '_>, expected: Option<&Name>, faults: &mut Faults) -> Option<Name> {
+        let id = match expected {
+            Some(expected) => fields.optional("id", faults, parsed::<Name>).unwrap_or_else(|| expected.clone()),
+            None => fields.required("id", faults, parsed::<Name>)?,
+        };
+        if let Some(expected) = expected.filter(|expected| **expected != id) {
+            self.fault("id", faults, format!("must be {expected}, as in the URL, or omitted"));
+        } else if id.as_str().len() > Schedule::MAX_ID_LENGTH {
+            let most = Schedule::MAX_ID_LENGTH;
+            self.fault("id", faults, format!("must have at most {most} characters, because each run appends its time"));
+        }
+        Some(id)
+    }
+
+    fn timing(&self, fields: &Fields<'_, '_>, faults: &mut Faults) -> Option<Timing> {
+        match (field(&self.tree, "cron"), field(&self.tree, "every")) {
+            (Some(_), Some(_)) => self.fault("every", faults, "cannot be combined with cron".to_owned()),
+            (None, None) => faults.add(&Path::Root, self.tree.position, || {
+                "needs cron or every, such as cron: \"0 2 * * *\" or every: 15m".to_owned()
+            }),
+            _ => {}
+        }
+        let words = fields.optional("cron", faults, text).map(|text| text.split_whitespace().collect::<Vec<_>>());
+        let every = fields.optional("every", faults, parsed::<Span>).map(Timing::Every);
+        words.map(|words| Timing::Cron(words.join(" ").into())).or(every)
+    }
+
+    fn fault(&self, name: &str, faults: &mut Faults, message: String) {
+        let position = field(&self.tree, name).unwrap_or(&self.tree).position;
+        faults.add(&Path::Key(&Path::Root, name), position, || message);
+    }
+}
+
+fn parse<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Tree<'a>, Vec<Fault>> {
+    let reading = read::read(bytes, limits, format).map_err(|fault| vec![fault])?;
+    if reading.faults.is_empty() { Ok(reading.tree) } else { Err(reading.faults.finish()) }
+}
+
+fn field<'t, 'a>(tree: &'t Tree<'a>, name: &str) -> Option<&'t Tree<'a>> {
+    let Value::Map(entries) = &tree.value else { return None };
+    entries.iter().find(|(key, _)| key.text == name).map(|(_, value)| value)
+}
+
+fn text<'t>(place: Place<'t, '_>, faults: &mut Faults) -> Option<&'t str> {
+    place.text(faults)
+}
+
+/// The number of the line that starts with `cron:`.
+fn cron_line(bytes: &[u8]) -> Option<u32> {
+    (1..).zip(bytes.split(|byte| *byte == b'\n')).find(|(_, line)| line.starts_with(b"cron:")).map(|(number, _)| number)
+}
+
+/// Each value becomes the text that `--param` would take.
+fn param_values(place: Place<'_, '_>, faults: &mut Faults) -> Option<BTreeMap<String, String>> {
+    let Value::Map(entries) = &place.tree.value else {
+        place.wrong_type(faults, "a map from parameter name to value");
+        return None;
+    };
+    let values = entries.iter().map(|(key, tree)| {
+        let mut text = String::new();
+        match &tree.value {
+            Value::String(value) => text.push_str(value),
+            Value::Null => faults.add(&Path::Key(place.path, &key.text), key.position, || "needs a value".to_owned()),
+            Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => tree.write_json(&mut text),
+        }
+        (key.text.to_string(), text)
+    });
+    Some(values.collect())
+}
+
+fn graph_text(place: Place<'_, '_>, params: &BTreeMap<String, String>, faults: &mut Faults) -> Option<String> {
+    match &place.tree.value {
+        Value::Map(_) => {}
+        Value::String(_) => {
+            place.fault(faults, || "must be the graph itself; only the `antfarm` command reads a path".to_owned());
+            return None;
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::List(_) => {
+            place.wrong_type(faults, "a graph or the path of a graph file");
+            return None;
+        }
+    }
+    let mut json = String::new();
+    place.tree.write_json(&mut json);
+    let bytes = json.len() + params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+    if bytes > Schedule::MAX_GRAPH_BYTES {
+        let most = Schedule::MAX_GRAPH_BYTES;
+        place.fault(faults, || format!("has {bytes} bytes as JSON with its params; a schedule allows {most}"));
+        return None;
+    }
+    Some(json)
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::WallTime;
+
+    /// 2026-11-30T23:30:00Z, which is already December in this zone.
+    const TIME: ScheduledTime = ScheduledTime { at: WallTime(1_796_081_400_000), utc_offset_seconds: 3_600 };
+
+    fn read(text: &str) -> Result<(Schedule, Workflow), Vec<Fault>> {
+        let next_time =
+            |_: &Timing, zone: &str| if zone == "Mars" { Err(("timezone", "unknown".into())) } else { Ok(TIME) };
+        let limits = Limits::default();
+        ScheduleFile::parse(text.as_bytes(), &limits, Format::Detect)?.check(
+            &limits,
+            &ReadOptions::default(),
+            &next_time,
+        )
+    }
+
+    #[test]
+    fn a_run_gets_its_time_whether_or_not_the_graph_declares_the_parameters() {
+        let text = "id: etl\nevery: 1h\nparams: {n: 3, l: [a]}\ngraph:\n  id: other\n  params: {n: 1, l: [], scheduled_date: x}\n  \
+                    nodes: {a: {tool: t, args: ['{{ scheduled_time }}', '{{ scheduled_date }}', {$param: scheduled_local_time}, {$param: n}, {$param: l}]}}";
+        let (schedule, workflow) = read(text).expect("a valid schedule");
+        assert_eq!(schedule.workflow(TIME, &Limits::default()).as_ref(), Ok(&workflow));
+        assert_eq!(workflow.graph.id.as_str(), "etl-20261130T233000Z");
+        let args = r#"["2026-11-30T23:30:00Z","2026-12-01","2026-12-01T00:30:00+01:00",3,["a"]]"#;
+        assert_eq!(&*workflow.graph.nodes[0].args.json, args);
+    }
+
+    #[test]
+    fn the_longest_id_leaves_room_for_the_time() {
+        let id = "x".repeat(Schedule::MAX_ID_LENGTH);
+        let (schedule, _) = read(&format!("id: {id}\nevery: 1h\ngraph: {{nodes: {{a: {{tool: t}}}}}}")).expect("valid");
+        assert_eq!(
+            schedule.manual_run_id(WallTime(TIME.at.0 + 1)).as_str(),
+            format!("{id}-manual-20261130T233000.001Z")
+        );
+        assert!(schedule.run_id(WallTime(u64::MAX)).as_str().starts_with(&id));
+    }
+
+    #[test]
+    fn all_errors_are_reported_with_their_lines() {
+        let texts = [
+            "id: a\ncron: '@daily'\nevery: 5\ntimezone: Mars\noverlap: que\ncatchup: all\nparams: {scheduled_time: x, y: 1}\n\
+             graph:\n  params: {day: {$required: string}}\n  nodes: {a: {tool: t}}",
+            "schedule: '@daily'\ngraph: {nodes: {a: {tool: t, after: b}}}",
+            "id: a\ncron: */5 * * * *\ngraph: g.yaml",
+            "id: a\nevery: 1h\ngraph: g.yaml",
+        ];
+        let errors = texts.iter().flat_map(|text| read(text).expect_err(text)).map(|fault| fault.to_string());
+        expect![[r#"
+            3:8: every: cannot be combined with cron
+            3:8: every: invalid duration "5": needs a unit, such as 5s or 5m
+            4:11: timezone: unknown
+            5:10: overlap: must be one of skip, queue, allow, not "que"
+            6:1: catchup: unknown field "catchup"; did you mean "catch_up"?
+            7:9: params: cannot set scheduled_time, because each run sets it
+            9:11: graph.params: a value was given, but no parameter is named "y"; declared: day
+            9:12: graph.params.day: is required and has no value; set it under the schedule's params
+            1:1: schedule: unknown field "schedule"; did you mean "cron"?
+            1:1: is missing the required field id
+            1:1: needs cron or every, such as cron: "0 2 * * *" or every: 15m
+            2:37: graph.nodes.a.after: no node is named "b"
+            2:11: invalid YAML: while scanning an anchor or alias, did not find expected alphabetic or numeric character; in YAML, put a cron expression in quotes
+            3:8: graph: must be the graph itself; only the `antfarm` command reads a path"#]].assert_eq(&errors.collect::<Vec<_>>().join("\n"));
+    }
+}

@@ -66,6 +66,7 @@ mod program;
 mod queen_replaced;
 mod queens_killed;
 mod restore;
+mod schedule_commands;
 mod settings;
 mod status;
 mod submit;

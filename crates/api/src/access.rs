@@ -36,6 +36,8 @@ impl Operation {
             | Self::ListAttempts
             | Self::ShowLog
             | Self::ReadLog
+            | Self::ListSchedules
+            | Self::ShowSchedule
             | Self::ListForagers
             | Self::ShowForager
             | Self::ListRevokedForagers
@@ -49,6 +51,12 @@ impl Operation {
             | Self::PauseGraph
             | Self::ResumeGraph
             | Self::RetryGraph
+            | Self::PutSchedule
+            | Self::DeleteSchedule
+            | Self::PauseSchedule
+            | Self::ResumeSchedule
+            | Self::TriggerSchedule
+            | Self::BackfillSchedule
             | Self::DecideNode => Access::Token(TokenRole::Submit),
             Self::PutMember
             | Self::RemoveMember

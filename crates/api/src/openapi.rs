@@ -91,6 +91,13 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ListAttempts => op.query::<CommonQuery>().json::<views::AttemptPage>(),
         O::ReadLog => op.query::<crate::requests::LogQuery>().json::<views::LogChunkView>(),
         O::DecideNode => op.body::<DecideRequest>().json::<views::DecidedNode>(),
+        O::ListSchedules => op.page_by_state::<crate::ScheduleFilter>().json::<views::SchedulePage>(),
+        O::ShowSchedule => op.query::<CommonQuery>().json::<views::ScheduleDetails>(),
+        O::PutSchedule => schedule_body(op).json::<views::AppliedSchedule>().or_created().replaces(),
+        O::DeleteSchedule => op.empty("204", "Deleted."),
+        O::PauseSchedule | O::ResumeSchedule => op.json::<views::ScheduleView>(),
+        O::TriggerSchedule => op.body::<crate::requests::TriggerRequest>().json::<views::TriggeredRun>(),
+        O::BackfillSchedule => op.body::<crate::requests::BackfillRequest>().json::<views::Backfilled>(),
         // Here an unknown state is not an error; it matches no forager.
         O::ListForagers => op.page_by_state::<String>().json::<views::ForagerPage>(),
         O::ShowForager => op.query::<CommonQuery>().json::<views::ForagerView>(),
@@ -128,6 +135,26 @@ fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     });
     let lines = json!({"type": "string", "description": "The graph without `nodes`, then one node per line."});
     op.body_as(JSON, &graph).body_as("application/yaml", &graph).body_as("application/x-ndjson", &lines)
+}
+
+/// An outline, like [`graph_body`].
+fn schedule_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
+    let schedule = json!({
+        "type": "object",
+        "description": "An outline; `antfarm schema schedule` has all fields. It needs either `cron` or `every`.",
+        "required": ["graph"],
+        "properties": {
+            "cron": {"type": "string"},
+            "every": {"type": "string"},
+            "timezone": {"type": "string", "default": "UTC"},
+            "overlap": {"type": "string", "enum": ["skip", "queue", "allow"], "default": "skip"},
+            "catch_up": {"type": "string", "enum": ["latest", "all", "none"], "default": "latest"},
+            "params": {"type": "object"},
+            "graph": {"type": "object", "description": "A graph document; its id is ignored."},
+        },
+        "examples": [{"cron": "0 2 * * *", "graph": {"nodes": {"greet": {"tool": "echo"}}}}],
+    });
+    op.body_as(JSON, &schedule).body_as("application/yaml", &schedule)
 }
 
 /// In a request, a manifest may omit its name and must not have unknown fields.

@@ -99,6 +99,22 @@ operations! {
     ReadLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log/chunk",
     /// Resolves an instance in `needs_decision`.
     DecideNode: POST "/v1/graphs/{id}/nodes/{node}/decide",
+    /// Lists schedules by id.
+    ListSchedules: GET "/v1/schedules",
+    /// Returns a schedule with its graph, next times and recent runs.
+    ShowSchedule: GET "/v1/schedules/{id}",
+    /// Creates or replaces a schedule; needs feature level 2.
+    PutSchedule: PUT "/v1/schedules/{id}",
+    /// Deletes a schedule; its graphs remain.
+    DeleteSchedule: DELETE "/v1/schedules/{id}",
+    /// Stops scheduled runs and skips queued ones.
+    PauseSchedule: POST "/v1/schedules/{id}/pause",
+    /// Resumes a paused schedule at its next time.
+    ResumeSchedule: POST "/v1/schedules/{id}/resume",
+    /// Runs a schedule's graph now; a retry needs the same `request_id`.
+    TriggerSchedule: POST "/v1/schedules/{id}/trigger",
+    /// Queues the past times in a range that have no graph.
+    BackfillSchedule: POST "/v1/schedules/{id}/backfill",
     /// Lists foragers in registration order.
     ListForagers: GET "/v1/foragers",
     /// Returns a forager with its open attempts.

@@ -90,6 +90,32 @@ pub struct TokenRequest {
     pub expires_in: Option<String>,
 }
 
+/// Runs a schedule's graph now.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct TriggerRequest {
+    /// A number that the client chooses. A retry with the same number starts no second run; one without it does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<u64>,
+}
+
+/// Queues the past times of a schedule. A date or a time without an offset is in the schedule's time zone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct BackfillRequest {
+    /// The start of the range, inclusive.
+    #[cfg_attr(test, schema(example = "2026-12-01"))]
+    pub from: String,
+    /// The end of the range, inclusive. A date includes its whole day.
+    #[cfg_attr(test, schema(example = "2026-12-07"))]
+    pub to: String,
+    /// Only return the times.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
 /// Starts a drill or postpones its expiry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

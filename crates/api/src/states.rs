@@ -246,3 +246,11 @@ string_enum! {
         Unreachable = "unreachable",
     }
 }
+
+string_enum! {
+    /// The schedules that a list contains.
+    ScheduleFilter {
+        Active = "active",
+        Paused = "paused",
+    }
+}

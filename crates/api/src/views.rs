@@ -12,6 +12,7 @@ mod health;
 mod json_text;
 mod log;
 mod node;
+mod schedule;
 mod token;
 mod tool;
 
@@ -24,5 +25,6 @@ pub use health::*;
 pub use json_text::*;
 pub use log::*;
 pub use node::*;
+pub use schedule::*;
 pub use token::*;
 pub use tool::*;

@@ -7,8 +7,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
-    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen, schema::Schema,
-    submit::Submit, token::Token, tool::Tool, version::Version,
+    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen,
+    schedule::Schedule, schema::Schema, submit::Submit, token::Token, tool::Tool, version::Version,
 };
 use crate::console::Console;
 use crate::dev::Dev;
@@ -39,6 +39,7 @@ enum Command {
     Submit(Submit),
     Graph(Graph),
     Node(Node),
+    Schedule(Schedule),
     Events(Events),
     Tool(Tool),
     Fence(Fence),
@@ -82,6 +83,7 @@ impl Cli {
             Command::Submit(submit) => submit.run(global, console),
             Command::Graph(graph) => graph.run(global, console),
             Command::Node(node) => node.run(global, console),
+            Command::Schedule(schedule) => schedule.run(global, console),
             Command::Forager(forager) => forager.run(global, console),
             Command::Tool(tool) => tool.run(global, console),
             Command::Cluster(cluster) => cluster.run(global, console),
@@ -92,7 +94,7 @@ impl Cli {
             Command::Drill(drill) => drill.run(global, console),
             Command::Bench(bench) => bench.run(global, console),
             Command::Config(config) => config.run(console),
-            Command::Schema(_) => Schema::run(console),
+            Command::Schema(schema) => schema.run(console),
             Command::Completions(completions) => completions.run(console),
             Command::Man(man) => man.run(console),
             Command::Version(version) => version.run(console),

@@ -22,7 +22,7 @@ pub(crate) fn told(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> a
 }
 
 /// Where a path (`nodes.a.after[0]`) leads; as far as it goes, if it leads further than the tree.
-fn position(tree: &Tree<'_>, path: &str) -> Option<Position> {
+pub(crate) fn position(tree: &Tree<'_>, path: &str) -> Option<Position> {
     match step(tree, path) {
         Some((next, rest)) => position(next, rest).or(Some(next.position)),
         None => (path.is_empty()).then_some(tree.position),

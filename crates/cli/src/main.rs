@@ -25,6 +25,7 @@ mod pki;
 mod process_fault;
 mod programs;
 mod run_args;
+mod schedule_file;
 mod source;
 mod toml_lines;
 mod tools_file;

@@ -386,7 +386,7 @@ impl Client {
     }
 }
 
-fn paged(Page { after, limit, state }: &Page, path: &str) -> String {
+pub(crate) fn paged(Page { after, limit, state }: &Page, path: &str) -> String {
     let limit = limit.map(|limit| limit.to_string());
     with_query(path, &[("state", state.clone()), ("after", after.clone()), ("limit", limit)])
 }

@@ -13,6 +13,7 @@ mod events;
 #[cfg(test)]
 mod fuzz;
 mod graph_watch;
+mod schedules;
 #[cfg(test)]
 mod scripted;
 mod search;

@@ -40,6 +40,7 @@ mod resubmit;
 mod results;
 mod retry;
 mod routes;
+mod schedules;
 mod server;
 mod submit;
 mod tokens;

@@ -45,7 +45,7 @@ mod proposals;
 mod quorum_check;
 mod registration;
 mod results;
-mod schedules;
+pub(crate) mod schedules;
 mod sessions;
 mod task;
 #[cfg(planted_bugs)]

@@ -6,14 +6,15 @@ mod gauges;
 pub(crate) mod label;
 mod page;
 pub(crate) mod ready_age;
+mod schedules;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use antfarm_model::{CostClass, Epoch};
+use antfarm_model::{CostClass, Epoch, WallTime};
 use antfarm_replication::ElectionCause;
-use antfarm_scheduler::{Ending, InstanceState, RejectReason};
+use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
 use axum::http::StatusCode;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts, Registry};
@@ -47,6 +48,7 @@ struct Counters {
     reissues: IntCounterVec,
     stale_messages: IntCounterVec,
     http_errors: IntCounterVec,
+    schedule_runs: IntCounterVec,
     assign_latency: Histogram,
     commit_latency: Histogram,
     registry: Registry,
@@ -65,6 +67,10 @@ impl Default for Counters {
         for kind in antfarm_api::ProblemType::ALL {
             http_errors.with_label_values(&[kind.status().to_string()]).reset();
         }
+        let schedule_runs = by_label("antfarm_schedule_runs_total", "outcome", "Runs of schedules.");
+        for outcome in SkipReason::ALL.map(SkipReason::as_str).into_iter().chain(["started", "refused"]) {
+            schedule_runs.with_label_values(&[outcome]).reset();
+        }
         Self {
             leader_epoch: AtomicU64::new(NOT_LEADING.0),
             assigned: AtomicU64::new(0),
@@ -76,6 +82,7 @@ impl Default for Counters {
             reissues: by_label("antfarm_reissues_total", "cause", "Instances reissued as a new attempt."),
             stale_messages: by_label("antfarm_stale_messages_total", "type", "Stale forager messages ignored."),
             http_errors,
+            schedule_runs,
             assign_latency: latency(
                 "antfarm_assign_latency_seconds",
                 "Time from an instance becoming ready to its assignment being sent.",
@@ -137,6 +144,16 @@ impl Metrics {
         self.0.results.with_label_values(&[state.as_str()]).inc_by(number);
     }
 
+    /// Runs of a schedule were started, skipped or refused.
+    pub(crate) fn schedule_runs(&self, runs: &RunRecord) {
+        let outcome = match &runs.outcome {
+            RunOutcome::Started { .. } => "started",
+            RunOutcome::Skipped(reason) => reason.as_str(),
+            RunOutcome::Failed(_) => "refused",
+        };
+        self.0.schedule_runs.with_label_values(&[outcome]).inc_by(runs.times.count);
+    }
+
     /// A forager would not run attempts.
     pub(crate) fn rejected(&self, reason: RejectReason, number: u64) {
         self.0.rejects.with_label_values(&[label::reject(reason)]).inc_by(number);
@@ -183,6 +200,7 @@ impl Metrics {
         page.gauge("antfarm_is_leader", help, u64::from(self.leads(epoch)));
         page.gauge("antfarm_state_bytes", "Memory used by the replicated state, in bytes.", state_bytes);
         gauges::add(&mut page, shared, &status);
+        shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         page.encode(epoch)
     }
 }

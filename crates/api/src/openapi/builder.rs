@@ -127,6 +127,12 @@ impl<'a> Builder<'a> {
         self
     }
 
+    /// After [`Self::or_created`]: 200 can also mean a change.
+    pub(super) fn replaces(&mut self) -> &mut Self {
+        self.object["responses"]["200"]["description"] = "Replaced, or unchanged.".into();
+        self
+    }
+
     pub(super) fn empty(&mut self, status: &str, description: &str) -> &mut Self {
         self.object["responses"][status] = json!({"description": description});
         self

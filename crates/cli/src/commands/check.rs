@@ -1,30 +1,31 @@
-//! `antfarm check`: validates graphs without a cluster.
+//! `antfarm check`: validates graphs and schedules without a cluster.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use antfarm_model::document::{self, Key, ReadOptions, Tree, Value};
-use antfarm_model::{Fault, Limits, Manifest, WallTime};
+use antfarm_model::document::{self, Key, ReadOptions, ScheduleFile, Tree, Value};
+use antfarm_model::{Fault, Limits, Manifest, WallTime, Workflow};
 use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::run_args::ParamArgs;
+use crate::schedule_file::{FileFault, ScheduleSource};
 use crate::source::Source;
 use crate::table;
 use crate::tools_file;
 use crate::words;
 
-/// Validate graphs without a cluster
+/// Validate graphs and schedules without a cluster
 ///
 /// Reports all errors in a file at once, each with its line, column and path. Tool names are checked only with --tools.
 /// A deadline that the graph's own timeouts could exceed is a warning, not an error.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/check.txt"))]
 pub(crate) struct Check {
-    /// Graphs in YAML or JSON; `-` is standard input
+    /// Graphs or schedules in YAML or JSON; `-` is standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Tools file (TOML); each node's tool must be declared in it or be built in
@@ -46,12 +47,20 @@ impl Check {
         let mut text = String::new();
         for file in &self.files {
             let source = Source::read(file)?;
-            let (report, lines) = match check(&source.bytes, &self.params.options(file)?, known.as_ref(), now()) {
+            let options = self.params.options(file)?;
+            let (report, lines) = match check(&source.bytes, &options, known.as_ref(), now()) {
                 Ok(sound) => {
                     for warning in &sound.warnings {
                         console.tell(&format!("antfarm: warning: {}: {warning}", source.name));
                     }
                     valid(&source.name, &sound)
+                }
+                Err(_) if ScheduleFile::is_schedule(&source.bytes, &Limits::default(), options.format) => {
+                    let source = ScheduleSource::new(file, source, options);
+                    check_schedule(&source, known.as_ref(), console).unwrap_or_else(|faults| {
+                        exit = Exit::Refused;
+                        invalid_schedule(source.name(), &faults)
+                    })
                 }
                 Err(faults) => {
                     exit = Exit::Refused;
@@ -78,6 +87,16 @@ struct Sound {
     warnings: Vec<Fault>,
 }
 
+impl Sound {
+    fn of(workflow: &Workflow, now: WallTime) -> Self {
+        Self {
+            nodes: workflow.graph.nodes.len(),
+            instances: workflow.graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
+            warnings: workflow.warnings(now),
+        }
+    }
+}
+
 pub(crate) fn now() -> WallTime {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // a clock before 1970 warns of nothing
     WallTime(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
@@ -96,17 +115,49 @@ fn check(
         _ => Vec::new(),
     };
     match compiled {
-        Ok(workflow) if unknown.is_empty() => Ok(Sound {
-            nodes: workflow.graph.nodes.len(),
-            instances: workflow.graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
-            warnings: workflow.warnings(now),
-        }),
+        Ok(workflow) if unknown.is_empty() => Ok(Sound::of(&workflow, now)),
         compiled => {
             let mut faults: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();
             faults.sort_by_key(|fault| fault.position.unwrap_or((u32::MAX, u32::MAX)));
             Err(faults)
         }
     }
+}
+
+/// The report on a valid schedule, with its next five times.
+fn check_schedule(
+    source: &ScheduleSource,
+    known_tools: Option<&BTreeSet<String>>,
+    console: &Console,
+) -> Result<(serde_json::Value, String), Vec<FileFault>> {
+    let (file, now) = (source.parse()?, now());
+    let unknown = file.graph().zip(known_tools).map(|(graph, known)| unknown_tools(graph, known)).unwrap_or_default();
+    let (schedule, workflow) = match source.check(now) {
+        Ok(checked) if unknown.is_empty() => checked,
+        checked => {
+            let unknown = unknown.into_iter().map(|fault| source.in_file(ScheduleFile::in_graph(fault)));
+            return Err(checked.err().into_iter().flatten().chain(unknown).collect());
+        }
+    };
+    let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
+    let times: Vec<_> = calendar.times_after(now).take(5).collect();
+    let sound = Sound::of(&workflow, times.first().map_or(now, |time| time.at));
+    for warning in &sound.warnings {
+        console.tell(&format!("antfarm: warning: {}: {warning}", source.name()));
+    }
+    let times: Vec<String> = times.into_iter().map(antfarm_model::ScheduledTime::local_time).collect();
+    let (mut report, line) = valid(source.name(), &sound);
+    report["next"] = json!(times);
+    Ok((report, line + &table::fields(&[("  next", times.join("\n"))])))
+}
+
+/// Like [`invalid`], with each error's own file.
+fn invalid_schedule(name: &str, faults: &[FileFault]) -> (serde_json::Value, String) {
+    let (mut report, _) = invalid(name, &faults.iter().map(|(_, fault)| fault.clone()).collect::<Vec<_>>());
+    for (index, (file, _)) in faults.iter().enumerate() {
+        report["faults"][index]["file"] = json!(file);
+    }
+    (report, table::lines(faults.iter().map(|(file, fault)| format!("{file}:{fault}"))))
 }
 
 fn unknown_tools(tree: &Tree<'_>, known: &BTreeSet<String>) -> Vec<Fault> {

@@ -12,6 +12,7 @@ pub(crate) mod keeper;
 pub(crate) mod man;
 pub(crate) mod node;
 pub(crate) mod queen;
+pub(crate) mod schedule;
 pub(crate) mod schema;
 pub(crate) mod submit;
 pub(crate) mod token;

@@ -7,7 +7,7 @@ use clap::Command;
 /// The commands, by what they are for.
 pub(super) const GROUPS: [(&str, &[&str]); 5] = [
     ("Try it on this machine", &["dev", "bench"]),
-    ("Graphs", &["check", "submit", "graph", "node", "events"]),
+    ("Graphs", &["check", "submit", "graph", "node", "schedule", "events"]),
     ("Cluster", &["cluster", "forager", "tool", "token", "drill"]),
     ("For tool scripts", &["fence"]),
     ("Daemons and utilities", &["queen", "pki", "config", "schema", "completions", "man", "version"]),

@@ -16,7 +16,7 @@ use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use super::{
     Api, attempts, cluster, decide, drills, events, explain, faults, forager_session, foragers, graphs, health, logs,
-    members, nodes, results, submit, tokens, tools, upgrade,
+    members, nodes, results, schedules, submit, tokens, tools, upgrade,
 };
 
 /// The longest body of a request that submits no graph.
@@ -92,6 +92,14 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::ShowLog => (on(method, logs::show), current),
         Operation::ReadLog => (on(method, logs::read), current),
         Operation::DecideNode => (on(method, decide::post), current),
+        Operation::ListSchedules => (on(method, schedules::list), current),
+        Operation::ShowSchedule => (on(method, schedules::show), current),
+        Operation::PutSchedule => (on(method, schedules::put), current),
+        Operation::DeleteSchedule => (on(method, schedules::delete), current),
+        Operation::PauseSchedule => (on(method, schedules::pause), current),
+        Operation::ResumeSchedule => (on(method, schedules::resume), current),
+        Operation::TriggerSchedule => (on(method, schedules::trigger), current),
+        Operation::BackfillSchedule => (on(method, schedules::backfill), current),
         Operation::ListForagers => (on(method, foragers::list), current),
         Operation::ShowForager => (on(method, foragers::show), current),
         Operation::DrainForager => (on(method, foragers::drain), current),

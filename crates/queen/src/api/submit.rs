@@ -101,12 +101,12 @@ fn uncommitted(id: &str) -> Response {
 }
 
 impl Api {
-    fn known_tools(&self) -> Vec<String> {
+    pub(super) fn known_tools(&self) -> Vec<String> {
         self.shared.replica.read(|state| state.manifests().map(|tool| tool.name.to_string()).collect())
     }
 
     /// A warning if `node` would wait because no forager allows shell commands.
-    fn shell_warning(&self, node: &Name) -> Option<Fault> {
+    pub(super) fn shell_warning(&self, node: &Name) -> Option<Fault> {
         let is_offered = self.shared.replica.read(|state| {
             let is_shell = |tool: &ToolNo| state.tool_name(*tool).is_some_and(|name| name.as_str() == SHELL_TOOL);
             let mut present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
@@ -187,13 +187,13 @@ fn is_known(tool: &str, known: &[String]) -> bool {
     tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
 }
 
-fn unknown_in_graph(graph: &Graph, known: &[String]) -> Vec<Fault> {
+pub(super) fn unknown_in_graph(graph: &Graph, known: &[String]) -> Vec<Fault> {
     let unknown = graph.nodes.iter().filter(|node| !is_known(node.tool.as_str(), known));
     unknown.take(document::MAX_FAULTS).map(|node| fault(node.id.as_str(), None, node.tool.as_str(), known)).collect()
 }
 
 /// As above, with the places in the text.
-fn unknown_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
+pub(super) fn unknown_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (id, node) in entries(tree).filter(|(key, _)| *key == "nodes").flat_map(|(_, nodes)| entries(nodes)) {
         for (_, tool) in entries(node).filter(|(key, _)| *key == "tool") {

@@ -1,6 +1,6 @@
 //! The counters that follow from what changed.
 
-use antfarm_scheduler::{Event, Instance, InstanceId, InstanceState, State};
+use antfarm_scheduler::{Event, Instance, InstanceId, InstanceState, ScheduleEvent, State};
 
 use crate::metrics::Metrics;
 
@@ -9,6 +9,9 @@ pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
     for event in events {
         if let Event::Rejected { number, reason, .. } = event {
             metrics.rejected(*reason, (*number).into());
+        }
+        if let Event::Schedule { change: ScheduleEvent::Run(runs), .. } = event {
+            metrics.schedule_runs(runs);
         }
         let Event::Instances { instances, state: now, .. } = event else { continue };
         match now {

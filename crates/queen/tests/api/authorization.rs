@@ -40,7 +40,8 @@ fn only_health_checks_and_the_front_page_are_open_and_a_reader_changes_nothing()
     assert_eq!(with(Access::Public).map(Operation::path).collect::<Vec<_>>(), ["/", "/healthz", "/readyz"]);
     assert_eq!(with(Access::Forager).collect::<Vec<_>>(), [Operation::ForagerSession]);
     assert!(with(Access::Token(TokenRole::Read)).all(|operation| operation.method() == Method::GET));
-    assert!(with(Access::Token(TokenRole::Submit)).all(|operation| operation.path().starts_with("/v1/graphs")));
+    let is_about_work = |path: &str| path.starts_with("/v1/graphs") || path.starts_with("/v1/schedules");
+    assert!(with(Access::Token(TokenRole::Submit)).all(|operation| is_about_work(operation.path())));
 }
 
 #[tokio::test(start_paused = true)]

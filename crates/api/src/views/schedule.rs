@@ -1,0 +1,146 @@
+//! Responses about schedules. Scheduled times are RFC 3339 with the offset of the schedule's time zone.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{JsonText, WarningView};
+
+/// A schedule without its graph and history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Schedule))]
+pub struct ScheduleView {
+    /// The schedule id.
+    pub id: String,
+    /// Whether scheduled runs are stopped.
+    pub paused: bool,
+    /// The cron expression; null if it has `every`.
+    pub cron: Option<String>,
+    /// The interval, such as `15m`; null if it has `cron`.
+    pub every: Option<String>,
+    /// The IANA time zone.
+    pub timezone: String,
+    /// `skip`, `queue` or `allow`.
+    pub overlap: String,
+    /// `latest`, `all` or `none`.
+    pub catch_up: String,
+    /// The next five times. They do not run while it is paused.
+    pub next: Vec<String>,
+    /// Runs whose graph is unfinished.
+    pub running: u64,
+    /// Runs that wait to start.
+    pub queued: u64,
+    /// Runs since it was created.
+    pub totals: RunTotalsView,
+    /// The most recent entry of its history.
+    pub last: Option<RunView>,
+    /// Creation time (RFC 3339).
+    pub created_at: String,
+    /// Time of the last change of its definition (RFC 3339).
+    pub updated_at: String,
+}
+
+/// The numbers of a schedule's runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RunTotals))]
+pub struct RunTotalsView {
+    /// Runs whose graph was submitted.
+    pub started: u64,
+    /// Runs that a policy skipped.
+    pub skipped: u64,
+    /// Runs whose graph could not be submitted.
+    pub refused: u64,
+}
+
+/// One run of a schedule, or consecutive runs that were skipped for the same reason.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Run))]
+pub struct RunView {
+    /// The scheduled time or the time of the trigger; the first one of a range.
+    pub time: String,
+    /// The last time of a range; null for one run.
+    pub until: Option<String>,
+    /// The number of runs.
+    pub count: u64,
+    /// False if the range was too long to count, so that `count` is a lower bound.
+    pub count_is_exact: bool,
+    /// `scheduled`, `backfill` or `manual`.
+    pub kind: String,
+    /// `queued`, `skipped`, `refused`, `running`, or the state in which its graph finished. A repeated trigger returns
+    /// `unknown` if its run has left the history.
+    pub state: String,
+    /// The id of its graph, unless it was skipped or refused.
+    pub graph: Option<String>,
+    /// If skipped: `overlap`, `queue_full`, `missed`, `paused` or `restored`. If refused: the error message.
+    pub reason: Option<String>,
+    /// Submission time of its graph (RFC 3339).
+    pub started_at: Option<String>,
+    /// The time at which its graph finished (RFC 3339).
+    pub finished_at: Option<String>,
+}
+
+/// A schedule with its graph and history.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ScheduleDetails {
+    /// The summary.
+    #[serde(flatten)]
+    pub schedule: ScheduleView,
+    /// Values for the graph's parameters, as on a command line.
+    pub params: BTreeMap<String, String>,
+    /// The graph document, with its parameters unresolved.
+    #[cfg_attr(test, schema(value_type = Object))]
+    pub graph: JsonText,
+    /// Recent runs, newest first.
+    pub history: Vec<RunView>,
+    /// The release of the queen's time zone database, such as `2026a`.
+    pub tzdb: String,
+}
+
+/// One page of schedules.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct SchedulePage {
+    /// The schedules by id.
+    pub schedules: Vec<ScheduleView>,
+    /// The `after` of the next page; null on the last one.
+    pub next: Option<String>,
+}
+
+/// A schedule that was applied.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AppliedSchedule {
+    /// The schedule.
+    #[serde(flatten)]
+    pub schedule: ScheduleView,
+    /// Whether it did not exist before.
+    pub created: bool,
+    /// False if it already had this definition.
+    pub changed: bool,
+    /// Likely mistakes in the graph of its next run.
+    pub warnings: Vec<WarningView>,
+}
+
+/// The run that a trigger requested.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct TriggeredRun {
+    /// The run.
+    #[serde(flatten)]
+    pub run: RunView,
+    /// False if an earlier request had the same `request_id`.
+    pub new: bool,
+}
+
+/// The result of a backfill.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Backfilled {
+    /// The schedule's past times in the range.
+    pub times: Vec<String>,
+    /// How many of them this request queued; 0 in a dry run.
+    pub queued: u64,
+    /// How many of them already had a graph or were queued; 0 in a dry run.
+    pub existing: u64,
+}

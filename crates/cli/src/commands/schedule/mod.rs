@@ -1,0 +1,93 @@
+//! `antfarm schedule`: graphs that the cluster submits at fixed times.
+
+mod apply;
+mod runs;
+mod show;
+
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::cli::Global;
+use crate::connection;
+use crate::console::Console;
+use crate::exit::Exit;
+
+/// Run graphs at fixed times
+///
+/// A schedule is stored in the cluster and submits its graph at the times of a cron expression or an interval. Each
+/// time creates at most one graph, through any failover. Schedules need feature level 2.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/schedule.txt"))]
+pub(crate) struct Schedule {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    Apply(apply::Apply),
+    List(show::List),
+    Show(show::Show),
+    Pause(Pause),
+    Resume(Resume),
+    Trigger(runs::Trigger),
+    Backfill(runs::Backfill),
+    Delete(Delete),
+}
+
+/// Stop scheduled runs
+///
+/// Queued runs are skipped, and graphs that have started continue. Triggers and backfills still work.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/schedule-pause.txt"))]
+struct Pause {
+    /// The schedule
+    id: String,
+}
+
+/// Resume a paused schedule
+///
+/// The times that passed during the pause are recorded as skipped. Use `antfarm schedule backfill` to run them.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/schedule-resume.txt"))]
+struct Resume {
+    /// The schedule
+    id: String,
+}
+
+/// Delete a schedule
+///
+/// Removes the schedule, its queued runs and its history. Graphs that have started continue.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/schedule-delete.txt"))]
+struct Delete {
+    /// The schedule
+    id: String,
+}
+
+impl Schedule {
+    pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+        connection::with(global, async |client| {
+            match &self.command {
+                Command::Apply(apply) => apply.run(&client, console).await?,
+                Command::List(list) => list.run(&client, console).await?,
+                Command::Show(show) => show.run(&client, console).await?,
+                Command::Pause(Pause { id }) => {
+                    let schedule = client.pause_schedule(id).await?;
+                    console.result(&schedule, || format!("{id} paused\n"))?;
+                }
+                Command::Resume(Resume { id }) => {
+                    let schedule = client.resume_schedule(id).await?;
+                    console.result(&schedule, || format!("{id} resumed; {}\n", show::next_run(&schedule)))?;
+                }
+                Command::Trigger(trigger) => trigger.run(&client, console).await?,
+                Command::Backfill(backfill) => backfill.run(&client, console).await?,
+                Command::Delete(Delete { id }) => {
+                    client.delete_schedule(id).await?;
+                    console.result(&json!({"deleted": id}), || format!("{id} deleted\n"))?;
+                }
+            }
+            Ok(Exit::Done)
+        })
+    }
+}

@@ -1,0 +1,149 @@
+//! `antfarm schedule list` and `show`: schedules with their next times and recent runs.
+
+use antfarm_client::views::{RunView, ScheduleDetails, ScheduleView};
+use antfarm_client::{Client, Page};
+use clap::Args;
+use serde_json::json;
+
+use crate::console::Console;
+use crate::table::{self, Table};
+use crate::words;
+
+/// List schedules
+///
+/// Shows each schedule's timing, its next time and the state of its last run.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/schedule-list.txt"))]
+pub(super) struct List {
+    /// List only schedules in this state
+    #[arg(long, value_name = "STATE", value_parser = ["active", "paused"])]
+    state: Option<String>,
+}
+
+/// Show a schedule, its next five times and its recent runs
+///
+/// Times are in the schedule's time zone. A skipped run has its reason. With --json, the result also contains the graph.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/schedule-show.txt"))]
+pub(super) struct Show {
+    /// The schedule
+    id: String,
+    /// Maximum number of history entries to print; --json has all
+    #[arg(long, value_name = "N", default_value_t = 10)]
+    limit: usize,
+}
+
+impl List {
+    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
+        let mut schedules = Vec::new();
+        let mut page = Page { state: self.state.clone(), ..Page::default() };
+        loop {
+            let shown = client.schedules(&page).await?;
+            schedules.extend(shown.schedules);
+            page.after = shown.next;
+            if page.after.is_none() {
+                break;
+            }
+        }
+        let mut table = Table::new(&["schedule", "state", "timing", "timezone", "next", "running", "queued", "last"]);
+        for schedule in &schedules {
+            table.row([
+                schedule.id.clone(),
+                state(schedule),
+                timing(schedule),
+                schedule.timezone.clone(),
+                or_dash(schedule.next.first().filter(|_| !schedule.paused)),
+                schedule.running.to_string(),
+                schedule.queued.to_string(),
+                or_dash(schedule.last.as_ref().map(|run| &run.state)),
+            ]);
+        }
+        console.result(&json!({"schedules": schedules}), || table.render())?;
+        if schedules.is_empty() && self.state.is_none() {
+            console.hint("there is no schedule; create one with `antfarm schedule apply FILE`");
+        }
+        Ok(())
+    }
+}
+
+impl Show {
+    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
+        let details = client.schedule(&self.id).await?;
+        console.result(&details, || {
+            summary(&details) + &history(&details.history[..details.history.len().min(self.limit)])
+        })
+    }
+}
+
+/// When the schedule runs next, as the end of a message.
+pub(super) fn next_run(schedule: &ScheduleView) -> String {
+    match schedule.next.first() {
+        _ if schedule.paused => "it is paused".to_owned(),
+        Some(time) => format!("next run at {time}"),
+        None => "it has no further time".to_owned(),
+    }
+}
+
+fn summary(ScheduleDetails { schedule, params, .. }: &ScheduleDetails) -> String {
+    let mut fields = vec![
+        ("schedule", schedule.id.clone()),
+        ("state", state(schedule)),
+        ("timing", timing(schedule)),
+        ("timezone", schedule.timezone.clone()),
+        ("overlap", schedule.overlap.clone()),
+        ("catch_up", schedule.catch_up.clone()),
+    ];
+    if !params.is_empty() {
+        let params = params.iter().map(|(name, value)| format!("{name}={}", table::shortened(value, 60)));
+        fields.push(("params", params.collect::<Vec<_>>().join("\n")));
+    }
+    let totals = schedule.totals;
+    fields.extend([
+        ("now", format!("{} running, {} queued", schedule.running, schedule.queued)),
+        ("total", format!("{} started, {} skipped, {} refused", totals.started, totals.skipped, totals.refused)),
+        (if schedule.paused { "next, if resumed" } else { "next" }, schedule.next.join("\n")),
+    ]);
+    table::fields(&fields)
+}
+
+fn history(runs: &[RunView]) -> String {
+    if runs.is_empty() {
+        return String::new();
+    }
+    let mut table = Table::new(&["time", "kind", "state", "graph or reason"]);
+    for run in runs {
+        table.row([
+            run.time.clone(),
+            run.kind.clone(),
+            run.state.clone(),
+            run.graph.clone().unwrap_or_else(|| reason(run)),
+        ]);
+    }
+    format!("\n{}", table.render())
+}
+
+fn reason(run: &RunView) -> String {
+    let reason = match run.reason.as_deref().unwrap_or_default() {
+        "overlap" => "overlap: an earlier run was unfinished",
+        "queue_full" => "queue_full: too many runs were waiting",
+        "missed" => "missed: the cluster was unavailable",
+        "paused" => "paused: the schedule was paused",
+        "restored" => "restored: it was queued in the backup",
+        other => other,
+    };
+    let Some(until) = &run.until else { return reason.to_owned() };
+    let at_least = if run.count_is_exact { "" } else { "at least " };
+    format!("{reason} ({at_least}{} until {until})", words::count(run.count, "time"))
+}
+
+fn state(schedule: &ScheduleView) -> String {
+    if schedule.paused { "paused" } else { "active" }.to_owned()
+}
+
+fn timing(schedule: &ScheduleView) -> String {
+    schedule.every.as_ref().map_or_else(|| or_dash(schedule.cron.as_ref()), |every| format!("every {every}"))
+}
+
+fn or_dash(text: Option<&String>) -> String {
+    text.map_or("-", String::as_str).to_owned()
+}

@@ -1,0 +1,69 @@
+//! The requests about schedules, which need feature level 2.
+
+use antfarm_api::Operation;
+use antfarm_api::requests::{BackfillRequest, Page, TriggerRequest};
+use antfarm_api::views::{AppliedSchedule, Backfilled, ScheduleDetails, SchedulePage, ScheduleView, TriggeredRun};
+use bytes::Bytes;
+use hyper::{Method, StatusCode};
+use serde_json::json;
+
+use crate::address::path;
+use crate::client::{Client, paged};
+use crate::error::ClientError;
+use crate::transport::Ask;
+
+impl Client {
+    /// Creates or replaces a schedule. The document contains its graph; `kind` is `application/json` or
+    /// `application/yaml`.
+    pub async fn apply_schedule(
+        &self,
+        id: &str,
+        document: impl Into<Bytes>,
+        kind: &'static str,
+    ) -> Result<AppliedSchedule, ClientError> {
+        let ask = Ask::change(Method::PUT, path(Operation::PutSchedule, &[id])).with_body(document, kind);
+        self.ask(&ask).await.map_err(or_unknown_route)?.json()
+    }
+
+    /// Schedules by id. The state is `active` or `paused`.
+    pub async fn schedules(&self, page: &Page) -> Result<SchedulePage, ClientError> {
+        self.read(paged(page, Operation::ListSchedules.path())).await.map_err(or_unknown_route)
+    }
+
+    /// A schedule with its graph and recent runs.
+    pub async fn schedule(&self, id: &str) -> Result<ScheduleDetails, ClientError> {
+        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
+    }
+
+    /// Stops scheduled runs and drops queued ones. Graphs that have started continue.
+    pub async fn pause_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
+        self.post(path(Operation::PauseSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
+    }
+
+    /// Ends a pause. The times that passed during it do not run.
+    pub async fn resume_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
+        self.post(path(Operation::ResumeSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
+    }
+
+    /// Runs a schedule's graph now. Choose `request_id` at random, and use it again after an unknown outcome.
+    pub async fn trigger_schedule(&self, id: &str, request_id: u64) -> Result<TriggeredRun, ClientError> {
+        let request = TriggerRequest { request_id: Some(request_id) };
+        self.post(path(Operation::TriggerSchedule, &[id]), &request).await.map_err(or_unknown_route)
+    }
+
+    /// Queues the past times in a range that have no graph.
+    pub async fn backfill_schedule(&self, id: &str, request: &BackfillRequest) -> Result<Backfilled, ClientError> {
+        self.post(path(Operation::BackfillSchedule, &[id]), request).await.map_err(or_unknown_route)
+    }
+
+    /// Deletes a schedule. Its graphs remain.
+    pub async fn delete_schedule(&self, id: &str) -> Result<(), ClientError> {
+        self.delete(path(Operation::DeleteSchedule, &[id])).await.map_err(or_unknown_route)
+    }
+}
+
+/// A queen that has these routes mentions the schedule in each 404.
+fn or_unknown_route(error: ClientError) -> ClientError {
+    let is_about_schedule = matches!(&error, ClientError::Refused(problem) if problem.detail.contains("no schedule"));
+    if is_about_schedule { error } else { error.or_old_queen(StatusCode::NOT_FOUND.as_u16()) }
+}

@@ -50,3 +50,5 @@ def use_existing(path, parameters):
             parameters["node"] = NODES[zlib.crc32(parameters["node"].encode()) % len(NODES)]
     elif path.startswith("/v1/foragers/"):
         parameters["name"] = "forager-1"
+    elif path.startswith("/v1/schedules/"):
+        parameters["id"] = "fixture"

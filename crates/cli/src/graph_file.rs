@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use antfarm_client::{Client, Submitted};
-use antfarm_model::document::{self, ReadOptions};
+use antfarm_model::document::{self, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, Graph, Limits, Name};
 use clap::ValueEnum;
 
@@ -69,7 +69,13 @@ impl Submission {
             return Self::checked(name, json.as_bytes(), options);
         }
         options.id.clone_from(&conversion.id);
-        let checked = Self::checked(name, bytes, options)?;
+        let language = options.format;
+        let checked = Self::checked(name, bytes, options).map_err(|error| {
+            if ScheduleFile::is_schedule(bytes, &Limits::default(), language) {
+                return Stop::refused(format!("{name} is a schedule, not a graph; use `antfarm schedule apply`"));
+            }
+            error
+        })?;
         Ok(Self { text: Some(source.bytes), ..checked })
     }
 

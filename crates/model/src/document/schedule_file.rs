@@ -25,7 +25,10 @@ impl<'a> ScheduleFile<'a> {
     /// Whether a document is meant as a schedule rather than a graph. It may be invalid as either.
     pub fn is_schedule(bytes: &[u8], limits: &Limits, format: Format) -> bool {
         match read::read(bytes, limits, format) {
-            Ok(read::Reading { tree, .. }) => ["cron", "every", "graph"].iter().any(|key| field(&tree, key).is_some()),
+            Ok(read::Reading { tree, .. }) => {
+                let has = |key| field(&tree, key).is_some();
+                !has("nodes") && (has("cron") || has("every") || (has("graph") && has("id")))
+            }
             Err(_) => cron_line(bytes).is_some(),
         }
     }
@@ -87,6 +90,14 @@ impl<'a> ScheduleFile<'a> {
     ) -> Result<(Schedule, Workflow), Vec<Fault>> {
         let mut faults = Faults::default();
         let place = Place { tree: &self.tree, path: &Path::Root };
+        if field(&self.tree, "nodes").is_some() && self.graph().is_none() {
+            self.fault(
+                "nodes",
+                &mut faults,
+                "belongs to a graph; a schedule has id, cron or every, and graph".to_owned(),
+            );
+            return Err(faults.finish());
+        }
         let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
         let id = self.id(&fields, options.id.as_ref(), &mut faults);
         let timing = self.timing(&fields, &mut faults);

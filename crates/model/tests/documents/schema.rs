@@ -3,14 +3,18 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use antfarm_model::Limits;
-use antfarm_model::document::{self, GRAPH_SCHEMA};
+use antfarm_model::document::{self, Format, GRAPH_SCHEMA, ReadOptions, ScheduleFile};
+use antfarm_model::{Limits, ScheduledTime, WallTime};
 use serde_json::Value;
 
 use super::{json, lines};
 
 fn schema() -> Value {
     serde_json::from_str(GRAPH_SCHEMA).expect("the schema is JSON")
+}
+
+fn schedule_schema() -> Value {
+    serde_json::from_str(&document::schedule_schema()).expect("the schema is JSON")
 }
 
 /// The list at the end of the parser's message about a document with one unknown field or word.
@@ -84,6 +88,20 @@ fn the_schema_tells_valid_nodes_from_invalid_ones() {
     }
 }
 
+#[test]
+fn the_schedule_schema_has_the_fields_of_the_parser_and_checks_an_inline_graph() {
+    let limits = Limits::default();
+    let file = ScheduleFile::parse(b"zzzzzz: 1", &limits, Format::Detect).expect("it is YAML");
+    let checked = file.check(&limits, &ReadOptions::default(), &|_, _| Ok(ScheduledTime::utc(WallTime(0))));
+    let errors = lines(&checked.expect_err("an unknown field"));
+    let known = errors.lines().find_map(|line| line.split_once("known fields: ")).expect(&errors).1;
+    let schema = schedule_schema();
+    let fields = schema["properties"].as_object().expect("fields").keys().map(String::as_str);
+    assert_eq!(fields.collect::<BTreeSet<_>>(), known.split(", ").chain(["$schema"]).collect());
+    assert!(matches("{id: s, every: 1h, graph: {nodes: {a: {tool: t}}}}"));
+    assert!(!matches("{id: s, every: 1h, graph: {nodes: {a: {tol: t}}}}"));
+}
+
 fn yaml_files(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).expect("it can be read").map(|entry| entry.expect("an entry").path());
     let below = entries.flat_map(|path| if path.is_dir() { yaml_files(&path) } else { vec![path] });
@@ -92,7 +110,8 @@ fn yaml_files(directory: &Path) -> Vec<PathBuf> {
 
 fn matches(text: &str) -> bool {
     let tree = document::parse(text.as_bytes(), &Limits::default()).expect(text);
-    let schema = schema();
+    let is_schedule = ScheduleFile::is_schedule(text.as_bytes(), &Limits::default(), Format::Detect);
+    let schema = if is_schedule { schedule_schema() } else { schema() };
     is_valid(&serde_json::from_str(&json(&tree)).expect("it is JSON"), &schema, &schema)
 }
 
@@ -121,7 +140,9 @@ fn is_valid(value: &Value, schema: &Value, root: &Value) -> bool {
             is_valid(value, schema["properties"].get(key).or(by_prefix.map(|(_, rule)| rule)).unwrap_or(rule), root)
         }),
         "properties" | "patternProperties" => keywords.contains_key("additionalProperties"),
-        "$schema" | "title" | "description" | "examples" | "definitions" | "pattern" | "propertyNames" => true,
+        "$schema" | "title" | "description" | "default" | "examples" | "definitions" | "pattern" | "propertyNames" => {
+            true
+        }
         bound => bound.starts_with("min") || bound.starts_with("max") || panic!("unknown keyword {bound}"),
     })
 }

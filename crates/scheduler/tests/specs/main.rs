@@ -43,6 +43,8 @@ mod released_histories;
 mod restores;
 mod retries;
 mod round_robin;
+mod scheduled_runs;
+mod schedules;
 mod settings;
 mod submissions;
 mod wall_time;

@@ -1,0 +1,162 @@
+//! Runs of a schedule obey its overlap policy, and triggers and backfills can be resent.
+
+use antfarm_model::{CatchUp, GraphNo, Overlap, Schedule, Span, WallTime};
+use antfarm_scheduler::{Command, InFlight, Refusal, Reply, Retry, RunKind, ScheduleCommand, ScheduleRecord, foresee};
+
+use crate::farm::{Farm, name, submission};
+use crate::schedules::{every, on_s, put};
+
+const FIRST: GraphNo = GraphNo(1);
+
+fn farm(overlap: Overlap) -> Farm {
+    Farm::with_schedule(every(10, overlap, CatchUp::All))
+}
+
+impl Farm {
+    /// A backfill of these seconds since 1970.
+    pub(crate) fn backfill(&self, seconds: impl IntoIterator<Item = u64>) -> Command {
+        let times = seconds.into_iter().map(|second| WallTime(second * 1_000)).collect();
+        Command::Schedule(ScheduleCommand::Backfill { id: name("s"), version: self.schedule().version(), times })
+    }
+
+    fn finish_runs(&mut self) {
+        self.run_all("1");
+        self.fire_after(0);
+    }
+}
+
+#[test]
+fn overlap_decides_about_times_that_come_while_a_graph_is_unfinished() {
+    let outcomes = |overlap| {
+        let mut farm = farm(overlap);
+        (0..3).for_each(|_| farm.fire_after(10));
+        farm.finish_runs();
+        farm.outcomes()
+    };
+    assert_eq!(outcomes(Overlap::Skip), "10 succeeded, 20..30 (2) overlap");
+    assert_eq!(outcomes(Overlap::Queue), "10 succeeded, 20 running, 30 queued");
+    assert_eq!(outcomes(Overlap::Allow), "10 succeeded, 20 succeeded, 30 succeeded");
+}
+
+#[test]
+fn times_that_are_caught_up_together_run_one_after_another_under_skip() {
+    let mut farm = farm(Overlap::Skip);
+    farm.fire_after(20);
+    assert_eq!(farm.outcomes(), "10 running, 20 queued");
+}
+
+#[test]
+fn the_queue_and_the_history_are_bounded() {
+    let mut farm = farm(Overlap::Queue);
+    farm.fire_after(1_000);
+    farm.fire_after(30);
+    assert!(farm.outcomes().starts_with("10 running, 1020..1030 (2) queue_full, 20 queued"), "{}", farm.outcomes());
+    farm.one(put(every(10, Overlap::Allow, CatchUp::All))).expect("it is valid");
+    farm.fire_after(0);
+    let (totals, kept) = (farm.schedule().totals(), farm.schedule().history().len());
+    assert_eq!((totals.started, totals.skipped, kept), (101, 2, ScheduleRecord::MAX_HISTORY));
+}
+
+#[test]
+fn a_retried_graph_blocks_the_next_run_and_its_outcome_outlives_it() {
+    let mut farm = farm(Overlap::Skip);
+    farm.fire_after(10);
+    farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+    assert_eq!(farm.outcomes(), "10 cancelled");
+    farm.one(Command::RetryGraph(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
+        .expect("it ended");
+    farm.fire_after(10);
+    farm.finish_runs();
+    farm.one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }).expect("it ended");
+    assert_eq!(farm.outcomes(), "10 succeeded, 20 overlap");
+}
+
+#[test]
+fn a_schedule_that_is_deleted_and_applied_again_waits_for_its_old_graph() {
+    let mut farm = farm(Overlap::Queue);
+    farm.fire_after(10);
+    let unknown = Err(Refusal::UnknownSchedule(name("s")));
+    assert_eq!(farm.apply(vec![on_s(ScheduleCommand::Delete); 2]), [Ok(Reply::Done), unknown]);
+    farm.fire_after(10);
+    farm.one(put(every(10, Overlap::Queue, CatchUp::All))).expect("it is valid");
+    farm.fire_after(10);
+    assert_eq!(farm.outcomes(), "30 queued");
+    farm.finish_runs();
+    assert_eq!(farm.outcomes(), "30 running");
+}
+
+#[test]
+fn a_run_without_a_graph_is_recorded_with_its_cause_and_the_schedule_continues() {
+    let mut farm = farm(Overlap::Skip);
+    farm.submit("{id: s-19700101T001650Z, nodes: {mine: {tool: noop}}}").expect("it is valid");
+    for graph in [
+        r#"{"nodes":{"a":{"tool":"noop"}}}"#,
+        r#"{"nodes":{"a":{"tool":"gone"}}}"#,
+        "{}",
+        r#"{"nodes":{"a":{"tool":"noop"}}}"#,
+    ] {
+        farm.one(put(Schedule { graph: graph.into(), ..every(10, Overlap::Skip, CatchUp::All) }))
+            .expect("it is stored");
+        farm.fire_after(10);
+    }
+    expect_test::expect!["10 the graph id s-19700101T001650Z is already in use, 20 tools without a manifest: gone, 30 is missing the required field nodes, 40 running"].assert_eq(&farm.outcomes());
+}
+
+#[test]
+fn a_trigger_runs_once_goes_first_and_works_while_paused() {
+    let trigger = |request| Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request });
+    let mut farm = farm(Overlap::Queue);
+    farm.fire_after(20);
+    let answers = farm.apply(vec![trigger(1), trigger(2), trigger(1)]);
+    let run = |ms| antfarm_scheduler::Run { time: WallTime(ms), kind: RunKind::Manual };
+    let expected = [(1_020_000, true), (1_020_001, true), (1_020_000, false)];
+    assert_eq!(answers, expected.map(|(ms, new)| Ok(Reply::Triggered { run: run(ms), new })));
+    (0..3).for_each(|_| farm.finish_runs());
+    farm.apply(vec![on_s(ScheduleCommand::Pause), trigger(2), trigger(3)]);
+    farm.finish_runs();
+    assert_eq!(
+        farm.outcomes(),
+        "10 succeeded, 20 manual succeeded, 20 manual succeeded, 20 succeeded, 20 manual running"
+    );
+}
+
+#[test]
+fn a_backfill_skips_times_that_had_a_graph_even_after_their_ids_are_free() {
+    let mut farm = farm(Overlap::Skip);
+    farm.fire_after(10);
+    farm.finish_runs();
+    farm.one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }).expect("it ended");
+    farm.pass(Span::from_secs(10));
+    let request = farm.backfill([1_000, 1_010, 1_020]);
+    assert_eq!(farm.one(request.clone()), Ok(Reply::Backfilled { queued: 2, existing: 1 }));
+    farm.fire_after(0);
+    assert_eq!(farm.one(request), Ok(Reply::Backfilled { queued: 0, existing: 3 }));
+    farm.finish_runs();
+    assert_eq!(farm.outcomes(), "10 succeeded, 0 backfill succeeded, 20 backfill running");
+}
+
+#[test]
+fn a_backfill_is_bounded_and_in_the_past_and_a_pause_ends_it() {
+    let mut farm = farm(Overlap::Skip);
+    assert_eq!(farm.one(farm.backfill([1_010])), Err(Refusal::InvalidRunTimes));
+    farm.one(farm.backfill(1..=1_000)).expect("it fits");
+    assert!(matches!(farm.one(farm.backfill([0])), Err(Refusal::ScheduleQueueFull { .. })));
+    farm.fire_after(0);
+    farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
+    assert_eq!(farm.outcomes(), "-999 backfill running, -998..0 (999) backfill paused");
+}
+
+#[test]
+fn foresight_does_not_guess_the_number_of_a_graph_that_follows_a_run() {
+    let mut farm = farm(Overlap::Skip);
+    farm.pass(Span::from_secs(10));
+    let (fire, submit) = (farm.schedule_commands(), submission("{id: g, nodes: {a: {tool: noop}}}"));
+    let guesses = |in_flight: &InFlight, commands: Vec<&Command>| {
+        foresee(&farm.state, in_flight, 2, farm.now, &farm.liveness, &commands).commands.len()
+    };
+    let mut in_flight = InFlight::default();
+    assert_eq!(guesses(&in_flight, vec![&submit]), 1);
+    assert_eq!(guesses(&in_flight, fire.iter().chain([&submit]).collect()), 0);
+    in_flight.add(1, &farm.state, &fire);
+    assert_eq!(guesses(&in_flight, vec![&submit]), 0);
+}

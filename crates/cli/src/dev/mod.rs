@@ -75,7 +75,7 @@ pub(crate) struct Dev {
     /// Let nodes with `run` execute shell commands, in the current directory
     #[arg(long)]
     allow_shell: bool,
-    /// Start from this backup; its open graphs are paused
+    /// Start from this backup; its schedules and open graphs are paused
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
     /// Do not restart a child that dies

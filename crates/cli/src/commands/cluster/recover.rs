@@ -19,8 +19,8 @@ use crate::exit::{Exit, Stop};
 /// Stop the survivor and run this on its host. It becomes the only voter of a new cluster, with everything in its log.
 /// The previous data is kept in `replaced-N` in the data directory. The command refuses while another member responds.
 ///
-/// Writes that had not reached the survivor are lost. As after a restore, open graphs come back paused and their
-/// unfinished irrevocable nodes need a decision. The other old queens are refused from then on.
+/// Writes that had not reached the survivor are lost. As after a restore, schedules and open graphs come back paused,
+/// and unfinished irrevocable nodes need a decision. The other old queens are refused from then on.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-recover.txt"))]
 pub(super) struct Recover {

@@ -27,8 +27,9 @@ const CLOCK_TOLERANCE: Span = Span::from_secs(60);
 /// The new cluster has the `initial_members` and the storage engine of the configuration. Stop the old queens first.
 /// Then run this on every new queen, or on one if the others have empty data directories.
 ///
-/// The old cluster may have run work after the backup, so open graphs come back paused and their unfinished irrevocable
-/// nodes need a decision. Epochs and fences continue above all earlier ones, and foragers move over by themselves.
+/// The old cluster may have run work after the backup, so schedules and open graphs come back paused, and unfinished
+/// irrevocable nodes need a decision. Epochs and fences continue above all earlier ones, and foragers move over by
+/// themselves.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-restore.txt"))]
 pub(super) struct Restore {
@@ -69,6 +70,7 @@ pub(super) struct Restored {
     index: u64,
     last_write: String,
     paused_graphs: usize,
+    paused_schedules: usize,
     open_instances: u64,
     needs_decision: u64,
 }
@@ -170,6 +172,7 @@ impl Restored {
             index,
             last_write,
             paused_graphs: graphs.filter(|graph| graph.phase == antfarm_scheduler::GraphPhase::Paused).count(),
+            paused_schedules: state.schedule_count(),
             open_instances,
             needs_decision,
         })
@@ -184,6 +187,7 @@ impl Restored {
             ("paused graphs", self.paused_graphs.to_string()),
             ("need a decision", format!("{} of {} open instances", self.needs_decision, self.open_instances)),
         ];
+        fields.extend((self.paused_schedules > 0).then(|| ("paused schedules", self.paused_schedules.to_string())));
         fields.extend(self.replaced.clone().map(|path| ("previous data", path)));
         table::fields(&fields)
     }
@@ -199,5 +203,8 @@ impl Restored {
             "start this queen, and add others with `antfarm cluster add`"
         };
         console.hint(&format!("{start}\n`antfarm graph list --state paused` then shows what to review and resume"));
+        if self.paused_schedules > 0 {
+            console.hint("no schedule runs until you resume it with `antfarm schedule resume`");
+        }
     }
 }

@@ -32,7 +32,7 @@ pub(super) struct Leadership {
     proposals: Proposals,
     foragers: Foragers,
     _clock_sync: ClockSync,
-    _schedules: Schedules,
+    schedules: Schedules,
 }
 
 /// Why a leadership must end.
@@ -58,7 +58,7 @@ impl Leadership {
             proposals: Proposals::default(),
             foragers: Foragers::new(context.clone()),
             _clock_sync: ClockSync::start(&context.shared, context.clock.clone()),
-            _schedules: Schedules::start(context.clone()),
+            schedules: Schedules::start(context.clone()),
             context,
         }
     }
@@ -236,6 +236,7 @@ impl Leadership {
         let now = self.context.clock.monotonic();
         self.context.shared.metrics.commit_latency(now.saturating_sub(proposed_at));
         self.foragers.on_events(&outcome.events, now);
+        self.schedules.on_applied(items.iter().flat_map(|item| &item.commands), &outcome.events);
         let mut answers = outcome.answers.iter();
         for item in items {
             let own: Vec<_> = answers.by_ref().take(item.commands.len()).cloned().collect();

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use antfarm_calendar::Calendar;
 use antfarm_model::{Limits, Schedule, ScheduledTime, WallTime};
-use antfarm_scheduler::{Command, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, State};
-use tokio::sync::oneshot;
+use antfarm_scheduler::{Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, State};
+use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
 use super::context::Context;
@@ -32,20 +32,32 @@ const COMMAND_BYTES: usize = 128;
 
 /// Fires schedules until it is dropped.
 pub(super) struct Schedules {
+    changed: Arc<Notify>,
     _stop: oneshot::Sender<()>,
 }
 
 impl Schedules {
     pub(super) fn start(context: Context) -> Self {
         let (stop, stopped) = oneshot::channel();
+        let changed = Arc::new(Notify::new());
+        let notified = Arc::clone(&changed);
         context.shared.env.clone().spawn(async move {
             tokio::select! {
                 biased;
                 _ = stopped => {}
-                () = run(&context) => {}
+                () = run(&context, &notified) => {}
             }
         });
-        Self { _stop: stop }
+        Self { changed, _stop: stop }
+    }
+
+    /// Wakes the task if an applied entry may have made a schedule due or a run startable.
+    pub(super) fn on_applied<'a>(&self, mut commands: impl Iterator<Item = &'a Command>, events: &[Event]) {
+        if commands.any(|command| matches!(command, Command::Schedule(_)))
+            || events.iter().any(|event| matches!(event, Event::Graph { finished: true, .. }))
+        {
+            self.changed.notify_one();
+        }
     }
 }
 
@@ -73,12 +85,10 @@ pub(crate) fn build_graph(
     Ok((bytes, demand))
 }
 
-async fn run(context: &Context) {
-    let mut applied = context.shared.replica.applied();
+async fn run(context: &Context, changed: &Notify) {
     // While the cluster is out of capacity, runs stay queued and are tried again at this monotonic time.
     let mut held_until = Duration::ZERO;
     loop {
-        applied.mark_unchanged();
         let now = context.clock.now().wall;
         let held_for = Some(held_until.saturating_sub(context.clock.monotonic())).filter(|left| !left.is_zero());
         let (pending, next) =
@@ -88,7 +98,7 @@ async fn run(context: &Context) {
             let wait = due_in.into_iter().chain(held_for).min();
             tokio::select! {
                 biased;
-                changed = applied.changed() => if changed.is_err() { return },
+                () = changed.notified() => {}
                 () = sleep(wait.unwrap_or_default()), if wait.is_some() => {}
             }
             continue;

@@ -56,6 +56,8 @@ mod s29_identity;
 mod s30_items;
 mod s31_conditions;
 mod s32_retries;
+mod s33_scheduled_times;
+mod s34_schedule_overlap;
 #[cfg(test)]
 mod sample;
 #[cfg(test)]
@@ -93,7 +95,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 45] = [
+const CHECKERS: [Checker; 47] = [
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -132,6 +134,8 @@ const CHECKERS: [Checker; 45] = [
     s30_items::check,
     s31_conditions::check,
     s32_retries::check,
+    s33_scheduled_times::check,
+    s34_schedule_overlap::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

@@ -14,6 +14,7 @@ mod graph;
 mod ledger;
 mod record;
 mod recorder;
+mod schedule;
 mod workflow;
 
 pub(crate) use answers::metric;
@@ -27,4 +28,5 @@ pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,
 };
 pub(crate) use recorder::{Recorder, Scribe};
+pub(crate) use schedule::{ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};
 pub(crate) use workflow::{InstanceEnd, Items, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory};

@@ -34,6 +34,7 @@ mod plan;
 mod report;
 pub(crate) mod restores;
 mod run;
+mod schedules;
 mod seeds;
 mod settings;
 #[cfg(test)]

@@ -8,6 +8,7 @@
 mod answers;
 mod inside;
 mod outside;
+mod schedules;
 mod simulated;
 mod workflows;
 

@@ -14,6 +14,7 @@ use super::attempt::{AttemptName, AttemptStep, HostileEnd, OpenAttempt};
 use super::consensus::{Claim, DiskStep, Membership, Progress};
 use super::event_log::Event;
 use super::graph::GraphSpec;
+use super::schedule::ScheduleEvent;
 use super::workflow::WorkflowEvent;
 
 /// Something that happened.
@@ -118,6 +119,8 @@ pub(crate) enum What {
     Replaced { queen: u16, successor: u16 },
     /// `sim`: the operator of a workflow did or saw something.
     Workflow { graph: String, event: WorkflowEvent },
+    /// `sim`: the operator of a schedule did or saw something.
+    Schedule { id: String, event: ScheduleEvent },
 }
 
 /// What a run was to be.

@@ -1,0 +1,65 @@
+//! S33: each time of a schedule has at most one graph, and exactly one unless it is recorded as skipped by a policy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::ensure;
+
+use super::Violation;
+use crate::history::{Evidence, ScheduleEnd, ScheduleHistory};
+
+const PROPERTY: &str = "S33 scheduled times";
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let has_finals = !evidence.finals().is_empty();
+    for schedule in evidence.schedules() {
+        let Some(end) = schedule.end.filter(|_| has_finals) else { continue };
+        let checked = check_none_doubled(evidence, &schedule, end).and_then(|()| check_none_missed(&schedule, end));
+        checked.map_err(|error| Violation::new(PROPERTY, format!("{}: {error}", schedule.id)))?;
+    }
+    Ok(())
+}
+
+fn check_none_doubled(evidence: &Evidence, schedule: &ScheduleHistory<'_>, end: &ScheduleEnd) -> anyhow::Result<()> {
+    // A second graph for one time would be refused for its id.
+    ensure!(end.refused == 0, "{} runs were refused", end.refused);
+    let count = schedule.graphs.len();
+    ensure!(count as u64 == end.started, "{} runs were started, but there are {count} graphs", end.started);
+    let (mut times, mut manual) = (BTreeSet::new(), 0);
+    for graph in &schedule.graphs {
+        let submissions =
+            evidence.log.of_graph(&graph.id).filter(|(_, event)| event.state.as_deref() == Some("running"));
+        ensure!(submissions.count() <= 1, "{} was submitted twice", graph.id);
+        match schedule.time_of(&graph.id) {
+            Some(time) => {
+                ensure!(time.is_multiple_of(schedule.every_ms), "{} is not for a scheduled time", graph.id);
+                ensure!(times.insert(time), "{} is the second graph for its time", graph.id);
+            }
+            None => manual += 1,
+        }
+    }
+    ensure!(manual <= schedule.triggers, "{} triggers started {manual} graphs", schedule.triggers);
+    Ok(())
+}
+
+fn check_none_missed(schedule: &ScheduleHistory<'_>, end: &ScheduleEnd) -> anyhow::Result<()> {
+    let every = schedule.every_ms;
+    // Inclusive ranges of times that have an outcome.
+    let mut ranges: BTreeMap<u64, u64> =
+        schedule.graphs.iter().filter_map(|graph| schedule.time_of(&graph.id)).map(|time| (time, time)).collect();
+    for skip in &end.skips {
+        ensure!(skip.reason != "overlap" || schedule.overlap == "skip", "{skip:?} with overlap: {}", schedule.overlap);
+        ranges.insert(skip.first, skip.last);
+    }
+    let (mut expected, mut missed, mut first_missed) = ((end.created_at / every + 1) * every, 0, None);
+    let after_all = end.due_until + every;
+    for (first, last) in ranges.into_iter().filter(|(first, _)| *first < after_all).chain([(after_all, after_all)]) {
+        if first > expected {
+            missed += (first - expected) / every;
+            first_missed.get_or_insert(expected);
+        }
+        expected = expected.max(last + every);
+    }
+    let first_missed = antfarm_model::WallTime(first_missed.unwrap_or_default());
+    ensure!(missed <= end.forgotten_skips, "{missed} times have no graph and were not skipped, from {first_missed} on");
+    Ok(())
+}

@@ -67,6 +67,7 @@ mod queen_replaced;
 mod queens_killed;
 mod restore;
 mod schedule_commands;
+mod schedule_failover;
 mod settings;
 mod status;
 mod submit;

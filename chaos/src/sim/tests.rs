@@ -134,8 +134,8 @@ const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
     (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
     // L7: a forager that was killed registered eleven seconds later, with the first leader that there was.
     (908_341, &[3, 6, 7, 8, 21, 24]),
-    // L7: a forager waited five seconds for a handshake with a queen that had lost power.
-    (1_048, &[0, 1]),
+    // L7: a forager waited five seconds for the answer to its hello from a queen that had lost power.
+    (1_048, &[0]),
 ];
 
 #[test]

@@ -1,6 +1,6 @@
 //! Detects a connection that was dropped silently, without mistaking a slow one for it.
 //!
-//! Queens answer every heartbeat. A connection has stalled if an answer is overdue and no byte arrives, after allowing for
+//! Queens answer the first hello and every heartbeat. A connection has stalled if an answer is overdue and no byte arrives, after allowing for
 //! the time that unacknowledged data needs on a slow link.
 
 use std::collections::VecDeque;
@@ -19,6 +19,8 @@ use tokio::time::{Instant, sleep_until};
 const LEASE_DIVISOR: u64 = 5;
 /// The timeout until the connection has carried a lease.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest wait for the answer to the first hello. No lease is known by then, and it may be a short one.
+const HELLO_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Allows for a slow round trip, however short the lease is.
 const MIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// Most unanswered heartbeats tracked.
@@ -32,6 +34,9 @@ pub(super) struct Watchdog(Arc<Mutex<Traffic>>);
 struct Traffic {
     read_at: Option<Instant>,
     writing_since: Option<Instant>,
+    /// When the first hello was sent, until a message arrives. No heartbeat is sent before that.
+    hello_sent_at: Option<Instant>,
+    ignores_hellos: bool,
     /// Unanswered heartbeats: sequence number, time sent, and `written` at that time.
     pending: VecDeque<(u64, Instant, usize)>,
     written: usize,
@@ -51,6 +56,9 @@ impl Watchdog {
         let (traffic, now) = (&mut *self.traffic(), Instant::now());
         traffic.writing_since = Some(now);
         for message in messages {
+            if matches!(message, ForagerMessage::Hello(_)) && !traffic.ignores_hellos {
+                traffic.hello_sent_at.get_or_insert(now);
+            }
             if let ForagerMessage::Heartbeat(heartbeat) = message
                 && traffic.pending.len() < MAX_PENDING
             {
@@ -60,12 +68,18 @@ impl Watchdog {
         traffic.written = traffic.written.wrapping_add(bytes);
     }
 
+    /// For a replacement: a queen that is slow to answer twice is busy, and more connections would not help it.
+    pub(super) fn ignore_hellos(&self) {
+        self.traffic().ignores_hellos = true;
+    }
+
     pub(super) fn end_write(&self) {
         self.traffic().writing_since = None;
     }
 
     pub(super) fn received(&self, messages: &[QueenMessage]) {
         let traffic = &mut *self.traffic();
+        (traffic.hello_sent_at, traffic.ignores_hellos) = (None, true);
         for message in messages {
             if let QueenMessage::HeartbeatAck(ack) = message {
                 while let Some((.., written)) = traffic.pending.pop_front_if(|(sequence, ..)| *sequence <= ack.sequence)
@@ -92,8 +106,10 @@ impl Watchdog {
 
     fn deadline(&self) -> Option<Instant> {
         let traffic = self.traffic();
-        let waiting_since = traffic.pending.front().map(|(_, sent_at, _)| *sent_at).or(traffic.writing_since)?;
-        let timeout = traffic.longest_lease_ms.map_or(DEFAULT_TIMEOUT, |ms| Duration::from_millis(ms / LEASE_DIVISOR));
+        let heartbeat_sent_at = traffic.pending.front().map(|(_, sent_at, _)| *sent_at);
+        let waiting_since = traffic.hello_sent_at.or(heartbeat_sent_at).or(traffic.writing_since)?;
+        let without_lease = if traffic.hello_sent_at.is_some() { HELLO_TIMEOUT } else { DEFAULT_TIMEOUT };
+        let timeout = traffic.longest_lease_ms.map_or(without_lease, |ms| Duration::from_millis(ms / LEASE_DIVISOR));
         let backlog = transfer_time(traffic.written.wrapping_sub(traffic.acknowledged));
         waiting_since.max(traffic.read_at.unwrap_or(waiting_since)).checked_add(timeout.max(MIN_TIMEOUT) + backlog)
     }

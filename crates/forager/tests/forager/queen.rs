@@ -253,10 +253,26 @@ impl Queen {
         self.listener.local_address().parse().expect("an address")
     }
 
-    /// Waits for the next forager to connect.
+    /// Waits for the next forager to connect, skipping the overlapping tries that it has given up.
     pub(crate) async fn session(&mut self) -> Session {
-        let (stream, _) =
-            timeout(PATIENCE, self.listener.accept()).await.expect("a forager comes").expect("it listens");
+        loop {
+            let Some(mut session) = self.handshake().await else { continue };
+            match session.next().now_or_never() {
+                Some(None) => continue,
+                Some(Some(message)) => session.heard.push_front(message),
+                None => {}
+            }
+            return session;
+        }
+    }
+
+    /// Accepts a connection and does not answer it.
+    pub(crate) async fn accept(&mut self) -> antfarm_env::Stream {
+        timeout(PATIENCE, self.listener.accept()).await.expect("a forager comes").expect("it listens").0
+    }
+
+    async fn handshake(&mut self) -> Option<Session> {
+        let stream = self.accept().await;
         #[expect(clippy::result_large_err, reason = "the library wants it so")]
         let subprotocol = |request: &Request, mut response: Response| {
             let offered = request.headers().get("Sec-WebSocket-Protocol").and_then(|value| value.to_str().ok());
@@ -270,12 +286,19 @@ impl Queen {
             Ok(response)
         };
         let socket = timeout(PATIENCE, accept_hdr_async(stream, subprotocol)).await.expect("it greets");
-        Session { id: self.id, socket: socket.expect("it speaks WebSocket"), heard: VecDeque::new() }
+        Some(Session { id: self.id, socket: socket.ok()?, heard: VecDeque::new() })
     }
 
     /// Whether a forager has connected that nobody has greeted yet.
-    pub(crate) fn has_visitor(&mut self) -> bool {
-        self.listener.accept().now_or_never().is_some()
+    pub(crate) async fn has_visitor(&mut self) -> bool {
+        while let Some(Ok((mut stream, _))) = self.listener.accept().now_or_never() {
+            // A try that was given up has ended already.
+            if timeout(Duration::from_millis(500), tokio::io::copy(&mut stream, &mut tokio::io::sink())).await.is_err()
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Waits for a forager, leads in this epoch with a lease of a minute, and says what the forager presented.

@@ -33,6 +33,30 @@ async fn a_refusal_ends_the_session_and_is_asked_about_again() {
 }
 
 #[tokio::test]
+async fn an_unanswered_handshake_is_overlapped_by_another() {
+    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
+    let _forager = start(ground.config(&[&queen])).await;
+    let mut unanswered = queen.accept().await;
+    let mut sink = tokio::io::sink();
+    tokio::select! {
+        _ = tokio::io::copy(&mut unanswered, &mut sink) => panic!("the first try was given up before a second began"),
+        _ = queen.accept() => {}
+    }
+}
+
+#[tokio::test]
+async fn a_connection_whose_hello_is_unanswered_is_replaced() {
+    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
+    let _forager = start(ground.config(&[&queen])).await;
+    let mut unanswered = queen.session().await;
+    unanswered.hello().await;
+    tokio::select! {
+        () = unanswered.ends() => panic!("the session was given up before a replacement was tried"),
+        _ = queen.accept() => {}
+    }
+}
+
+#[tokio::test]
 async fn other_queens_are_learned_and_forgotten() {
     let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(ground.config(&[&one])).await;
@@ -71,7 +95,7 @@ async fn two_addresses_of_one_queen_are_one_session() {
         () = two.ends() => one,
     };
     left.hears_nothing().await;
-    assert!(!queen.has_visitor(), "the other address is left alone");
+    assert!(!queen.has_visitor().await, "the other address is left alone");
     drop(left);
     queen.lead(3).await;
 }

@@ -176,8 +176,11 @@ impl<'a> Step<'a> {
         if next == InstanceState::Ready {
             index.ready.add(&graph.shape, *instances);
         }
+        let has_gates = graph.shape.has_conditions();
         self.tell(Event::Instances { instances: *instances, from: before, state: next, attempt });
-        self.note_if_ended(instances);
+        if has_gates {
+            self.note_if_ended(instances);
+        }
     }
 
     /// Moves waiting instances to another state at once, if nothing has happened to any of them; tells whether it did.
@@ -293,7 +296,9 @@ impl<'a> Step<'a> {
                 });
             });
         }
-        self.note_if_ended(&instances);
+        if shape.has_conditions() {
+            self.note_if_ended(&instances);
+        }
         Some(attempt)
     }
 

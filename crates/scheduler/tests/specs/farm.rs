@@ -167,7 +167,7 @@ impl Farm {
         }
     }
 
-    fn describe(&self, command: &Command) -> Option<String> {
+    pub(crate) fn describe(&self, command: &Command) -> Option<String> {
         let Command::Assign { forager, instances, .. } = command else {
             return Some(format!("{command:?}").split([' ', '(', '{']).next().unwrap_or_default().to_lowercase());
         };

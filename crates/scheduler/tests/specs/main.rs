@@ -2,6 +2,7 @@
 
 mod farm;
 mod pipeline;
+mod policies;
 
 mod access;
 mod attempts;
@@ -17,6 +18,7 @@ mod drills;
 mod effects;
 mod events;
 mod explain;
+mod fair_order;
 mod fan_in;
 mod feature_levels;
 mod for_each;
@@ -29,10 +31,13 @@ mod graphs;
 mod histories;
 mod identity;
 mod leases;
+mod limit_histories;
+mod limits;
 mod members;
 mod memory;
 mod not_before;
 mod outages;
+mod placement;
 mod prefetch;
 mod programs;
 mod quarantine;

@@ -69,17 +69,17 @@ fn held(Farm { state, .. }: Farm) -> u64 {
 
 #[test]
 fn what_is_counted_is_what_the_allocator_was_asked_for_and_what_it_adds() {
+    let percent = |farm: Farm| counted(&farm) * 100 / held(farm);
     let percents = [
-        ("listed nodes", listed_nodes()),
-        ("open attempts", running(listed_nodes())),
-        ("small results", succeeded(listed_nodes(), 1)),
-        ("large results", succeeded(listed_nodes(), 1_000)),
-        ("small graphs", small_graphs()),
-        ("finished graphs", succeeded(small_graphs(), 1)),
-        ("taken ids", removed(succeeded(small_graphs(), 1))),
-        ("foragers", foragers()),
-    ]
-    .map(|(what, farm)| (what, counted(&farm) * 100 / held(farm)));
+        ("listed nodes", percent(listed_nodes())),
+        ("open attempts", percent(running(listed_nodes()))),
+        ("small results", percent(succeeded(listed_nodes(), 1))),
+        ("large results", percent(succeeded(listed_nodes(), 1_000))),
+        ("small graphs", percent(small_graphs())),
+        ("finished graphs", percent(succeeded(small_graphs(), 1))),
+        ("taken ids", percent(removed(succeeded(small_graphs(), 1)))),
+        ("foragers", percent(foragers())),
+    ];
     println!("{percents:?}");
     assert!(percents.iter().all(|(_, percent)| (90..=120).contains(percent)));
 }

@@ -58,7 +58,7 @@ fn the_command_keeps_its_bytes() {
     let policy =
         Policy { heartbeat: Span(4), lease_ttl: Span(5), drift_percent: 6, retention: Span(7), dedupe_window: Span(8) };
     let limits = Limits { graph_bytes: 9, nodes: 10, entry_bytes: 11, result_bytes: 12, frame_bytes: 13 };
-    for (args_bytes, variant, end) in [(16 << 20, 3, &[][..]), (15, 12, &[15])] {
+    for (args_bytes, variant, end) in [(16 << 20, 3, &[][..]), (15, 12, &[15, 0, 0])] {
         let commands = vec![Command::Configure(Box::new(Settings {
             policy,
             limits,

@@ -42,15 +42,15 @@ fn survive(engine: &str, failovers: usize) {
         std::thread::sleep(std::time::Duration::from_millis(1_000 - now_ms() % 1_000 + offset as u64));
         let is_kill = failover % 2 == 0;
         if is_kill {
-            leader.kill()
+            leader.kill();
         } else {
-            leader.pause()
+            leader.pause();
         }
         cluster.leader_other_than(leader);
         if is_kill {
-            leader.start()
+            leader.start();
         } else {
-            leader.resume()
+            leader.resume();
         }
         catches_up(&cluster);
     }
@@ -61,10 +61,12 @@ fn survive(engine: &str, failovers: usize) {
     let seconds = millis(&stopped["created_at"]) / 1_000 + 1..=millis(&stopped["updated_at"]) / 1_000;
     let expected: BTreeSet<String> = seconds.map(graph_id).collect();
 
-    expected.iter().for_each(|id| drop(cluster.wait_for_success(id, GRAPH_WITHIN)));
+    for id in &expected {
+        cluster.wait_for_success(id, GRAPH_WITHIN);
+        ledger.each_node_started_exactly_once(id, ["only"]);
+    }
     let ran: BTreeSet<String> = ledger.attempts().into_keys().map(|(graph, ..)| graph).collect();
     assert_eq!(ran, expected);
-    expected.iter().for_each(|id| ledger.each_node_started_exactly_once(id, ["only"]));
     let totals = &show(&cluster).expect("it exists")["totals"];
     assert_eq!(*totals, json!({"started": expected.len(), "skipped": 0, "refused": 0}));
     println!("{failovers} failovers, {} scheduled times, one graph and one attempt each", expected.len());

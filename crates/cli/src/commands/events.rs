@@ -61,6 +61,10 @@ pub(crate) fn sentence(WatchedEvent { index, document }: &WatchedEvent) -> Strin
     let name = match (text("graph"), text("node")) {
         (Some(graph), Some(node)) => Some(format!("{graph}/{node}{}", range(number("first"), number("count")))),
         (Some(graph), None) => Some(graph.to_owned()),
+        (None, _) if text("schedule").is_some() => {
+            let parts = ["schedule", "action", "time", "outcome"].into_iter().filter_map(text);
+            Some(parts.collect::<Vec<_>>().join(" "))
+        }
         (None, _) => {
             text("forager").or(text("tool")).or(text("drill")).or(text("token")).or(text("action")).map(str::to_owned)
         }

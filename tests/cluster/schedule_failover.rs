@@ -7,7 +7,7 @@ use antfarm_testkit::{Cluster, Dice, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::given::{GRAPH_WITHIN, append, now_ms};
+use crate::given::{GRAPH_WITHIN, SOON, append, now_ms};
 
 #[test]
 fn no_time_is_missed_or_doubled_through_a_kill_and_a_pause() {
@@ -39,7 +39,7 @@ fn survive(engine: &str, failovers: usize) {
         // Half of the faults come within milliseconds of a due time, while its entry is in flight.
         let offset = dice.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
         let leader = cluster.leader();
-        std::thread::sleep(std::time::Duration::from_millis(1_000 - now_ms() % 1_000 + offset as u64));
+        reach(now_ms().next_multiple_of(1_000) + offset as u64);
         let is_kill = failover % 2 == 0;
         if is_kill {
             leader.kill();
@@ -71,6 +71,17 @@ fn survive(engine: &str, failovers: usize) {
     assert_eq!(*totals, json!({"started": expected.len(), "skipped": 0, "refused": 0}));
     println!("{failovers} failovers, {} scheduled times, one graph and one attempt each", expected.len());
     cluster.agrees();
+}
+
+/// Returns at this wall time. `wait_until` is too coarse for that, so the last milliseconds are a busy wait.
+fn reach(moment_ms: u64) {
+    wait_until("the moment of the fault", SOON, || {
+        ensure!(now_ms() + 50 >= moment_ms, "it is not time");
+        Ok(())
+    });
+    while now_ms() < moment_ms {
+        std::thread::yield_now();
+    }
 }
 
 /// Waits until the graph of the current second exists.

@@ -139,7 +139,9 @@ impl Explanation {
             }
             Reason::NoFreeSlot { .. } => "a free slot, or another forager with the tool".into(),
             Reason::InQueue { .. } => "free slots, more foragers, or an earlier deadline".into(),
-            Reason::ToolAtLimit { .. } => "an attempt of the tool ends, or `antfarm tool apply` raises the limit".into(),
+            Reason::ToolAtLimit { .. } => {
+                "an attempt of the tool ends, or `antfarm tool apply` raises the limit".into()
+            }
             Reason::RateLimited { left: Some(left), .. } => {
                 format!("the tool's next attempt starts in {}", Rough(*left))
             }

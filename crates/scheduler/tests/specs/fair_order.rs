@@ -72,7 +72,8 @@ fn a_stream_of_graphs_with_deadlines_cannot_starve_one_without() {
         urgent2/a to f
         patient/a[3..4] to f
         urgent3/a to f
-        urgent4/a to f"#]].assert_eq(&served.join("\n"));
+        urgent4/a to f"#]]
+    .assert_eq(&served.join("\n"));
 }
 
 #[test]

@@ -203,7 +203,8 @@ fn explain_names_the_limit() {
           → the tool's next attempt starts in 200 ms
         graph_at_limit: its graph is at its max_parallel of 1
           → an attempt of the graph ends
-    "#]].assert_eq(&["g", "h", "i"].map(|graph| farm.explain(graph, "b")).concat());
+    "#]]
+    .assert_eq(&["g", "h", "i"].map(|graph| farm.explain(graph, "b")).concat());
 }
 
 #[test]
@@ -238,5 +239,6 @@ fn the_stored_forms_keep_their_bytes() {
         02020003050001036770750161
         020200090403
         0202000905010001036770750161
-    "#]].assert_eq(&text);
+    "#]]
+    .assert_eq(&text);
 }

@@ -109,5 +109,6 @@ fn explain_names_the_missing_labels() {
           → set them under `[labels]` on a forager with the tool and restart it
         pin_not_met: it is pinned to the forager x, which lacks a label that the node requires
           → set the required `[labels]` on x and restart it
-    "#]].assert_eq(&["a", "b"].map(|node| farm.explain("g", node)).concat());
+    "#]]
+    .assert_eq(&["a", "b"].map(|node| farm.explain("g", node)).concat());
 }

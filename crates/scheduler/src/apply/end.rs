@@ -8,7 +8,7 @@ use antfarm_planted::{Bug, planted};
 use super::Answer;
 use super::step::Step;
 use crate::command::{AttemptOutcome, Command, FailureKind};
-use crate::forager::{Attempt, CancelReason};
+use crate::forager::{Attempt, CancelReason, Forager};
 use crate::instance::{ClosedAttempt, Ending, InstanceState};
 use crate::instances::{AttemptId, Attempts, Instances};
 use crate::outcome::{Refusal, Reply};
@@ -73,7 +73,12 @@ impl Step<'_> {
     /// An attempt whose forager knows that it began counts as begun, even if nobody said so before.
     fn note_interruption(&mut self, id: AttemptId, forager: ForagerNo) {
         let (now, wall) = (self.elapsed(), self.wall());
-        self.change_forager(forager, |record| record.attempt_mut(&id).map(|attempt| attempt.note_start(now, wall)));
+        let note = |record: &mut Forager| record.attempt_mut(&id).is_some_and(|attempt| attempt.note_start(now, wall));
+        if self.change_forager(forager, note) == Some(true)
+            && let Some(shape) = self.shape(id.instance.graph)
+        {
+            self.meter_start(&shape, &Instances::one(id.instance), true);
+        }
     }
 
     /// What becomes of the instance of an attempt that was just closed, without a result.

@@ -7,7 +7,7 @@ use antfarm_cli_support::Global;
 use antfarm_cli_support::Tool;
 use antfarm_cli_support::connection;
 use antfarm_cli_support::local_cluster::child::{Running, Spec};
-use antfarm_cli_support::local_cluster::layout::Layout;
+use antfarm_cli_support::local_cluster::layout::{Layout, Scheduling};
 use antfarm_cli_support::logging::LOG;
 use antfarm_client::views::{ClusterView, ForagerView};
 use antfarm_client::{Client, Page};
@@ -73,7 +73,18 @@ impl Farm {
         let folder = tempfile::Builder::new().prefix("antfarm-bench-").tempdir();
         let folder = folder.context("cannot create a temporary directory")?;
         let dir = folder.path().canonicalize().context("cannot resolve the temporary directory")?;
-        let layout = Layout { dir, queens, foragers, slots, prefetch, base_port: 0, relayed, engine: None, secure };
+        let layout = Layout {
+            dir,
+            queens,
+            foragers,
+            slots,
+            prefetch,
+            base_port: 0,
+            relayed,
+            engine: None,
+            secure,
+            scheduling: Scheduling::default(),
+        };
         let layout = layout.on_free_ports(&env)?;
         let relays = if relayed {
             let ports = (1..=queens).map(|queen| (layout.raft(queen), layout.raft_listen(queen)));

@@ -16,9 +16,10 @@ impl Table {
     }
 
     /// Adds a row, which has a cell for each title. Line breaks in a cell become spaces.
-    pub fn row<const N: usize>(&mut self, cells: [String; N]) {
-        assert_eq!(N, self.titles.len(), "a row has a cell for each title");
-        self.rows.push(cells.into_iter().map(|cell| crate::escape::flattened(&cell)).collect());
+    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+        let row: Vec<String> = cells.into_iter().map(|cell| crate::escape::flattened(&cell)).collect();
+        assert_eq!(row.len(), self.titles.len(), "a row has a cell for each title");
+        self.rows.push(row);
     }
 
     /// Titles and rows, left-aligned; a column whose cells are all whole numbers, right-aligned. Ends with a line break.

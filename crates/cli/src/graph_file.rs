@@ -4,7 +4,7 @@ use std::path::Path;
 
 use antfarm_client::{Client, Submitted};
 use antfarm_model::document::{self, ReadOptions, ScheduleFile};
-use antfarm_model::{Fault, Graph, Limits, Name};
+use antfarm_model::{Constraints, Fault, Graph, Limits, Name, Workflow};
 use clap::ValueEnum;
 
 use crate::exit::Stop;
@@ -39,6 +39,8 @@ pub(crate) enum Format {
 pub(crate) struct Submission {
     /// The graph, checked.
     pub(crate) graph: Graph,
+    /// Its `max_parallel` and `requires`.
+    pub(crate) constraints: Constraints,
     /// The file, as messages call it.
     pub(crate) file: String,
     /// What stood in the file; nothing if it was converted, since then its lines are not those of the graph.
@@ -119,12 +121,13 @@ impl Submission {
     /// The body is the expanded graph, so the cluster needs neither the options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
         let invalid = |faults: Vec<Fault>| faulty(name, &lines(&faults));
-        let graph = document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?.graph;
+        let Workflow { graph, constraints, .. } =
+            document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;
         let body = if is_ndjson { body::ndjson(&tree) } else { json };
-        Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson })
+        Ok(Self { graph, constraints, file: name.to_owned(), text: None, options, body, is_ndjson })
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use antfarm_cli_support::Tool;
 use antfarm_forager::{ProgramOptions, Template};
-use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace};
+use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace, tool_limits};
 use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, Span};
 use serde::Deserialize;
 
@@ -51,6 +51,9 @@ struct ToolDocument {
     retries: Option<u32>,
     #[serde(default, deserialize_with = "Span::deserialize_text")]
     disconnect_grace: Option<String>,
+    max_concurrent: Option<toml::Value>,
+    rate: Option<toml::Value>,
+    burst: Option<toml::Value>,
     #[serde(default)]
     backoff: BackoffDocument,
 }
@@ -92,18 +95,32 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     }
     let grace = table.remove("disconnect_grace").map(Span::deserialize_text::<_, String>).transpose();
     let grace = grace.map_err(|error| located(&name, &text, &[format!("disconnect_grace: {error}")]))?;
+    let limits = ["max_concurrent", "rate", "burst"].map(|key| table.remove(key));
     let document: ManifestDocument = table.try_into().map_err(|error| located(&name, &text, &[error.to_string()]))?;
-    let tool = convert(document, grace.as_deref())
+    let tool = convert(document, grace.as_deref(), limits)
         .map_err(|faults| located(&name, &text, &faults.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
     Ok(vec![tool])
 }
 
-fn convert(document: ManifestDocument, grace: Option<&str>) -> Result<Tool, Vec<Fault>> {
-    match (disconnect_grace(grace, document.effects), Manifest::try_from(document)) {
-        (Ok(disconnect_grace), Ok(manifest)) => {
-            Ok(Tool { manifest, disconnect_grace, command: None, options: ProgramOptions::default() })
+fn convert(
+    document: ManifestDocument,
+    grace: Option<&str>,
+    [max_concurrent, rate, burst]: [Option<toml::Value>; 3],
+) -> Result<Tool, Vec<Fault>> {
+    let rate = rate.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+    let [max_concurrent, burst] = [max_concurrent, burst].map(|value| value.map(|value| value.to_string()));
+    let limits = tool_limits(max_concurrent.as_deref(), rate.as_deref(), burst.as_deref());
+    match (disconnect_grace(grace, document.effects), Manifest::try_from(document), limits) {
+        (Ok(disconnect_grace), Ok(manifest), Ok(limits)) => {
+            Ok(Tool { manifest, disconnect_grace, limits, command: None, options: ProgramOptions::default() })
         }
-        (grace, manifest) => Err(manifest.err().into_iter().flatten().chain(grace.err()).collect()),
+        (grace, manifest, limits) => Err(manifest
+            .err()
+            .into_iter()
+            .flatten()
+            .chain(grace.err())
+            .chain(limits.err().unwrap_or_default())
+            .collect()),
     }
 }
 
@@ -137,7 +154,7 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     document.backoff = tool.backoff;
     document.timeout = tool.timeout.unwrap_or(document.timeout);
     document.retries = tool.retries.unwrap_or(document.retries);
-    match convert(document, tool.disconnect_grace.as_deref()) {
+    match convert(document, tool.disconnect_grace.as_deref(), [tool.max_concurrent, tool.rate, tool.burst]) {
         Ok(checked) if faults.is_empty() => Ok(Tool { command: tool.command, options, ..checked }),
         Ok(_) => Err(faults),
         Err(more) => {
@@ -201,6 +218,23 @@ mod tests {
             assert_eq!((grace("'5m'").ok(), grace("'0s'").ok()), (Some(Some(300_000)), Some(None)));
             for invalid in ["5", "'soon'", "'25h'", "'5m'\neffects = 'pure'"] {
                 assert!(grace(invalid).expect_err(invalid).to_string().contains("disconnect_grace"));
+            }
+        }
+    }
+
+    #[test]
+    fn both_file_forms_accept_limits() {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        for head in ["[tools.a]", "name = 'a'"] {
+            let read = |rest: &str| {
+                std::fs::write(&file, format!("{head}\ncost_class = 'io'\n{rest}")).expect("a file");
+                read_manifests(file.path()).map(|tools| tools[0].definition())
+            };
+            let tool = read("max_concurrent = 4\nrate = '60 per minute'\nburst = 2").expect("it is valid");
+            assert_eq!((tool.max_concurrent, tool.rate.as_deref(), tool.burst), (Some(4), Some("60/min"), Some(2)));
+            for invalid in ["max_concurrent = 0", "max_concurrent = '4'", "rate = 5", "rate = 'fast'", "burst = 2"] {
+                let (error, key) = (read(invalid).expect_err(invalid).to_string(), invalid.split(' ').next());
+                assert!(error.contains(&format!("{}: ", key.expect("a key"))) && error.contains("line 3"), "{error}");
             }
         }
     }

@@ -12,6 +12,12 @@ pub(crate) fn sizes(nodes: u64, instances: u64) -> String {
     if instances == nodes { nodes_text } else { format!("{nodes_text}, {}", count(instances, "instance")) }
 }
 
+/// As in `gpu=a100, zone=b`; `None` if there are no labels.
+pub(crate) fn labels(labels: &std::collections::BTreeMap<String, String>) -> Option<String> {
+    let pairs: Vec<String> = labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    (!pairs.is_empty()).then(|| crate::escape::line(&pairs.join(", ")))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -24,9 +24,10 @@ use crate::events::EventStream;
 use crate::search::Search;
 use crate::transport::{Ask, Transport};
 use crate::views::{
-    AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerPage, ForagerView,
-    GraphPage, GraphView, LeaderView, LogChunkView, NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition,
-    ToolDefinitionPage, ToolPage, ToolView, Transferred, Upgraded,
+    AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerDetails,
+    ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView, NodeDetails,
+    NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition, ToolDefinitionPage, ToolPage, ToolView, Transferred,
+    Upgraded,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -202,6 +203,12 @@ impl Client {
         self.read(path(Operation::ShowNode, &[graph, node])).await
     }
 
+    /// Like [`node`](Self::node), with the labels that it requires.
+    pub async fn node_details(&self, graph: &str, node: &str) -> Result<NodeDetails, ClientError> {
+        let answer = self.ask(&Ask::read(path(Operation::ShowNode, &[graph, node]))).await?;
+        Ok(NodeDetails { node: answer.json()?, requirements: answer.json()? })
+    }
+
     /// The result of a node, of an array node the list, as JSON text: keys in their order, numbers with all digits.
     pub async fn result_text(&self, graph: &str, node: &str) -> Result<String, ClientError> {
         Ok(self.ask(&Ask::read(path(Operation::ShowResult, &[graph, node]))).await?.text())
@@ -248,6 +255,16 @@ impl Client {
 
     /// A forager with its open attempts.
     pub async fn forager(&self, name: &str) -> Result<ForagerView, ClientError> {
+        self.read(path(Operation::ShowForager, &[name])).await
+    }
+
+    /// Like [`foragers`](Self::foragers), with their labels.
+    pub async fn foragers_with_labels(&self, page: &Page) -> Result<ForagerDetailsPage, ClientError> {
+        self.read(paged(page, Operation::ListForagers.path())).await
+    }
+
+    /// Like [`forager`](Self::forager), with its labels.
+    pub async fn forager_details(&self, name: &str) -> Result<ForagerDetails, ClientError> {
         self.read(path(Operation::ShowForager, &[name])).await
     }
 

@@ -6,7 +6,7 @@ use antfarm_cli_support::Global;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::interrupts::Interrupts;
 use antfarm_cli_support::local_cluster::child::Spec;
-use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
+use antfarm_cli_support::local_cluster::layout::{Engine, Layout, Scheduling};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
 use antfarm_client::Client;
 use antfarm_env::Env;
@@ -48,6 +48,7 @@ impl Local {
             relayed: false,
             engine,
             secure: false,
+            scheduling: Scheduling::default(),
         };
         let layout = layout.on_free_ports(env)?;
         let (specs, pids) = (layout.write_queens(env)?, Pids::default());

@@ -224,6 +224,44 @@ fn manifests() {
 }
 
 #[test]
+fn tool_limits() {
+    Target::new(FOLDER, "tool_limits")
+        .samples(["4\n5/s\n2", "1000000\n100 per minute\n1", "1\n1 / 1.5h\n1000000"])
+        .tokens(&["/", " per ", "ms", "31d", "0", "4294967296", "\u{663}"])
+        .takes(GROWTH + 1)
+        .beside(FAULTS_BYTES)
+        .dense(|elements| many("1\n1/", "\u{200b}", "", elements))
+        .run(
+            |bytes| {
+                let mut lines = std::str::from_utf8(bytes).ok()?.lines();
+                told(document::tool_limits(lines.next(), lines.next(), lines.next()))
+            },
+            |_, limits| {
+                let most = limits.max_concurrent.map(|most| most.to_string());
+                let (rate, burst) = limits.rate.map(|rate| (rate.to_string(), rate.burst.to_string())).unzip();
+                assert_eq!(document::tool_limits(most.as_deref(), rate.as_deref(), burst.as_deref()), Ok(limits));
+            },
+        );
+}
+
+#[test]
+fn graphs_with_constraints() {
+    Target::new(FOLDER, "graphs_with_constraints")
+        .sample("id: g\nmax_parallel: 2\nnodes:\n  a: {tool: t, requires: {gpu: a100, cuda: '12'}}\n  b: {tool: t}\n")
+        .tokens(TOKENS)
+        .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
+        .dense(|elements| {
+            let node = |number| format!("\"{number:x}\":{{\"tool\":\"t\",\"requires\":{{\"a\":\"{number:x}\"}}}}");
+            many("{\"id\":\"g\",\"nodes\":{", &(0..elements).map(node).collect::<Vec<_>>().join(","), "}}", 1)
+        })
+        .run(
+            |bytes| told(document::graph_with(bytes, &limits(bytes), &document::ReadOptions::default())),
+            |_, workflow| assert_eq!(workflow.check_sound(), Ok(())),
+        );
+}
+
+#[test]
 fn pointer_indexes() {
     let index = |bytes: &[u8]| {
         let (pointer, json) = std::str::from_utf8(bytes).ok()?.split_once('\n')?;

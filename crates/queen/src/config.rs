@@ -92,7 +92,7 @@ pub struct SchedulerConfig {
     /// How long an assignment may stay unacknowledged before the same attempt is sent again.
     #[serde(with = "text::span")]
     pub assign_timeout: Span,
-    /// Which of the possible foragers gets an instance.
+    /// Always the default. [`QueenOptions::placement`] selects another policy.
     pub placement: Placement,
     /// After how many lost foragers in a row an instance fails as poison.
     pub poison_limit: u32,

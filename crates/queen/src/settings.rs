@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use antfarm_model::{FeatureLevel, Limits};
+use antfarm_model::{FeatureLevel, Limits, Order, Placement};
 use antfarm_scheduler::{Policy, Settings, State};
 
 use crate::config::{QueenConfig, QueenOptions, Size};
@@ -32,20 +32,23 @@ impl ClusterSettings {
         let (policy, limits) = (config.policy(), config.limits.limits());
         let args_bytes = options.args_bytes.map(|size| u32::try_from(size.0).unwrap_or(Settings::MAX_ARGS_BYTES));
         let args_bytes = args_bytes.unwrap_or(Settings::DEFAULT_ARGS_BYTES);
-        let configured = Settings {
-            policy,
-            limits,
-            poison_limit: config.scheduler.poison_limit,
-            args_bytes,
-            order: antfarm_model::Order::default(),
-            placement: antfarm_model::Placement::default(),
-        };
+        let (poison_limit, order, placement) = (config.scheduler.poison_limit, options.order, options.placement);
+        let configured = Settings { policy, limits, poison_limit, args_bytes, order, placement };
         Self { configured, observed: Mutex::default() }
     }
 
-    /// The settings in force: the replicated ones, or this queen's own while there are none.
+    /// The settings in force: the replicated ones, or this queen's own while there are none. Only replicated settings
+    /// can change the order and the placement.
     pub(crate) fn current(&self) -> Settings {
-        self.observed().stored.unwrap_or(self.configured)
+        let (order, placement) = Default::default();
+        self.observed().stored.unwrap_or(Settings { order, placement, ..self.configured })
+    }
+
+    /// The keys in this queen's file that have no effect until the settings are replicated.
+    pub(crate) fn needing_replication(&self) -> Vec<&'static str> {
+        let Settings { order, placement, .. } = self.configured;
+        let order = (order != Order::default()).then_some("scheduler.order");
+        order.into_iter().chain((placement != Placement::default()).then_some("scheduler.placement")).collect()
     }
 
     /// Whether the state holds settings. At feature level 1 it does not.
@@ -78,9 +81,10 @@ impl ClusterSettings {
         (level >= FeatureLevel::V2 && is_due).then_some(self.configured)
     }
 
-    /// One phrase for each value in this queen's file that is not in force.
+    /// One phrase for each value in this queen's file that differs from the replicated one.
     pub(crate) fn differences(&self) -> Vec<String> {
-        differences(&self.configured(), &values(&self.current()))
+        let stored = self.observed().stored;
+        stored.map(|stored| differences(&self.configured(), &values(&stored))).unwrap_or_default()
     }
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
@@ -96,7 +100,16 @@ pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
     actual.iter().filter_map(phrase).collect()
 }
 
-pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes, .. }: &Settings) -> Values {
+pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes, order, placement }: &Settings) -> Values {
+    let order = match order {
+        Order::Deadline => "deadline",
+        Order::Fair => "fair",
+    };
+    let placement = match placement {
+        Placement::RegistryOrder => "registry_order",
+        Placement::LeastLoaded => "least_loaded",
+        Placement::Spread => "spread",
+    };
     let Policy { heartbeat, lease_ttl, drift_percent, retention, dedupe_window } = *policy;
     let Limits { graph_bytes, nodes, entry_bytes, result_bytes, frame_bytes } = *limits;
     let all = [
@@ -111,6 +124,8 @@ pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes, .. }: 
         ("limits.frame_bytes", Size(frame_bytes.into()).to_string()),
         ("retention.finished", retention.to_string()),
         ("retention.dedupe_window", dedupe_window.to_string()),
+        ("scheduler.order", order.to_owned()),
+        ("scheduler.placement", placement.to_owned()),
         ("scheduler.poison_limit", poison_limit.to_string()),
     ];
     all.map(|(key, value)| (key.to_owned(), value)).into()

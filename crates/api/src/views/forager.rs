@@ -1,5 +1,7 @@
 //! Responses about foragers.
 
+use std::collections::BTreeMap;
+
 use antfarm_model::CostClass;
 use serde::{Deserialize, Serialize};
 
@@ -60,10 +62,31 @@ impl ForagerView {
 
 /// One page of foragers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ForagerPage {
     /// The foragers on this page.
     pub foragers: Vec<ForagerView>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}
+
+/// A forager with its labels.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ForagerDetails {
+    /// The forager.
+    #[serde(flatten)]
+    pub forager: ForagerView,
+    /// The labels that a node's `requires` is matched against. They are recorded from feature level 2.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+}
+
+/// One page of foragers.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerPage))]
+pub struct ForagerDetailsPage {
+    /// The foragers on this page.
+    pub foragers: Vec<ForagerDetails>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }

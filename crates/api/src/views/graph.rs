@@ -67,6 +67,9 @@ pub struct GraphDetails {
     /// 1 for the first run, and one more for each retry.
     #[serde(default = "first_run")]
     pub run: u32,
+    /// The most attempts that may be open at one time, if the graph has a limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_parallel: Option<u32>,
 }
 
 const fn first_run() -> u32 {

@@ -1,5 +1,7 @@
 //! Responses about nodes and their instances.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{CountsView, JsonText};
@@ -82,6 +84,29 @@ impl NodeView {
     pub fn state(&self) -> InstanceState {
         InstanceState::from_name(&self.state)
     }
+}
+
+/// A node with the labels that it requires.
+///
+/// serde cannot read a [`JsonText`] through `flatten`, so the two parts are read from the same text one after the other.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct NodeDetails {
+    /// The node.
+    #[serde(flatten)]
+    pub node: NodeView,
+    /// Where it may run.
+    #[serde(flatten)]
+    pub requirements: Requirements,
+}
+
+/// What a node requires of a forager.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Requirements {
+    /// The labels that a forager must have to run the node.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub requires: BTreeMap<String, String>,
 }
 
 /// One page of nodes.

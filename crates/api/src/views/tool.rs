@@ -4,7 +4,7 @@
 //! definitions that ignore them; the compiler checks that those list exactly the document's fields.
 
 use antfarm_model::document::{BackoffDocument, ManifestDocument};
-use antfarm_model::{CostClass, EffectClass, Manifest, Span};
+use antfarm_model::{CostClass, EffectClass, Manifest, Span, ToolLimits};
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A manifest read from a response.
@@ -31,12 +31,32 @@ pub struct ToolDefinition {
     /// By how much a guarded attempt may outlive its lease, such as `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disconnect_grace: Option<String>,
+    /// The most attempts that are open at one time, in the whole cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_concurrent: Option<u32>,
+    /// How often attempts start in the whole cluster, such as `5/s`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<String>,
+    /// How many attempts may start at once after a pause. `None` is 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub burst: Option<u32>,
+    /// The attempts that are open now, if the tool has limits. It is ignored in a request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open_attempts: Option<u32>,
 }
 
 impl ToolDefinition {
     /// The document for a manifest and its disconnect grace.
     pub fn new(manifest: &Manifest, disconnect_grace: Option<Span>) -> Self {
-        Self { manifest: manifest.into(), disconnect_grace: disconnect_grace.map(|grace| grace.to_string()) }
+        let (manifest, disconnect_grace) = (manifest.into(), disconnect_grace.map(|grace| grace.to_string()));
+        Self { manifest, disconnect_grace, max_concurrent: None, rate: None, burst: None, open_attempts: None }
+    }
+
+    /// The same document with these limits.
+    #[must_use]
+    pub fn with_limits(self, ToolLimits { max_concurrent, rate }: ToolLimits) -> Self {
+        let burst = rate.map(|rate| rate.burst).filter(|burst| *burst > 1);
+        Self { max_concurrent, rate: rate.map(|rate| rate.to_string()), burst, ..self }
     }
 }
 
@@ -46,9 +66,20 @@ impl utoipa::PartialSchema for ToolDefinition {
     fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
         use utoipa::openapi::{Object, RefOr, Schema, Type};
         let RefOr::T(Schema::Object(mut tool)) = Tool::schema() else { unreachable!("a struct is an object") };
-        let description = "By how much a guarded attempt may outlive its lease, such as `5m`. Needs feature level 2.";
-        let grace = Object::builder().schema_type(Type::String).description(Some(description));
-        tool.properties.insert("disconnect_grace".into(), grace.into());
+        let text = || Object::builder().schema_type(Type::String);
+        let number = || Object::builder().schema_type(Type::Integer);
+        let limit = || number().minimum(Some(1)).maximum(Some(antfarm_model::document::MAX_LIMIT));
+        let fields = [
+            ("disconnect_grace", text(), "By how much a guarded attempt may outlive its lease, such as `5m`."),
+            ("max_concurrent", limit(), "Maximum number of open attempts in the cluster."),
+            ("rate", text(), "How often attempts start in the cluster, such as `5/s`."),
+            ("burst", limit(), "With `rate`: how many attempts may start at once after a pause; 1 by default."),
+            ("open_attempts", number().read_only(true), "Attempts that are open now, if the tool has limits."),
+        ];
+        for (name, schema, description) in fields {
+            let schema = schema.description(Some(format!("{description} Needs feature level 2.")));
+            tool.properties.insert(name.into(), schema.into());
+        }
         tool.into()
     }
 }

@@ -72,7 +72,13 @@ impl Pattern {
         let name = Name::new(PROGRAM).context("it has the form of a name")?;
         let manifest = Manifest { effects: EffectClass::Pure, ..Manifest::new(name, CostClass::Cpu) };
         let command = Some(vec!["/bin/true".to_owned()]);
-        Ok(vec![Tool { manifest, disconnect_grace: None, command, options: ProgramOptions::default() }])
+        Ok(vec![Tool {
+            manifest,
+            disconnect_grace: None,
+            limits: antfarm_model::ToolLimits::default(),
+            command,
+            options: ProgramOptions::default(),
+        }])
     }
 
     /// Graphs with about so many nodes in all: a chain is never cut, and no graph is empty.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use antfarm_client::Client;
 use antfarm_env::{Env, Identity};
 use antfarm_forager::{ForagerConfig, ForagerOptions, ProgramOptions, ToolProgram};
-use antfarm_model::{MemberId, Name};
+use antfarm_model::{Labels, MemberId, Name, Order, Placement};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
 use antfarm_tls::Subject;
 use anyhow::Context;
@@ -43,6 +43,19 @@ pub struct Layout {
     pub engine: Option<Engine>,
     /// Whether it uses TLS and tokens.
     pub secure: bool,
+    /// How work is ordered and placed.
+    pub scheduling: Scheduling,
+}
+
+/// The scheduling policies of a local cluster, and the labels of its foragers.
+#[derive(Debug, Clone, Default)]
+pub struct Scheduling {
+    /// `scheduler.order`.
+    pub order: Order,
+    /// `scheduler.placement`.
+    pub placement: Placement,
+    /// The labels of forager 1, forager 2 and so on. Further foragers have none.
+    pub labels: Vec<Labels>,
 }
 
 /// The storage engine of the queens' logs.
@@ -219,6 +232,7 @@ impl Layout {
         let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
         options.drills_enabled = true;
+        (options.order, options.placement) = (self.scheduling.order, self.scheduling.placement);
         if self.secure {
             secure_queen(&mut options, &self.write_credentials(&cluster_id)?);
         }
@@ -236,7 +250,8 @@ impl Layout {
     pub fn write_foragers(&self, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<Vec<Spec>> {
         let foragers = (1..=self.foragers).map(|forager| {
             let name = format!("forager-{forager}");
-            let config = self.forager(&name, tools, shell_cwd)?;
+            let labels = self.scheduling.labels.get(usize::from(forager) - 1).cloned().unwrap_or_default();
+            let config = self.forager(&name, labels, tools, shell_cwd)?;
             self.write("forager", name, &config)
         });
         foragers.collect()
@@ -256,11 +271,12 @@ impl Layout {
         }
     }
 
-    fn forager(&self, name: &str, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<String> {
+    fn forager(&self, name: &str, labels: Labels, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<String> {
         let queens = (1..=self.queens).map(|queen| self.http(queen).parse()).collect::<Result<_, _>>()?;
         let mut config = ForagerConfig::new(Name::new(name)?, queens, self.folder(name).join("data"));
         config.slots = self.slots;
         config.prefetch = self.prefetch;
+        config.labels = labels;
         let commands = tools.iter().filter_map(|tool| Some((tool.manifest.name.clone(), tool.command.clone()?)));
         config.tools = commands.map(|(name, command)| (name, ToolProgram { command })).collect();
         let mut options = if self.secure { secure_forager() } else { ForagerOptions::default() };

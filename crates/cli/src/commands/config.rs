@@ -103,7 +103,7 @@ builtin_tools = true
 [class_slots]
 # model = 2
 
-# Informational labels. They do not affect scheduling.
+# Labels. A node with `requires` runs only on a forager that has all the labels that it lists.
 [labels]
 # rack = "b4"
 

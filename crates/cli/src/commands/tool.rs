@@ -40,13 +40,14 @@ enum Command {
 /// List manifests
 ///
 /// Shows each tool's cost class, effect class and number of running foragers. Nodes wait if no forager has their tool.
+/// If any tool has limits, it also shows them and how many attempts are open.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-list.txt"))]
 struct List {}
 
 /// Show a manifest
 ///
-/// Shows the manifest that applies to newly submitted graphs.
+/// Shows the manifest that applies to newly submitted graphs and, if it has limits, how many attempts are open.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-show.txt"))]
 struct Show {
@@ -57,7 +58,8 @@ struct Show {
 /// Declare tools, or change their manifests
 ///
 /// The file (TOML) contains one manifest, or a [tools.NAME] table per tool as for `antfarm dev --tools`. Commands in it
-/// are ignored. Graphs that are already submitted keep their original manifests.
+/// are ignored. Graphs that are already submitted keep their original manifests. Only the limits (max_concurrent, rate
+/// and burst) apply to them at once; a manifest without limits removes them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/tool-apply.txt"))]
 struct Apply {
@@ -112,22 +114,40 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
             ForagerState::Ready | ForagerState::Draining | ForagerState::Suspect | ForagerState::Quarantined
         )
     });
-    let mut table = Table::new(&["tool", "class", "effects", "timeout", "retries", "foragers"]);
-    for ToolDefinition { manifest: tool, .. } in &tools {
-        table.row([
+    let columns = ["tool", "class", "effects", "timeout", "retries", "foragers", "open", "rate"];
+    let has_limits = tools.iter().any(|tool| tool.max_concurrent.is_some() || tool.rate.is_some());
+    let columns = &columns[..columns.len() - if has_limits { 0 } else { 2 }];
+    let mut table = Table::new(columns);
+    for definition @ ToolDefinition { manifest: tool, .. } in &tools {
+        let row = [
             tool.name.clone(),
             tool.cost_class.to_string(),
             tool.effects.to_string(),
             tool.timeout.clone(),
             tool.retries.to_string(),
             foragers.iter().filter(|forager| forager.tools.contains(&tool.name)).count().to_string(),
-        ]);
+            open_attempts(definition).unwrap_or_else(|| "-".to_owned()),
+            rate(definition).unwrap_or_else(|| "-".to_owned()),
+        ];
+        table.row(row.into_iter().take(columns.len()));
     }
     console.result(&json!({"tools": tools}), || table.render())?;
     Ok(Exit::Done)
 }
 
-fn summary(ToolDefinition { manifest: tool, disconnect_grace, .. }: &ToolDefinition) -> String {
+/// As in `3`, or `3 of 4` with `max_concurrent`.
+fn open_attempts(tool: &ToolDefinition) -> Option<String> {
+    let open = tool.open_attempts?;
+    Some(tool.max_concurrent.map_or_else(|| open.to_string(), |most| format!("{open} of {most}")))
+}
+
+fn rate(tool: &ToolDefinition) -> Option<String> {
+    let rate = tool.rate.as_ref()?;
+    Some(tool.burst.map_or_else(|| rate.clone(), |burst| format!("{rate}, burst {burst}")))
+}
+
+fn summary(definition: &ToolDefinition) -> String {
+    let ToolDefinition { manifest: tool, disconnect_grace, max_concurrent, open_attempts, .. } = definition;
     let backoff = &tool.backoff;
     let mut fields = vec![
         ("tool", tool.name.clone()),
@@ -141,6 +161,9 @@ fn summary(ToolDefinition { manifest: tool, disconnect_grace, .. }: &ToolDefinit
         ),
     ];
     fields.extend(disconnect_grace.clone().map(|grace| ("disconnect grace", grace)));
+    fields.extend(max_concurrent.map(|most| ("max concurrent", most.to_string())));
+    fields.extend(rate(definition).map(|rate| ("rate", rate)));
+    fields.extend(open_attempts.map(|open| ("open attempts", open.to_string())));
     table::fields(&fields)
 }
 
@@ -149,7 +172,7 @@ impl Apply {
         let manifests = tools_file::read_manifests(&self.file)?;
         let mut applied = Vec::new();
         for tool in &manifests {
-            applied.push(client.define_tool(&ToolDefinition::new(&tool.manifest, tool.disconnect_grace)).await?);
+            applied.push(client.define_tool(&tool.definition()).await?);
         }
         let lines = || table::lines(applied.iter().map(|tool| format!("{} declared", tool.manifest.name)));
         console.result(&json!({"tools": applied}), lines)?;

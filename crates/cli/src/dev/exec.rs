@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_client::views::GraphView;
-use antfarm_client::views::ToolDefinition;
 use antfarm_client::{Client, Page};
 use serde_json::{Value, json};
 
@@ -56,7 +55,7 @@ pub(super) async fn apply_tools(
     }
     console.end_progress();
     for tool in tools {
-        client.define_tool(&ToolDefinition::new(&tool.manifest, tool.disconnect_grace)).await?;
+        client.define_tool(&tool.definition()).await?;
     }
     if !tools.is_empty() {
         let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();

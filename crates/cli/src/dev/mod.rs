@@ -8,6 +8,7 @@
 mod announcement;
 mod exec;
 mod leader;
+mod scheduling;
 
 use std::path::{Path, PathBuf};
 
@@ -34,6 +35,7 @@ use crate::run_args::RunArgs;
 use crate::tools_file::{self, Tool};
 
 use announcement::Cluster;
+use scheduling::{SchedulingArgs, check_requires};
 
 /// Run a local cluster for development
 ///
@@ -57,6 +59,8 @@ pub(crate) struct Dev {
     /// Attempts that each forager queues beyond its slots, to start as soon as a slot is free
     #[arg(long, value_name = "N", default_value_t = DEFAULT_PREFETCH)]
     prefetch: u32,
+    #[command(flatten)]
+    scheduling: SchedulingArgs,
     /// Directory for the cluster's data, kept and reused on the next start [default: a temporary one]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -105,6 +109,8 @@ impl Dev {
             |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?);
         let submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
         self.check_shell(&submissions)?;
+        let scheduling = self.scheduling.scheduling(self.foragers)?;
+        submissions.iter().try_for_each(|submission| check_requires(&scheduling, submission))?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
         let folder = Folder::open(self.dir.as_deref())?;
         let layout = Layout {
@@ -117,6 +123,7 @@ impl Dev {
             relayed: false,
             engine: self.engine,
             secure: self.secure || ClusterDir(folder.path().to_owned()).client_env().exists(),
+            scheduling,
         };
         layout.check()?;
         daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))

@@ -75,9 +75,24 @@ impl<'a> Expander<'_, 'a> {
                     });
                 }
                 Some(field) if FIXED_FIELDS.contains(&field) => drop(self.refuse_param(value, path, field)),
+                Some("requires") => self.labels(value, path),
                 Some("args") if has_run => self.variables(value, path),
                 _ => self.value(value, path, 3),
             });
+        });
+    }
+
+    /// Like `pin`, `requires` decides where a node runs.
+    fn labels(&mut self, labels: &mut Tree<'a>, path: &Path<'_>) {
+        if self.refuse_param(labels, path, "requires") {
+            return;
+        }
+        for_each_child(labels, path, |_, value, path| {
+            if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) {
+                let message = "a parameter cannot set requires; parameters are only data";
+                self.faults.add(path, value.position, || message.to_owned());
+            }
+            self.refuse_param(value, path, "requires");
         });
     }
 

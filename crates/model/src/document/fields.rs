@@ -7,7 +7,7 @@ use super::quote::quote;
 use super::{Key, Tree, Value, suggestion};
 
 /// What other schedulers call a field.
-const SYNONYMS: [(&[&str], &str); 7] = [
+const SYNONYMS: [(&[&str], &str); 9] = [
     (&["depends_on", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
     (&["command", "script"], "run"),
@@ -15,6 +15,8 @@ const SYNONYMS: [(&[&str], &str); 7] = [
     (&["schedule", "crontab"], "cron"),
     (&["interval"], "every"),
     (&["concurrencyPolicy", "concurrency"], "overlap"),
+    (&["parallelism", "concurrency", "max_concurrent", "max_active_tasks"], "max_parallel"),
+    (&["labels", "runs_on", "node_selector", "constraints"], "requires"),
 ];
 
 /// The fields of a map. All keys are known ones; the others were faults.

@@ -29,6 +29,7 @@ mod read;
 mod schedule;
 mod schedule_file;
 mod suggestion;
+mod tool_limits;
 mod tree;
 mod write;
 mod yaml;
@@ -45,6 +46,7 @@ pub use read::parse;
 pub(crate) use schedule::run_graph;
 pub use schedule_file::{NextTime, ScheduleFile};
 pub use suggestion::ending as did_you_mean;
+pub use tool_limits::{MAX_LIMIT, tool_limits};
 pub use tree::{Key, Position, Tree, Value};
 
 /// The JSON Schema (draft 7) of a graph document, for editors. It accepts some graphs that [`graph_with`] rejects.

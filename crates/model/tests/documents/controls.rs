@@ -52,7 +52,7 @@ fn a_conditional_node_without_dependencies_waits_for_the_rest_of_the_graph() {
 fn the_released_reader_refuses_what_it_would_lose() {
     check(
         "{id: g, nodes: {a: {tool: t, when: always}}}",
-        &expect!["nodes.a: has for_each, when or a relative time; read this document with `graph_with`"],
+        &expect!["nodes.a: has for_each, when, requires or a relative time; read this document with `graph_with`"],
     );
 }
 

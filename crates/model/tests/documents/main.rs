@@ -9,6 +9,7 @@ mod formats;
 mod graphs;
 mod json;
 mod large;
+mod limits;
 mod literals;
 mod manifests;
 mod ndjson;

@@ -71,6 +71,7 @@ fn the_schema_tells_valid_nodes_from_invalid_ones() {
         "{tool: t, after: b, timeout: {$param: p}, array: {count: {$param: p}}, deadline: 2h}",
         "{run: make, output: lines, for_each: {$ref: b}, when: always}",
         "{tool: t, for_each: [1, 2], not_before: 2026-12-01T06:00:00Z}",
+        "{tool: t, requires: {gpu: a100, cuda: '12'}}",
     ];
     let invalid = [
         "{}",
@@ -81,6 +82,8 @@ fn the_schema_tells_valid_nodes_from_invalid_ones() {
         "{tool: t, timeout: 90}",
         "{tool: t, when: never}",
         "{tool: t, id: a}",
+        "{tool: t, requires: [gpu]}",
+        "{tool: t, requires: {cuda: 12}}",
         "{tool: t, for_each: [1], array: {count: 1}}",
     ];
     for node in valid.iter().chain(&invalid) {

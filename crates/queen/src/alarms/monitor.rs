@@ -19,11 +19,16 @@ const TICK: Duration = Duration::from_millis(250);
 /// The ticks over which fsync times are averaged.
 const SYNC_WINDOW: usize = 40;
 
+/// A new cluster has stored its settings within this time, unless it is at feature level 1.
+const REPLICATED_WITHIN: Duration = Duration::from_secs(5);
+
 #[derive(Default)]
 struct Monitor {
     seen: Observations,
     applied: LogIndex,
     syncs: VecDeque<SyncTimes>,
+    /// For how long there has been a leader but no replicated settings.
+    unreplicated_for: Duration,
 }
 
 pub(super) async fn run(shared: &Shared, api: &Api) {
@@ -114,6 +119,9 @@ impl Monitor {
             Some(leaders) if !shared.settings.is_replicated() => settings::differences(&own, leaders),
             Some(_) | None => shared.settings.differences(),
         };
+        count(&mut self.unreplicated_for, status.leader.is_some() && !shared.settings.is_replicated());
+        let is_level_1 = self.unreplicated_for >= REPLICATED_WITHIN;
+        self.seen.inactive_settings = if is_level_1 { shared.settings.needing_replication() } else { Vec::new() };
     }
 }
 

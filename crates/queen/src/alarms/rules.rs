@@ -48,6 +48,8 @@ pub(super) struct Observations {
     pub(super) resources: Resources,
     pub(super) state_bytes: u64,
     pub(super) setting_differences: Vec<String>,
+    /// The settings in this queen's file that need feature level 2, while the cluster is at level 1.
+    pub(super) inactive_settings: Vec<&'static str>,
     pub(super) work: Work,
     /// The certificates of this queen, its CA and its foragers, each with a description.
     pub(super) certificates: Vec<(String, Validity)>,
@@ -165,6 +167,14 @@ fn clock_skew(seen: &Observations) -> Vec<Alarm> {
 }
 
 fn settings_differ(seen: &Observations) -> Option<Alarm> {
+    if seen.setting_differences.is_empty() && !seen.inactive_settings.is_empty() {
+        let (member, settings) = (seen.member, seen.inactive_settings.join(" and "));
+        let message = format!(
+            "queen {member} ignores {settings} at feature level 1; install the new version on every queen, then run \
+             `antfarm cluster upgrade`"
+        );
+        return Some(warning(AlarmName::SettingsDiffer, Some(member), message));
+    }
     (!seen.setting_differences.is_empty()).then(|| {
         let (member, differences) = (seen.member, seen.setting_differences.join(", "));
         let message =

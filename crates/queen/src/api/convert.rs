@@ -66,3 +66,7 @@ pub(super) fn hex(bytes: &[u8]) -> String {
         text
     })
 }
+
+pub(super) fn label_map(labels: Option<&antfarm_model::Labels>) -> std::collections::BTreeMap<String, String> {
+    labels.into_iter().flatten().map(|(name, value)| (name.to_string(), value.clone())).collect()
+}

@@ -3,8 +3,8 @@
 use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, ForagerPage, ForagerView, HeldView, QuarantineView, RevokedForager, RevokedForagerList,
-    ToolQuarantineView,
+    BackoffView, ByClass, ForagerDetails, ForagerDetailsPage, ForagerView, HeldView, QuarantineView, RevokedForager,
+    RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
 use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Stamp, Standing, State as Scheduler};
@@ -14,14 +14,17 @@ use axum::http::StatusCode;
 
 use super::Api;
 use super::ask::{Asked, page_limit};
-use super::convert::{ToApi, moment};
+use super::convert::{ToApi, label_map, moment};
 use super::problem::Problem;
 
 /// Open attempts that are listed with a forager.
 const MAX_ATTEMPTS: usize = 1_000;
 
 /// In registry order; `after` is a name.
-pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<ForagerPage>, Problem> {
+pub(super) async fn list(
+    State(api): State<Api>,
+    Asked(page): Asked<Page>,
+) -> Result<Json<ForagerDetailsPage>, Problem> {
     let limit = page_limit(&page)?;
     let hearing = api.hearing();
     let (foragers, next) = api.shared.replica.read(|state| {
@@ -35,16 +38,16 @@ pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
         let mut foragers = all.filter(wanted);
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
-        Ok::<_, Problem>((shown.into_iter().map(|forager| view(state, forager, hearing.as_ref())).collect(), next))
+        Ok::<_, Problem>((shown.into_iter().map(|forager| details(state, forager, hearing.as_ref())).collect(), next))
     })?;
-    Ok(Json(ForagerPage { foragers, next }))
+    Ok(Json(ForagerDetailsPage { foragers, next }))
 }
 
 pub(super) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
     _: Asked<NoQuery>,
-) -> Result<Json<ForagerView>, Problem> {
+) -> Result<Json<ForagerDetails>, Problem> {
     api.forager_view(&name).map(Json)
 }
 
@@ -52,7 +55,7 @@ pub(super) async fn drain(
     state: State<Api>,
     name: Path<String>,
     query: Asked<NoQuery>,
-) -> Result<Json<ForagerView>, Problem> {
+) -> Result<Json<ForagerDetails>, Problem> {
     change(state, name, query, |forager| Command::Drain { forager }).await
 }
 
@@ -60,7 +63,7 @@ pub(super) async fn undrain(
     state: State<Api>,
     name: Path<String>,
     query: Asked<NoQuery>,
-) -> Result<Json<ForagerView>, Problem> {
+) -> Result<Json<ForagerDetails>, Problem> {
     change(state, name, query, |forager| Command::Undrain { forager }).await
 }
 
@@ -95,14 +98,14 @@ async fn change(
     Path(name): Path<String>,
     _: Asked<NoQuery>,
     command: fn(ForagerNo) -> Command,
-) -> Result<Json<ForagerView>, Problem> {
+) -> Result<Json<ForagerDetails>, Problem> {
     let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
     api.propose(command(forager)).await?;
     api.forager_view(&name).map(Json)
 }
 
 impl Api {
-    fn forager_view(&self, name: &str) -> Result<ForagerView, Problem> {
+    fn forager_view(&self, name: &str) -> Result<ForagerDetails, Problem> {
         let hearing = self.hearing();
         self.shared.replica.read(|state| {
             let forager = find(state, name)?;
@@ -118,7 +121,9 @@ impl Api {
                     cancelled: attempt.cancel.is_some(),
                 }
             });
-            Ok(ForagerView { attempts: Some(attempts.collect()), ..view(state, forager, hearing.as_ref()) })
+            let mut details = details(state, forager, hearing.as_ref());
+            details.forager.attempts = Some(attempts.collect());
+            Ok(details)
         })
     }
 
@@ -137,6 +142,10 @@ fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
             "no forager {name:?} has registered, or it was removed: `antfarm forager list` shows the registered ones"
         ))
     })
+}
+
+fn details(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerDetails {
+    ForagerDetails { forager: view(state, forager, hearing), labels: label_map(state.forager_labels(forager.no)) }
 }
 
 fn shown_state(state: &Scheduler, forager: &Forager) -> ForagerState {

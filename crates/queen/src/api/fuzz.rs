@@ -86,10 +86,11 @@ fn bodies_with_a_node_on_each_line() {
 
 #[test]
 fn bodies_with_a_manifest() {
-    let read = |bytes: &[u8]| -> Option<Manifest> { tools::manifest("t", json(bytes).ok()?).ok() };
+    let read = |bytes: &[u8]| -> Option<Manifest> { Some(tools::tool("t", json(bytes).ok()?).ok()?.manifest) };
     Target::new(FOLDER, "bodies_with_a_manifest")
         .sample(r#"{"name": "t", "cost_class": "cpu", "effects": "pure", "timeout": "10m", "retries": 7, "backoff": {"initial": "1s", "factor_percent": 150, "max": "1m"}}"#)
         .sample(r#" {"cost_class": "model"}"#)
+        .sample(r#"{"cost_class": "io", "disconnect_grace": "5m", "max_concurrent": 4, "rate": "5/s", "burst": 2}"#)
         .tokens(TOKENS)
         .takes(MAP_BYTES / 7 + GROWTH * size_of::<Value>() / 2)
         .dense(|elements| format!("{{\"a\":[{}0]}}", "0,".repeat(elements)).into())

@@ -66,10 +66,10 @@ pub(super) async fn show(
         api.wait_for_end(picture.graph.no, wait_time(&wait)?).await;
     }
     let picture = api.picture(&id)?;
-    let (at, run) = (picture.at, picture.graph.run());
+    let (at, run, max_parallel) = (picture.at, picture.graph.run(), picture.graph.shape().max_parallel());
     let graph = api.look(picture, super::picture::Picture::graph_view).await;
     let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
-    Ok(Dated { at, view: GraphDetails { graph, submitted_by, run } })
+    Ok(Dated { at, view: GraphDetails { graph, submitted_by, run, max_parallel } })
 }
 
 pub(super) async fn cancel(

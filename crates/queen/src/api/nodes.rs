@@ -65,9 +65,9 @@ pub(super) async fn show(
     let place = picture.place(&node)?;
     let instance = InstanceId { graph: picture.graph.no, node: place.node, index: place.index.unwrap_or(0) };
     if api.shared.replica.read(|state| state.has_large_arguments(instance)) {
-        return api.read_large(move || Json(picture.detailed_node_view(place)).into_response()).await;
+        return api.read_large(move || Json(picture.node_details(place)).into_response()).await;
     }
-    Ok(Json(api.look(picture, move |picture| picture.detailed_node_view(place)).await).into_response())
+    Ok(Json(api.look(picture, move |picture| picture.node_details(place)).await).into_response())
 }
 
 /// The name in a path as the state machine knows it.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_api::views::{CountsView, GraphView, JsonText, NodeView, TroubleView};
+use antfarm_api::views::{CountsView, GraphView, JsonText, NodeDetails, NodeView, Requirements, TroubleView};
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
 use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState};
 
 use super::Api;
-use super::convert::{ToApi, hex, moment};
+use super::convert::{ToApi, hex, label_map, moment};
 use super::problem::Problem;
 
 /// Graphs with more instances are looked at on a thread that may be held up.
@@ -188,6 +188,11 @@ impl Picture {
             result: Some(result.map_or_else(JsonText::null, JsonText::shared)),
             ..self.node_view(place)
         }
+    }
+
+    pub(super) fn node_details(&self, place: Place) -> NodeDetails {
+        let requires = label_map(self.graph.shape().requires(place.node).map(AsRef::as_ref));
+        NodeDetails { node: self.detailed_node_view(place), requirements: Requirements { requires } }
     }
 
     /// The state, and for an array node as a whole the number of instances in each.

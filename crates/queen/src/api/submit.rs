@@ -1,10 +1,12 @@
 //! A graph is submitted: read with all its faults, then proposed, whole or in parts.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
-use antfarm_model::{Fault, Graph, Limits, Name, SHELL_TOOL, ToolNo, WallTime, Workflow};
+use antfarm_model::{Fault, Graph, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime, Workflow};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{ForagerState, GraphSource};
 use axum::extract::State;
@@ -24,6 +26,9 @@ const MAX_INLINE_BYTES: usize = 256 << 10;
 
 /// What a graph's bytes may take of an entry: the rest is for what travels with them.
 const SHARE_OF_AN_ENTRY: usize = 2;
+
+/// The most sets of required labels that a submission compares with the foragers.
+const MAX_CHECKED_REQUIREMENTS: usize = 16;
 
 /// 201 for a new graph, 200 for the same one again.
 pub(super) async fn submit(
@@ -50,8 +55,9 @@ pub(super) async fn submit(
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.read_large(read).await? };
-    let Readable { id, bytes, demand, mut warnings, run_node } = read.map_err(Problem::invalid)?;
+    let Readable { id, bytes, demand, mut warnings, run_node, requirements } = read.map_err(Problem::invalid)?;
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
+    warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
     drop(body);
     let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY);
     let new = if planted(Bug::AckBeforeCommit) {
@@ -117,6 +123,17 @@ impl Api {
         (!is_offered).then(|| Fault { path: format!("nodes.{node}.run"), position: None, message: message.to_owned() })
     }
 
+    /// A warning if `node` would wait because no forager has the labels that it requires.
+    fn label_warning(&self, node: &Name, requires: &Labels) -> Option<Fault> {
+        let is_met = self.shared.replica.read(|state| {
+            let present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
+            let mut all = present.filter_map(|forager| state.forager_labels(forager.no));
+            all.any(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))
+        });
+        let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
+        (!is_met).then(|| Fault { path: format!("nodes.{node}.requires"), position: None, message: message.to_owned() })
+    }
+
     /// Reads a large graph when it is its turn, on a thread that may be held up.
     pub(super) async fn read_large<T: Send + 'static>(
         &self,
@@ -139,6 +156,8 @@ pub(super) struct Readable {
     warnings: Vec<Fault>,
     /// The first node with `run`.
     run_node: Option<Name>,
+    /// Sets of required labels, each with the first node that has it.
+    requirements: BTreeMap<Arc<Labels>, Name>,
 }
 
 /// A graph; or everything that is wrong with it, unknown tools among it.
@@ -158,12 +177,20 @@ pub(super) fn read(
             let demand = Demand::of_graph(&workflow.graph, bytes.len());
             let run_node = workflow.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
             let run_node = run_node.map(|node| node.id.clone());
+            let mut requirements = BTreeMap::new();
+            for (node, labels) in &workflow.constraints.requires {
+                if requirements.len() < MAX_CHECKED_REQUIREMENTS {
+                    let id = &workflow.graph.nodes[node.0 as usize].id;
+                    requirements.entry(Arc::clone(labels)).or_insert_with(|| id.clone());
+                }
+            }
             Ok(Readable {
                 id: workflow.graph.id.to_string(),
                 bytes,
                 demand,
                 warnings: workflow.warnings(now),
                 run_node,
+                requirements,
             })
         }
         Ok(Workflow { graph, .. }) => {

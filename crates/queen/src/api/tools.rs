@@ -2,9 +2,9 @@
 
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
-use antfarm_model::document::{ManifestDocument, disconnect_grace};
+use antfarm_model::document::{ManifestDocument, disconnect_grace, tool_limits};
 use antfarm_model::{Fault, Manifest};
-use antfarm_scheduler::{Command, LeaseCommand, State as Scheduler};
+use antfarm_scheduler::{Command, LeaseCommand, LimitedTool, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -51,20 +51,18 @@ pub(super) async fn show(
     })
 }
 
-/// Declares a tool, or changes its manifest for graphs that are submitted later. The body may leave the name out.
+/// Declares a tool, or changes its manifest for graphs that are submitted later. Limits apply to running graphs too.
+/// The body may leave the name out.
 pub(super) async fn put(
     State(api): State<Api>,
     Path(name): Path<String>,
     _: Asked<NoQuery>,
     body: Bytes,
 ) -> Result<Json<ToolDefinition>, Problem> {
-    let mut body: Map<String, Value> = json(&body)?;
-    let grace =
-        body.remove("disconnect_grace").map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
-    let manifest = manifest(&name, body)?;
-    let grace = disconnect_grace(grace.as_deref(), manifest.effects).map_err(|fault| Problem::invalid(vec![fault]))?;
-    let answer = ToolDefinition::new(&manifest, grace);
+    let LimitedTool { manifest, grace, limits } = tool(&name, json(&body)?)?;
+    let answer = ToolDefinition::new(&manifest, grace).with_limits(limits);
     let command = match grace {
+        _ if !limits.is_empty() => Command::PutLimitedTool(Box::new(LimitedTool { manifest, grace, limits })),
         Some(grace) => Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }),
         None => Command::PutTool(manifest),
     };
@@ -86,10 +84,33 @@ pub(super) async fn delete(
 fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
     let takes_new_fields =
         [header::USER_AGENT, header::ACCEPT, header::ACCEPT_ENCODING].iter().any(|name| headers.contains_key(name));
-    ToolDefinition::new(manifest, state.tool_grace(manifest.name.as_str()).filter(|_| takes_new_fields))
+    if !takes_new_fields {
+        return ToolDefinition::new(manifest, None);
+    }
+    let name = manifest.name.as_str();
+    let mut definition = ToolDefinition::new(manifest, state.tool_grace(name)).with_limits(state.tool_limits(name));
+    definition.open_attempts = state.tool_usage(name).map(|usage| usage.open);
+    definition
 }
 
-pub(super) fn manifest(name: &str, mut body: Map<String, Value>) -> Result<Manifest, Problem> {
+/// Reads a request body. `open_attempts` is dropped, so that a response can be edited and sent back.
+pub(super) fn tool(name: &str, mut body: Map<String, Value>) -> Result<LimitedTool, Problem> {
+    body.remove("open_attempts");
+    let mut take = |key| body.remove(key).filter(|value| !value.is_null());
+    let [grace, rate] = ["disconnect_grace", "rate"]
+        .map(|key| take(key).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned)));
+    let [max_concurrent, burst] = ["max_concurrent", "burst"].map(|key| take(key).map(|value| value.to_string()));
+    let manifest = manifest(name, body)?;
+    let grace = disconnect_grace(grace.as_deref(), manifest.effects);
+    match (grace, tool_limits(max_concurrent.as_deref(), rate.as_deref(), burst.as_deref())) {
+        (Ok(grace), Ok(limits)) => Ok(LimitedTool { manifest, grace, limits }),
+        (grace, limits) => {
+            Err(Problem::invalid(grace.err().into_iter().chain(limits.err().unwrap_or_default()).collect()))
+        }
+    }
+}
+
+fn manifest(name: &str, mut body: Map<String, Value>) -> Result<Manifest, Problem> {
     path_name(name)?;
     let stated = body.entry("name").or_insert_with(|| Value::String(name.to_owned()));
     if stated != name {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use antfarm_env::{Env, Identity};
-use antfarm_model::TokenHash;
+use antfarm_model::{Order, Placement, TokenHash};
 use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -25,6 +25,12 @@ pub struct QueenOptions {
     /// Names accepted in the `Host` header, besides IP addresses and the queen's own address. Empty accepts any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allowed_hosts: Vec<String>,
+    /// Which ready instance of a cost class gets the next slot.
+    #[serde(rename = "scheduler.order", skip_serializing_if = "is_default")]
+    pub order: Order,
+    /// Which of the eligible foragers gets it. This replaces `SchedulerConfig::placement`, which has only the default.
+    #[serde(rename = "scheduler.placement", skip_serializing_if = "is_default")]
+    pub placement: Placement,
     /// The size of the state above which submissions are refused. `None` derives it from the process's memory.
     #[serde(rename = "limits.state_bytes", skip_serializing_if = "Option::is_none")]
     pub state_bytes: Option<Size>,
@@ -55,6 +61,10 @@ pub struct QueenOptions {
     /// The SHA-256 hash, in hex, of an `operate` token that the cluster accepts until it is revoked.
     #[serde(rename = "auth.bootstrap_token_sha256", skip_serializing_if = "Option::is_none")]
     pub bootstrap_token_sha256: Option<String>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl QueenOptions {
@@ -142,6 +152,21 @@ mod tests {
         assert_eq!(QueenConfig::parse_with_options(&config.print_with_options(&options), &[]), Ok((config, options)));
         for (invalid, named) in [("[drills]\nenable = true", "`drills.enable`"), ("[drills]\nenabled = 1", "boolean")] {
             assert!(parse(invalid).is_err_and(|error| error.to_string().contains(named)), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn order_and_placement_survive_printing_and_a_wrong_one_lists_the_choices() {
+        let default = QueenConfig::example().print();
+        assert!(default.contains("\n# order = \"fair\"\n"), "0.1.0 must be able to read it");
+        let parse = |key: &str, value: &str| QueenConfig::parse_with_options(&default, &[(key.into(), value.into())]);
+        for (key, value) in [("scheduler.order", "fair"), ("scheduler.placement", "least_loaded")] {
+            let (config, options) = parse(key, value).expect("it is valid");
+            let printed = config.print_with_options(&options);
+            assert_eq!(QueenConfig::parse_with_options(&printed, &[]), Ok((config, options)));
+            assert!(QueenConfig::parse(&printed, &[]).is_err(), "an option must not be ignored silently");
+            let error = parse(key, "random").expect_err("it is invalid").to_string();
+            assert!(error.contains(key) && error.contains(value), "{error}");
         }
     }
 

@@ -10,9 +10,6 @@ use super::{QueenConfig, QueenOptions, check};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct InvalidConfig(pub Vec<String>);
 
-/// Placement policies that are planned but not implemented.
-const PLACEMENTS_NOT_YET: [&str; 2] = ["least_loaded", "spread"];
-
 impl QueenConfig {
     /// Reads a configuration. `overrides` are keys (`raft.heartbeat`) with values (`50ms`), which win over the text.
     ///
@@ -36,7 +33,6 @@ impl QueenConfig {
         }
         check_ids(&table).map_err(one)?;
         listen_as_listed(&mut table).map_err(one)?;
-        check_placement(&table).map_err(one)?;
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
         let options = QueenOptions::take(&mut table).map_err(mistyped)?;
         let config: Self = table.try_into().map_err(mistyped)?;
@@ -102,16 +98,6 @@ fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
     }
     place.insert(last.to_owned(), value);
     unfold_raft(place);
-    Ok(())
-}
-
-fn check_placement(table: &Table) -> Result<(), String> {
-    let placement = table.get("scheduler").and_then(|scheduler| scheduler.get("placement")).and_then(Value::as_str);
-    if let Some(placement) = placement.filter(|name| PLACEMENTS_NOT_YET.contains(name)) {
-        return Err(format!(
-            "scheduler.placement = {placement:?} is not supported yet by this version: remove it, or use \"registry_order\""
-        ));
-    }
     Ok(())
 }
 

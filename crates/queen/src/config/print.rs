@@ -69,9 +69,10 @@ impl QueenConfig {
             }
             let default = find(&defaults, setting.key).filter(|_| !REQUIRED.contains(&setting.key));
             let _ = writeln!(text, "# {}{}", setting.meaning, limits(setting, default));
-            let _ = match find(&values, setting.key).or(options.get(setting.key)) {
+            let _ = match options.get(setting.key).or(find(&values, setting.key)) {
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
+                None if setting.key == "scheduler.order" => writeln!(text, "# {name} = \"fair\""),
                 None => writeln!(text, "# {name} = \"\""),
             };
         }

@@ -67,7 +67,16 @@ pub(super) const SETTINGS: &[Setting] = &[
         Span("100ms", "1h"),
         "Time after which an unacknowledged assignment is resent as the same attempt.",
     ),
-    setting("scheduler.placement", Free, "Policy for choosing among eligible foragers: registry_order."),
+    option(
+        "scheduler.order",
+        Free,
+        "Which ready node gets the next slot: deadline (the default), or fair to share slots between graphs.",
+    ),
+    option(
+        "scheduler.placement",
+        Free,
+        "Policy for choosing among eligible foragers: registry_order, least_loaded or spread.",
+    ),
     setting(
         "scheduler.poison_limit",
         Number(1, 100),

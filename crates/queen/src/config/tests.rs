@@ -127,14 +127,6 @@ fn unknown_keys_are_refused() {
 }
 
 #[test]
-fn what_is_planned_is_refused_by_name() {
-    for (key, value) in ["spread", "least_loaded"].map(|policy| ("scheduler.placement", policy)) {
-        let told = faults(&[(key, value)]);
-        assert!(told.len() == 1 && told[0].contains("not supported yet by this version"), "{key}: {told:?}");
-    }
-}
-
-#[test]
 fn values_out_of_bounds_are_told_with_the_bounds() {
     assert_eq!(faults(&[("scheduler.tick", "1ms")]), ["scheduler.tick is 1ms, but must be from 10ms to 10s"]);
     assert_eq!(faults(&[("lease.drift_percent", "90")]), ["lease.drift_percent is 90, but must be from 0 to 50"]);

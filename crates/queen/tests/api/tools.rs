@@ -1,10 +1,15 @@
 //! Manifests are declared, changed and withdrawn.
 
-use antfarm_client::Page;
-use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, Manifest, Name};
+use std::time::Duration;
 
-use crate::cluster::{Cluster, refused};
+use antfarm_client::Page;
+use antfarm_client::views::ToolDefinition;
+use antfarm_model::document::ManifestDocument;
+use antfarm_model::{CostClass, FeatureLevel, Manifest, Name, Order};
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::cluster::{Cluster, read, refused};
 
 #[tokio::test(start_paused = true)]
 async fn a_manifest_is_declared_changed_and_withdrawn() {
@@ -28,4 +33,50 @@ async fn a_tool_in_use_cannot_be_withdrawn() {
     cluster.submit("g").await;
     let problem = refused(cluster.client().delete_tool("echo").await).expect_err("a graph uses it");
     assert_eq!(problem.status, 409);
+}
+
+#[tokio::test(start_paused = true)]
+async fn limits_are_checked_shown_and_removed() {
+    let cluster = Cluster::of(1, &[]).await;
+    let client = cluster.client();
+    let tool = |json| serde_json::from_value::<ToolDefinition>(json).expect("a manifest");
+    let limited =
+        tool(json!({"name": "t", "cost_class": "io", "max_concurrent": 2, "rate": "300 per min", "burst": 3}));
+    client.define_tool(&limited).await.expect("it is valid");
+    let shown = client.tool_definition("t").await.expect("it exists");
+    let limits = (shown.max_concurrent, shown.rate.as_deref(), shown.burst, shown.open_attempts);
+    assert_eq!(limits, (Some(2), Some("300/min"), Some(3), Some(0)));
+    client.define_tool(&shown).await.expect("a response can be sent back");
+
+    let invalid = tool(json!({"name": "t", "cost_class": "io", "max_concurrent": 0, "rate": "fast"}));
+    let problem = refused(client.define_tool(&invalid).await).expect_err("it is invalid");
+    assert_eq!(problem.faults.iter().map(|fault| fault.path.as_str()).collect::<Vec<_>>(), ["max_concurrent", "rate"]);
+
+    client.put_tool(&shown.manifest).await.expect("it is valid");
+    assert_eq!(client.tool_definition("t").await, Ok(tool(json!({"name": "t", "cost_class": "io"}))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn limits_and_policies_ask_for_an_upgrade_at_level_1() {
+    let levels = [FeatureLevel::V1, FeatureLevel::LATEST, FeatureLevel::LATEST];
+    let mut cluster = Cluster::with_levels(&levels, &[("scheduler.order", "fair")]).await;
+    cluster.restart_with(1, |_| {}).await;
+    let client = cluster.client();
+    let tool = serde_json::from_value(json!({"name": "t", "cost_class": "io", "rate": "5/s"})).expect("a manifest");
+    let mut problems = vec![refused(client.define_tool(&tool).await).expect_err("it needs level 2")];
+    for graph in
+        ["{id: g, max_parallel: 1, nodes: {a: {tool: echo}}}", "{id: g, nodes: {a: {tool: echo, requires: {a: b}}}}"]
+    {
+        problems.push(refused(client.submit(graph, "application/yaml").await).expect_err("it needs level 2"));
+    }
+    assert!(problems.iter().all(|problem| problem.detail.contains("antfarm cluster upgrade")), "{problems:?}");
+    let status = async || read(&client, "/v1/cluster").await.expect("a queen responds").text();
+    sleep(Duration::from_secs(10)).await;
+    assert!(status().await.contains("ignores scheduler.order at feature level 1"), "{}", status().await);
+
+    client.upgrade().await.expect("all queens support level 2");
+    client.define_tool(&tool).await.expect("it is valid");
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!(cluster.stored_settings(2).map(|settings| settings.order), Some(Order::Fair));
+    assert!(!status().await.contains("ignores"), "{}", status().await);
 }

@@ -1,7 +1,7 @@
 //! `antfarm forager list`: the foragers of a cluster.
 
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::ForagerView;
+use antfarm_client::views::{ForagerDetails, ForagerView};
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -9,10 +9,11 @@ use serde_json::json;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::table::{Table, shortened};
+use crate::words;
 
 /// List foragers in order of first registration
 ///
-/// Shows each forager's state, slots and tools. Work is assigned to foragers in this order.
+/// Shows each forager's state, slots, tools and labels. By default, work is assigned to foragers in this order.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-list.txt"))]
 pub(super) struct List {
@@ -23,18 +24,20 @@ pub(super) struct List {
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut foragers = all(client).await?;
+        let mut foragers = all_with_labels(client).await?;
         let none_registered = foragers.is_empty();
         if self.active {
-            foragers.retain(|forager| {
+            foragers.retain(|ForagerDetails { forager, .. }| {
                 !matches!(forager.state(), ForagerState::Lost | ForagerState::Stopped | ForagerState::Revoked)
             });
         }
         let revoked = if self.active { Vec::new() } else { client.revoked_foragers().await? };
-        let mut table = Table::new(&["forager", "state", "slots", "free", "running", "heartbeat", "tools"]);
-        for forager in &foragers {
+        let columns = ["forager", "state", "slots", "free", "running", "heartbeat", "tools", "labels"];
+        let columns = &columns[..columns.len() - usize::from(foragers.iter().all(|one| one.labels.is_empty()))];
+        let mut table = Table::new(columns);
+        for ForagerDetails { forager, labels } in &foragers {
             let open = &forager.open_attempts;
-            table.row([
+            let row = [
                 forager.name.clone(),
                 forager.state.clone(),
                 forager.slots.to_string(),
@@ -42,11 +45,13 @@ impl List {
                 (open.cpu + open.io + open.model).to_string(),
                 forager.heard_ms_ago.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms ago")),
                 shortened(&forager.tools.join(", "), 80),
-            ]);
+                words::labels(labels).map_or_else(|| "-".to_owned(), |labels| shortened(&labels, 80)),
+            ];
+            table.row(row.into_iter().take(columns.len()));
         }
-        for revoked in revoked.iter().filter(|revoked| foragers.iter().all(|forager| forager.name != revoked.name)) {
-            let [slots, free, running, heard, tools] = ["-"; 5].map(str::to_owned);
-            table.row([revoked.name.clone(), ForagerState::Revoked.into(), slots, free, running, heard, tools]);
+        for revoked in revoked.iter().filter(|revoked| foragers.iter().all(|one| one.forager.name != revoked.name)) {
+            let known = [revoked.name.clone(), ForagerState::Revoked.into()];
+            table.row(known.into_iter().chain(std::iter::repeat("-".to_owned())).take(columns.len()));
         }
         let mut document = json!({"foragers": foragers});
         if !revoked.is_empty() {
@@ -62,10 +67,14 @@ impl List {
 
 /// All foragers that have registered.
 pub(crate) async fn all(client: &Client) -> anyhow::Result<Vec<ForagerView>> {
+    Ok(all_with_labels(client).await?.into_iter().map(|details| details.forager).collect())
+}
+
+async fn all_with_labels(client: &Client) -> anyhow::Result<Vec<ForagerDetails>> {
     let mut foragers = Vec::new();
     let mut page = Page::default();
     loop {
-        let shown = client.foragers(&page).await?;
+        let shown = client.foragers_with_labels(&page).await?;
         foragers.extend(shown.foragers);
         page.after = shown.next;
         if page.after.is_none() {

@@ -2,17 +2,19 @@
 
 use antfarm_client::Client;
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerView, RevokedForager};
+use antfarm_client::views::{ForagerDetails, ForagerView, RevokedForager};
 use clap::Args;
 
 use crate::commands::token::stamp;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::table::{self, Table};
+use crate::words;
 
 /// Show a forager and its assigned attempts
 ///
-/// Includes its slots, in total and by cost class, its tools, and the time since the leader's last contact with it.
+/// Includes its slots, in total and by cost class, its tools, its labels, and the time since the leader's last
+/// contact with it.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-show.txt"))]
 pub(super) struct Show {
@@ -22,16 +24,17 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let forager = client.forager(&self.name).await?;
+        let details = client.forager_details(&self.name).await?;
+        let forager = &details.forager;
         let revoked =
             if forager.state() == ForagerState::Revoked { client.revoked_foragers().await? } else { Vec::new() };
         let revoked = revoked.iter().find(|revoked| revoked.name == forager.name);
-        console.result(&forager, || format!("{}{}", summary(&forager, revoked), listing(&forager)))?;
+        console.result(&details, || format!("{}{}", summary(&details, revoked), listing(forager)))?;
         Ok(Exit::Done)
     }
 }
 
-fn summary(forager: &ForagerView, revoked: Option<&RevokedForager>) -> String {
+fn summary(ForagerDetails { forager, labels }: &ForagerDetails, revoked: Option<&RevokedForager>) -> String {
     let open = &forager.open_attempts;
     let limits =
         [("cpu", forager.class_slots.cpu), ("io", forager.class_slots.io), ("model", forager.class_slots.model)];
@@ -51,6 +54,7 @@ fn summary(forager: &ForagerView, revoked: Option<&RevokedForager>) -> String {
         ("rejects", forager.rejects.to_string()),
         ("tools", forager.tools.join(", ")),
     ];
+    rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
     rows.extend(revoked.map(|revoked| ("revoked", stamp(&revoked.revoked_at, revoked.revoked_by.as_deref()))));
     rows.extend(against(forager).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)

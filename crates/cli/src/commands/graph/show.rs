@@ -132,7 +132,7 @@ fn summary(graph: &GraphView, details: Option<&GraphDetails>) -> String {
         (Some(at), None) => at.clone(),
         (None, _) => "not yet".to_owned(),
     };
-    let mut text = table::fields(&[
+    let mut rows = vec![
         ("graph", graph.id.clone()),
         ("state", format!("{}{}", graph.state, run.unwrap_or_default())),
         ("nodes", format!("{}: {}", nodes.total, counts.join(", "))),
@@ -141,7 +141,9 @@ fn summary(graph: &GraphView, details: Option<&GraphDetails>) -> String {
             submitted_by.map_or_else(|| graph.submitted_at.clone(), |by| format!("{} by {by}", graph.submitted_at)),
         ),
         ("finished", finished),
-    ]);
+    ];
+    rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
+    let mut text = table::fields(&rows);
     text.push_str(&fate::troubles(graph));
     text
 }

@@ -1,7 +1,7 @@
 //! `antfarm node show`: all that is known of a node.
 
 use antfarm_client::Client;
-use antfarm_client::views::{AttemptPage, AttemptView, NodeView, OlderView};
+use antfarm_client::views::{AttemptPage, AttemptView, NodeDetails, OlderView};
 use clap::Args;
 use serde::Serialize;
 
@@ -10,6 +10,7 @@ use crate::console::Console;
 use crate::escape;
 use crate::exit::Exit;
 use crate::table::{self, Table, shortened};
+use crate::words;
 
 /// Characters of arguments and results that are shown to people.
 const MOST_JSON: usize = 2_000;
@@ -30,7 +31,7 @@ pub(super) struct Show {
 #[derive(Debug, Serialize)]
 struct Document<'a> {
     #[serde(flatten)]
-    node: &'a NodeView,
+    node: &'a NodeDetails,
     attempt_list: &'a [AttemptView],
     older_attempts: &'a [OlderView],
 }
@@ -38,8 +39,8 @@ struct Document<'a> {
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.node;
-        let view = client.node(graph, node).await?;
-        let page = match &view.instances {
+        let view = client.node_details(graph, node).await?;
+        let page = match &view.node.instances {
             None => client.attempts(graph, node).await?,
             Some(_) => AttemptPage { attempts: Vec::new(), older: Vec::new() },
         };
@@ -49,7 +50,7 @@ impl Show {
     }
 }
 
-fn summary(node: &NodeView) -> String {
+fn summary(NodeDetails { node, requirements }: &NodeDetails) -> String {
     let state = match &node.instances {
         Some(counts) => format!("{}; {} of {} instances succeeded", node.state, counts.succeeded, counts.total),
         None => node.state.clone(),
@@ -63,6 +64,7 @@ fn summary(node: &NodeView) -> String {
     let mut optional = |name, value: Option<String>| rows.extend(value.map(|value| (name, value)));
     optional("reason", node.reason.clone());
     optional("pin", node.pin.clone());
+    optional("requires", words::labels(&requirements.requires));
     optional("not before", node.not_before.clone());
     optional("deadline", node.deadline.clone());
     optional(

@@ -9,18 +9,19 @@ mod cycles;
 mod declared;
 mod node;
 mod reference;
+mod requires;
 pub(super) mod run;
 
-use crate::{Fault, Graph, Limits, Name, OnDeadline, OnFailure, Span, Workflow};
+use crate::{Constraints, Fault, Graph, Limits, Name, OnDeadline, OnFailure, Span, Workflow};
 
 use super::faults::Faults;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
-use super::{Format, ReadOptions, Tree, expansion, read};
+use super::{Format, MAX_LIMIT, ReadOptions, Tree, expansion, read};
 
 use declared::Declarations;
-use node::Compiler;
+use node::{Compiled, Compiler};
 
 /// The most further tries that a node or a manifest may ask for.
 pub const MAX_RETRIES: u32 = 1_000;
@@ -64,10 +65,15 @@ pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fa
 }
 
 /// Refuses what a [`Graph`] cannot express, instead of dropping it.
-fn plain(Workflow { graph, controls, .. }: Workflow) -> Result<Graph, Vec<Fault>> {
-    let Some(node) = controls.keys().next() else { return Ok(graph) };
-    let message = "has for_each, when or a relative time; read this document with `graph_with`".to_owned();
-    Err(vec![Fault { path: format!("nodes.{}", graph.nodes[node.0 as usize].id), position: None, message }])
+fn plain(Workflow { graph, controls, constraints }: Workflow) -> Result<Graph, Vec<Fault>> {
+    let (path, problem) = match controls.keys().chain(constraints.requires.keys()).next() {
+        Some(node) => {
+            (format!("nodes.{}", graph.nodes[node.0 as usize].id), "has for_each, when, requires or a relative time")
+        }
+        None if constraints.max_parallel.is_some() => ("max_parallel".to_owned(), "is not part of a plain graph"),
+        None => return Ok(graph),
+    };
+    Err(vec![Fault { path, position: None, message: format!("{problem}; read this document with `graph_with`") }])
 }
 
 /// The expanded tree, with the faults that do not prevent compiling it.
@@ -82,7 +88,7 @@ fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> R
 }
 
 /// Expansion removes `params`. It is listed for the messages about unknown fields.
-const FIELDS: [&str; 6] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes"];
+const FIELDS: [&str; 7] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel"];
 const ON_FAILURE: [(&str, OnFailure); 2] = [("fail_graph", OnFailure::FailGraph), ("continue", OnFailure::Continue)];
 const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("fail_graph", OnDeadline::FailGraph),
@@ -96,10 +102,12 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> R
     let id = fields.required("id", &mut faults, parsed::<Name>);
     let on_failure = fields.optional("on_failure", &mut faults, |place, faults| place.one_of(&ON_FAILURE, faults));
     let on_deadline = fields.optional("on_deadline", &mut faults, |place, faults| place.one_of(&ON_DEADLINE, faults));
+    let max_parallel =
+        fields.optional("max_parallel", &mut faults, |place, faults| place.whole_number(1..=MAX_LIMIT, faults));
     let defaults = fields.optional("defaults", &mut faults, Defaults::read).unwrap_or_default();
     let nodes = fields.required("nodes", &mut faults, |place, faults| {
         let declared = Declarations::read(place, limits, faults)?;
-        let (mut nodes, controls) = Compiler::new(&declared, defaults, limits, faults).nodes()?;
+        let Compiled { mut nodes, controls, requires } = Compiler::new(&declared, defaults, limits, faults).nodes()?;
         cycles::check(&nodes, &declared, faults);
         if let Err(added) = control::attach_finalizers(&mut nodes, &controls, limits) {
             place.fault(faults, || {
@@ -107,16 +115,12 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> R
                 format!("the nodes with when and no after would have {added} dependencies, more than {most}; add after")
             });
         }
-        Some((nodes, controls))
+        Some((nodes, controls, Constraints { max_parallel, requires }))
     });
     match (id, nodes) {
-        (Some(id), Some((nodes, controls))) if faults.is_empty() => {
+        (Some(id), Some((nodes, controls, constraints))) if faults.is_empty() => {
             let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
-            Ok(Workflow {
-                graph: Graph { id, on_failure, on_deadline, nodes },
-                controls,
-                constraints: crate::Constraints::default(),
-            })
+            Ok(Workflow { graph: Graph { id, on_failure, on_deadline, nodes }, controls, constraints })
         }
         _ => Err(faults.finish()),
     }

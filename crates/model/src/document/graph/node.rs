@@ -1,6 +1,6 @@
 //! One node of a document becomes a [`Node`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::document::Value;
@@ -8,17 +8,19 @@ use crate::document::faults::Faults;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
-use crate::{Args, Control, Dependency, Limits, Manifest, Name, Node, NodeNo, Reference, SHELL_TOOL, Variable, When};
+use crate::{
+    Args, Control, Dependency, Labels, Limits, Manifest, Name, Node, NodeNo, Reference, SHELL_TOOL, Variable, When,
+};
 
 use super::args::ArgsCompiler;
 use super::control::{self, Moment};
 use super::declared::{Declarations, Declared, Size};
 use super::reference::Reader;
 use super::run::Run;
-use super::{Defaults, retries, timeout};
+use super::{Defaults, requires, retries, timeout};
 
 /// The fields of a node in a list. In a map the key is the id.
-const FIELDS: [&str; 14] = [
+const FIELDS: [&str; 15] = [
     "id",
     "tool",
     "args",
@@ -33,10 +35,18 @@ const FIELDS: [&str; 14] = [
     "when",
     "run",
     "output",
+    "requires",
 ];
 
 /// A node, stored, takes at most this part of a Raft entry, so that a graph can travel in chunks of whole nodes.
 const NODES_PER_ENTRY: usize = 2;
+
+/// The nodes of a graph, and what only some of them have.
+pub(super) struct Compiled {
+    pub(super) nodes: Vec<Node>,
+    pub(super) controls: BTreeMap<NodeNo, Control>,
+    pub(super) requires: BTreeMap<NodeNo, Arc<Labels>>,
+}
 
 /// Compiles the nodes of a graph.
 ///
@@ -51,6 +61,9 @@ pub(super) struct Compiler<'c, 't, 'p> {
     no_args: Arc<str>,
     stand_in: Name,
     controls: BTreeMap<NodeNo, Control>,
+    requires: BTreeMap<NodeNo, Arc<Labels>>,
+    /// The distinct values of `requires`; many nodes share them.
+    label_sets: BTreeSet<Arc<Labels>>,
     /// In a graph without `for_each` or `when`, `$item` or `$failures` is data.
     variables: Vec<(&'static str, Variable)>,
 }
@@ -71,6 +84,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             no_args: "{}".into(),
             stand_in: Name::new("stand-in").expect("a valid name"),
             controls: BTreeMap::new(),
+            requires: BTreeMap::new(),
+            label_sets: BTreeSet::new(),
             variables: [("for_each", ("$item", Variable::Item)), ("when", ("$failures", Variable::Failures))]
                 .into_iter()
                 .filter_map(|(field, variable)| declared.has_field(field).then_some(variable))
@@ -79,7 +94,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
     }
 
     /// All nodes; or nothing, if there are so many faults that nobody asks how the nodes depend on each other.
-    pub(super) fn nodes(mut self) -> Option<(Vec<Node>, BTreeMap<NodeNo, Control>)> {
+    pub(super) fn nodes(mut self) -> Option<Compiled> {
         let declared = self.declared;
         // A node is many times larger than the two bytes that a faulty one may have, so faulty ones get no room at once.
         let is_sound =
@@ -93,7 +108,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
                 nodes.push(node);
             }
         }
-        (!self.faults.is_full()).then_some((nodes, self.controls))
+        (!self.faults.is_full()).then_some(Compiled { nodes, controls: self.controls, requires: self.requires })
     }
 
     fn node(&mut self, number: usize, path: &Path<'_>) -> Node {
@@ -142,6 +157,11 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         (node.not_before, control.not_before) = Moment::split(not_before);
         node.timeout = fields.optional("timeout", faults, timeout).or(node.timeout);
         node.retries = fields.optional("retries", faults, retries).or(node.retries);
+        if let Some(labels) = fields.optional("requires", faults, requires::read) {
+            let shared = self.label_sets.get(&labels).cloned().unwrap_or_else(|| Arc::new(labels));
+            self.label_sets.insert(Arc::clone(&shared));
+            self.requires.insert(reader.of, shared);
+        }
         self.check_size(place, &node);
         if control != Control::default() {
             self.controls.insert(reader.of, control);

@@ -58,6 +58,9 @@ mod s31_conditions;
 mod s32_retries;
 mod s33_scheduled_times;
 mod s34_schedule_overlap;
+mod s35_concurrency;
+mod s36_rate;
+mod s37_requires;
 #[cfg(test)]
 mod sample;
 #[cfg(test)]
@@ -68,6 +71,7 @@ use antfarm_scheduler::State;
 use crate::history::Evidence;
 pub(crate) use facts::Fact;
 pub(crate) use s12_linearizable::Agreement;
+pub(crate) use s35_concurrency::check_facts as check_concurrency;
 
 /// A property that does not hold, and where.
 #[derive(Debug, thiserror::Error)]
@@ -95,7 +99,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 47] = [
+const CHECKERS: [Checker; 50] = [
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -136,6 +140,9 @@ const CHECKERS: [Checker; 47] = [
     s32_retries::check,
     s33_scheduled_times::check,
     s34_schedule_overlap::check,
+    s35_concurrency::check,
+    s36_rate::check,
+    s37_requires::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

@@ -9,6 +9,7 @@ mod applied;
 mod forager;
 mod graphs;
 mod leader;
+mod limits;
 mod log;
 mod world;
 

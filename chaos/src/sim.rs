@@ -23,6 +23,7 @@ mod field;
 mod hang;
 mod inside;
 mod life;
+mod limits;
 mod logs;
 mod machine;
 mod mistakes;

@@ -2,12 +2,13 @@
 
 mod graphs;
 mod known;
+pub(crate) mod limits;
 mod programs;
 mod request;
 mod workflows;
 
 pub(crate) use graphs::{Moments, graph};
 pub(crate) use known::{Came, Known, verdict};
-pub(crate) use programs::{GRACE_MS, PROGRAMS, Program};
+pub(crate) use programs::{GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program};
 pub(crate) use request::request;
 pub(crate) use workflows::workflow;

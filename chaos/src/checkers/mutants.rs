@@ -7,6 +7,7 @@
 
 mod answers;
 mod inside;
+mod limits;
 mod outside;
 mod schedules;
 mod simulated;

@@ -58,7 +58,9 @@ fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
 fn is_its_own(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
     match tool {
         Tool::Echo { word } => result == word,
-        Tool::Work | Tool::Labour | Tool::Graced => fence.is_none() || result["fence"].as_u64() == fence,
+        Tool::Work | Tool::Labour | Tool::Graced | Tool::Capped | Tool::Paced => {
+            fence.is_none() || result["fence"].as_u64() == fence
+        }
         Tool::Append { .. } | Tool::Sleep { .. } => result.is_null(),
         Tool::Pay | Tool::PayTwice => result.is_null() || fence.is_none() || result["fence"].as_u64() == fence,
     }

@@ -64,7 +64,7 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
 fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u64) -> bool {
     let tool = evidence.tool(&line.graph, &line.node);
     if tool != Some(&Tool::Graced) {
-        return matches!(tool, Some(Tool::Work | Tool::Labour));
+        return matches!(tool, Some(Tool::Work | Tool::Labour | Tool::Capped | Tool::Paced));
     }
     let mut grants = evidence.records.iter().filter(|record| matches!(record.what, What::Granted { .. })).peekable();
     // Only simulations record grants, and by forager number: any later incarnation may be this forager's.

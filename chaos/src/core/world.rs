@@ -6,7 +6,7 @@ use antfarm_model::{
     CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Span,
 };
 use antfarm_scheduler::{
-    AttemptOutcome, Command, GraphRecord, GraphSource, LoadError, Registration, Reply, Retry, State,
+    AttemptOutcome, Command, GraphRecord, GraphSource, LeaseCommand, LoadError, Registration, Reply, Retry, State,
 };
 
 use super::Summary;
@@ -14,8 +14,9 @@ use super::applied::Applied;
 use super::forager::{Forager, Rules, ToForager};
 use super::graphs::{plain_graph, workflow};
 use super::leader::Leader;
+use super::limits;
 use super::log::Log;
-use crate::checkers::{Fact, Violation, check_facts, check_replicas};
+use crate::checkers::{Fact, Violation, check_concurrency, check_facts, check_replicas};
 use crate::random::Random;
 
 const REPLICAS: usize = 3;
@@ -54,6 +55,8 @@ pub(super) struct World {
     submitted: u64,
     /// Whether it submits graphs with controls and retries graphs, which needs feature level 2.
     has_workflows: bool,
+    /// Whether it has limits, labels and changing policies.
+    has_limits: bool,
     facts: Vec<Fact>,
     applied: Applied,
     summary: Summary,
@@ -75,6 +78,7 @@ impl World {
             messages: Vec::new(),
             submitted: 0,
             has_workflows: seed % 8 >= 6,
+            has_limits: matches!(seed % 16, 2 | 3),
             facts: Vec::new(),
             applied: Applied::default(),
             summary: Summary::default(),
@@ -84,7 +88,12 @@ impl World {
         }
         world.elect();
         let manifests = TOOLS.map(|(tool, effects)| Manifest { effects, ..Manifest::new(name(tool), CostClass::Cpu) });
-        world.propose(0, &manifests.map(Command::PutTool));
+        let mut commands = manifests.map(Command::PutTool).to_vec();
+        if world.has_limits {
+            // In the same entry, so that an election cannot keep the tool and lose its limit.
+            commands.extend([Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, limits::cap()]);
+        }
+        world.propose(0, &commands);
         if seed % 8 == 6 {
             world.propose(0, &[Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
         }
@@ -108,6 +117,10 @@ impl World {
             40..44 => self.remove(),
             44..56 => self.register(),
             990.. if self.has_workflows => self.retry(),
+            990.. if self.has_limits => {
+                let command = limits::change(&mut self.random);
+                self.propose_anywhere(&[command]);
+            }
             56..76 => self.cut_off(),
             76..82 => self.restart_forager(),
             82..92 => self.restart_replica(),
@@ -126,6 +139,9 @@ impl World {
             while self.apply_one(replica) {}
         }
         check_facts(&self.facts)?;
+        if self.has_limits {
+            check_concurrency(&self.facts)?;
+        }
         self.applied.check()?;
         check_replicas(&self.replicas)
     }
@@ -161,7 +177,13 @@ impl World {
         let number = if again { 1 + self.random.below(self.submitted) } else { self.submitted + 1 };
         self.submitted = number.max(self.submitted);
         let tool = TOOLS[usize::try_from(number).unwrap_or(0) % TOOLS.len()].0;
-        let source = if self.has_workflows { workflow(number, tool) } else { plain_graph(number, tool) };
+        let source = if self.has_limits {
+            limits::graph(number)
+        } else if self.has_workflows {
+            workflow(number, tool)
+        } else {
+            plain_graph(number, tool)
+        };
         let command = Command::Submit(GraphSource::Inline(source.into()));
         self.propose_anywhere(&[command]);
     }
@@ -430,7 +452,11 @@ impl World {
             };
             Command::End { forager: no, attempts: attempt.into(), outcome }
         });
-        let commands: Vec<_> = commands.collect();
+        let mut commands: Vec<_> = commands.collect();
+        if self.has_limits && !lost && self.replicas[replica].forager_labels(no).is_none() {
+            let labels = limits::labels(self.foragers[which].name);
+            commands.push(Command::Lease(LeaseCommand::SetLabels { forager: no, incarnation, labels }));
+        }
         if !commands.is_empty() {
             self.propose(to, &commands);
         }

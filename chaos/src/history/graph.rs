@@ -11,6 +11,8 @@ pub(crate) struct GraphSpec {
     /// What a node does to the rest when its deadline passes.
     #[serde(default)]
     pub(crate) on_deadline: OnDeadline,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) max_parallel: Option<u32>,
     pub(crate) nodes: Vec<NodeSpec>,
 }
 
@@ -29,6 +31,9 @@ pub(crate) struct NodeSpec {
     /// In milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) not_before_ms: Option<u64>,
+    /// The value of the label `zone` that it requires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) zone: Option<String>,
 }
 
 /// What a node runs.
@@ -47,6 +52,10 @@ pub(crate) enum Tool {
     Labour,
     /// The same with a disconnect grace, if the cluster starts at feature level 2.
     Graced,
+    /// A guarded program with `max_concurrent`.
+    Capped,
+    /// A guarded program with a rate.
+    Paced,
     /// An irrevocable program.
     Pay,
     /// An irrevocable program whose first attempt exits with 75: failed, and worth a retry.
@@ -62,6 +71,8 @@ impl Tool {
             Self::Work => "work",
             Self::Labour => "labour",
             Self::Graced => "graced",
+            Self::Capped => "capped",
+            Self::Paced => "paced",
             Self::Pay => "pay",
             Self::PayTwice => "pay-twice",
         }
@@ -81,7 +92,9 @@ impl Tool {
             Self::Append { ms, guard } => json!({"path": ledger, "ms": ms, "guard": guard}),
             Self::Echo { word } => json!(word),
             Self::Sleep { ms } => json!({"ms": ms}),
-            Self::Work | Self::Labour | Self::Graced | Self::Pay | Self::PayTwice => json!({}),
+            Self::Work | Self::Labour | Self::Graced | Self::Capped | Self::Paced | Self::Pay | Self::PayTwice => {
+                json!({})
+            }
         }
     }
 }
@@ -89,7 +102,7 @@ impl Tool {
 impl GraphSpec {
     /// A graph of these nodes.
     pub(crate) fn new(id: String, nodes: Vec<NodeSpec>) -> Self {
-        Self { id, on_deadline: OnDeadline::default(), nodes }
+        Self { id, on_deadline: OnDeadline::default(), max_parallel: None, nodes }
     }
 
     /// The document that is submitted, with the path of the ledger.
@@ -108,10 +121,18 @@ impl GraphSpec {
             if let Some(moment) = node.not_before_ms {
                 document["not_before"] = json!(WallTime(moment).to_string());
             }
+            if let Some(zone) = &node.zone {
+                document["requires"] = json!({"zone": zone});
+            }
             (node.id.clone(), document)
         });
         let nodes = nodes.collect::<Map<_, _>>();
-        json!({"id": self.id, "on_failure": "continue", "on_deadline": self.on_deadline, "nodes": nodes})
+        let mut document =
+            json!({"id": self.id, "on_failure": "continue", "on_deadline": self.on_deadline, "nodes": nodes});
+        if let Some(most) = self.max_parallel {
+            document["max_parallel"] = most.into();
+        }
+        document
     }
 
     /// The node with that id.
@@ -124,7 +145,7 @@ impl NodeSpec {
     /// A node that is no array and may run at any time.
     pub(crate) fn new(id: &str, tool: Tool, after: &[&str]) -> Self {
         let after = after.iter().map(ToString::to_string).collect();
-        Self { id: id.to_owned(), tool, count: None, after, deadline_ms: None, not_before_ms: None }
+        Self { id: id.to_owned(), tool, count: None, after, deadline_ms: None, not_before_ms: None, zone: None }
     }
 
     /// How many instances it has.

@@ -73,6 +73,8 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::ResentRetryRuns, 100),
     sim(Bug::OverdueTimesForgotten, 100),
     sim(Bug::QueuedRunStartsEarly, 100),
+    sim(Bug::UnstartedNotCounted, 100),
+    sim(Bug::RateIgnoresDelay, 100),
 ];
 
 /// Some of them have to be found by another layer, too.

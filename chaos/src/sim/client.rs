@@ -53,7 +53,7 @@ pub(super) async fn work(field: Field, number: usize, habits: Habits, mut random
 }
 
 /// Submits until somebody says yes or no.
-async fn submit(field: &Field, pen: &mut Pen, first: u16, graph: &GraphSpec) {
+pub(super) async fn submit(field: &Field, pen: &mut Pen, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in field.queens_from(first).cycle().take(TRIES) {
         if field.ask(pen, queen, &call).await != Came::Unknown {

@@ -18,6 +18,7 @@ use super::diary::Diary;
 use super::disk::{Health, SNAPSHOTS, SimulatedDisk};
 use super::engine::{Pace, SimulatedEngine};
 use super::life::{Life, Runtime};
+use super::limits::Limited;
 use super::network::{Fabric, Host, net};
 use super::settings::Varied;
 use super::sink::Sink;
@@ -49,6 +50,7 @@ pub(super) struct Machine {
     daemon: Daemon,
     /// The bootstrap token, if a queen requires tokens.
     secret: Option<&'static str>,
+    limited: Option<Limited>,
     /// Of a queen; that of a forager stays empty.
     diary: Diary,
     disk: SimulatedDisk,
@@ -102,11 +104,12 @@ pub(super) struct Place {
     pub(super) exits: mpsc::UnboundedSender<Exit>,
     pub(super) random: Random,
     pub(super) secret: Option<&'static str>,
+    pub(super) limited: Option<Limited>,
 }
 
 impl Machine {
     pub(super) fn new(place: Place, daemon: Daemon) -> Self {
-        let Place { number, name, host, clocks, pace, sink, fabric, diary, exits, mut random, secret } = place;
+        let Place { number, name, host, clocks, pace, sink, fabric, diary, exits, mut random, secret, limited } = place;
         let health = Health::default();
         let disk = SimulatedDisk::new(health.clone(), sink.clone(), diary.clone(), &name);
         let (programs, keeper) = boot(&name, 1, &clocks, &sink, &mut random);
@@ -133,6 +136,7 @@ impl Machine {
             health,
             daemon,
             secret,
+            limited,
             diary,
             disk,
             sink,
@@ -318,7 +322,10 @@ impl Machine {
         let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
         let (life_number, shown) = (life.number(), self.handle.clone());
-        let config = (config, super::tokens::options(self.secret));
+        let mut config = (config, super::tokens::options(self.secret));
+        if let (Some(limited), Daemon::Queen(_, varied)) = (self.limited, &self.daemon) {
+            limited.configure_queen(&mut config.1, *varied, life_number);
+        }
         let level = if self.old_build.swap(false, Ordering::Relaxed) { FeatureLevel::V1 } else { FeatureLevel::LATEST };
         life.spawn(Box::pin(async move {
             let queen =

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::limits::Limited;
 use super::mistakes::Mistake;
 use super::settings::{self, Varied};
 use super::slow::{Conditions, ENTRIES_KEPT};
@@ -52,6 +53,8 @@ pub(super) struct Plan {
     /// This many queens run a build of feature level 1 until their first restart.
     pub(super) old_queens: u16,
     pub(super) settings: Varied,
+    /// Set if it has limited tools, labels and other scheduling policies.
+    pub(super) limited: Option<Limited>,
     /// The scheduler's work budget during the faults, if it is not the default.
     pub(super) work_budget: Option<u32>,
     pub(super) mistake: Mistake,
@@ -198,7 +201,7 @@ const TROUBLES: &[(u64, Trouble)] = &[
 impl Plan {
     /// What a seed decides.
     pub(super) fn of(seed: u64) -> Self {
-        settings::add_to(Self::with_fixed_settings(seed))
+        settings::add_to(Self { limited: Limited::of(seed), ..Self::with_fixed_settings(seed) })
     }
 
     pub(super) fn with_fixed_settings(seed: u64) -> Self {
@@ -235,6 +238,7 @@ impl Plan {
             hangs: random.percent(HANG_PERCENT),
             work_budget: (seed % 3 == 2).then(|| 1 << (seed % 8)),
             settings: Varied::Nothing,
+            limited: None,
             mistake: Mistake::of(seed),
             old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
         }

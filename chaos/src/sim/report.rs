@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::run::Finished;
-use crate::history::{Evidence, FaultKind, Mark, What, When};
+use crate::history::{Evidence, FaultKind, Line, Mark, Tool, What, When};
 
 /// Under so many seeds, chance alone may have left out a kind of fault.
 const ENOUGH_SEEDS: u64 = 50;
@@ -35,6 +35,8 @@ pub(super) struct Report {
     attempts: u64,
     started: u64,
     submissions: u64,
+    /// Started attempts of tools with limits.
+    limited: u64,
     lost_foragers: u64,
     snapshots: u64,
     connections: u64,
@@ -74,6 +76,10 @@ impl Report {
         }
         report.attempts = evidence.log.changes().filter(|change| change.state == "assigned").count() as u64;
         report.started = evidence.ledger.iter().filter(|line| line.event == Mark::Start).count() as u64;
+        let is_limited =
+            |line: &&Line| matches!(evidence.tool(&line.graph, &line.node), Some(Tool::Capped | Tool::Paced));
+        report.limited =
+            evidence.ledger.iter().filter(|line| line.event == Mark::Start).filter(is_limited).count() as u64;
         let events = evidence.log.entries.values().flatten();
         let lost = events.filter(|event| event.r#type == "forager" && event.state.as_deref() == Some("lost"));
         report.lost_foragers = lost.count() as u64;
@@ -91,6 +97,7 @@ impl Report {
         self.commits += other.commits;
         self.attempts += other.attempts;
         self.started += other.started;
+        self.limited += other.limited;
         self.submissions += other.submissions;
         self.lost_foragers += other.lost_foragers;
         self.snapshots += other.snapshots;
@@ -117,7 +124,7 @@ impl fmt::Display for Report {
         let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,
-            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger), {} lost foragers, {} snapshots, {} connections, {} MB; workflows: {}",
+            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} lost foragers, {} snapshots, {} connections, {} MB; workflows: {}",
             self.seeds,
             self.simulated.as_secs_f64() / 3_600.0,
             self.elections,
@@ -126,6 +133,7 @@ impl fmt::Display for Report {
             self.submissions,
             self.attempts,
             self.started,
+            self.limited,
             self.lost_foragers,
             self.snapshots,
             self.connections,

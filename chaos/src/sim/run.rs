@@ -110,6 +110,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     populate(field, plan, &mut random);
     super::workflows::start(field, plan);
     super::schedules::start(field, plan);
+    super::limits::start(field, plan);
     sleep(CALM).await;
     field.enter(Phase::Faults, &mut pen);
     if let Some(slow) = plan.slow {

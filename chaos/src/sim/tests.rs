@@ -141,7 +141,7 @@ const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
 #[test]
 fn what_violated_something_once_does_no_more() {
     for (seed, faults) in ONCE_VIOLATED {
-        assert_sound(&Plan::of(seed).only(faults), &format!("seed {seed} is mended"));
+        assert_sound(&Plan { limited: None, ..Plan::of(seed).only(faults) }, &format!("seed {seed} is mended"));
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::sink::Sink;
 use crate::history::{Invocation, Line, Mark};
-use crate::work::PROGRAMS;
+use crate::work::{LIMITED_PROGRAMS, PROGRAMS};
 
 /// Between two signs of life.
 const TICK: Duration = Duration::from_millis(100);
@@ -40,7 +40,7 @@ impl Workshop for Programs {
         Box::pin(async move {
             // A shell command is the last argument of its shell.
             let name = call.command.last().map_or("", String::as_str);
-            let Some(program) = PROGRAMS.iter().find(|program| program.name == name) else {
+            let Some(program) = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).find(|program| program.name == name) else {
                 return ProgramEnd { code: 127, output: String::new() };
             };
             let line = |event, exit| line(&call.environment, &forager, event, exit);

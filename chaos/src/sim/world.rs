@@ -61,6 +61,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
             diary: Diary::new(&chronicle, host.0),
             exits: exits.clone(),
             secret: super::tokens::secret(plan),
+            limited: plan.limited,
             random: Random::new(random.next()),
         };
         machines.push(Arc::new(Machine::new(place, daemon)));
@@ -132,6 +133,9 @@ fn forager(name: &str, plan: &Plan) -> ForagerConfig {
     for program in &PROGRAMS {
         let name = Name::new(program.name).expect("a name");
         config.tools.insert(name, ToolProgram { command: vec![program.name.to_owned()] });
+    }
+    if let Some(limited) = plan.limited {
+        limited.configure_forager(&mut config);
     }
     config
 }

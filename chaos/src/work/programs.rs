@@ -32,6 +32,10 @@ pub(crate) const PROGRAMS: [Program; 6] = [
     program("endless", "io", "guarded", 36_000),
 ];
 
+/// The programs that only simulated runs with limits have.
+pub(crate) const LIMITED_PROGRAMS: [Program; 2] =
+    [program("capped", "io", "guarded", 3), program("paced", "cpu", "guarded", 1)];
+
 impl Program {
     /// Its manifest.
     pub(crate) fn manifest(&self) -> Value {

@@ -122,6 +122,10 @@ bugs! {
         "S33: every scheduled time has one outcome";
     44 QueuedRunStartsEarly: "A queued run starts although the schedule's previous graph is unfinished.",
         "S34: runs of a schedule do not overlap";
+    45 UnstartedNotCounted: "An attempt counts against `max_concurrent` only once it has started.",
+        "S35: concurrency limits";
+    46 RateIgnoresDelay: "A rate spaces assignments, however late they are delivered.",
+        "S36: rate limits";
 }
 
 impl Bug {

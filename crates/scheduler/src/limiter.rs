@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use antfarm_model::{Elapsed, Manifest, Rate, Span, ToolLimits, ToolNo};
+use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
 use crate::instances::InstanceId;
@@ -71,21 +72,21 @@ impl Limiter {
         let spaced = ahead.map_or(0, |ahead| (ahead / interval_us(rate)).saturating_add(1));
         let recent = self.starts.iter().rev().take_while(|(at, _)| leaves_window(*at, rate) > now);
         let counted = recent.map(|(_, count)| u64::from(*count)).sum::<u64>() + u64::from(unstarted);
-        u32::try_from(spaced.min(rate.window_limit().saturating_sub(counted))).unwrap_or(u32::MAX)
+        u32::try_from(spaced.min(window_limit(rate).saturating_sub(counted))).unwrap_or(u32::MAX)
     }
 
     pub(crate) fn permits(&self, usage: ToolUsage, now: Elapsed) -> u32 {
-        self.free(usage.open).min(self.due(usage.unstarted, now))
+        self.free(usage.counted()).min(self.due(usage.unstarted, now))
     }
 
     /// From when one more attempt is permitted. `None` if an attempt must start or end first.
     pub(crate) fn next_permit(&self, usage: ToolUsage) -> Option<Elapsed> {
-        if self.free(usage.open) == 0 {
+        if self.free(usage.counted()) == 0 {
             return None;
         }
         let Some(rate) = self.limits.rate else { return Some(Elapsed(0)) };
         let spaced = Elapsed(self.due_us.saturating_sub(burst_us(rate)).div_ceil(1_000));
-        let mut room = rate.window_limit().checked_sub(u64::from(usage.unstarted) + 1)?;
+        let mut room = window_limit(rate).checked_sub(u64::from(usage.unstarted) + 1)?;
         for (at, count) in self.starts.iter().rev() {
             let Some(left) = room.checked_sub(u64::from(*count)) else {
                 return Some(spaced.max(leaves_window(*at, rate)));
@@ -114,6 +115,17 @@ impl Limiter {
     fn base_us(&self, now: Elapsed) -> u64 {
         self.due_us.max(micros(now).saturating_sub(SLACK_US))
     }
+}
+
+impl ToolUsage {
+    /// The attempts that count against `max_concurrent`.
+    pub(crate) fn counted(self) -> u32 {
+        if planted(Bug::UnstartedNotCounted) { self.open - self.unstarted } else { self.open }
+    }
+}
+
+fn window_limit(rate: Rate) -> u64 {
+    if planted(Bug::RateIgnoresDelay) { u64::MAX } else { rate.window_limit() }
 }
 
 fn micros(time: Elapsed) -> u64 {

@@ -77,7 +77,10 @@ fn whatever_is_made_wrong_in_simulated_histories_is_found() {
     assert!(unwritten.is_empty(), "nobody writes {unwritten:?}");
     let expected = all().into_iter().filter(|mutant| !NOT_FOUND.contains(&(mutant.property, mutant.what)));
     let expected = expected.chain(super::schedules::MUTANTS);
-    let missed = expected.chain(super::workflows::MUTANTS).filter(|mutant| !is_found(mutant, &histories));
+    let missed = expected
+        .chain(super::workflows::MUTANTS)
+        .chain(super::limits::MUTANTS)
+        .filter(|mutant| !is_found(mutant, &histories));
     let missed: Vec<_> = missed.map(|mutant| (mutant.property, mutant.what)).collect();
     assert!(missed.is_empty(), "no checker found {missed:?}");
 }

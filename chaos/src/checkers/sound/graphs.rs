@@ -96,7 +96,9 @@ impl Graph {
         let Node::Succeeded { fence } = &self.nodes[node] else { return None };
         Some(match &self.spec.nodes[node].tool {
             Tool::Echo { word } => json!(word),
-            Tool::Work | Tool::Labour | Tool::Graced | Tool::Pay | Tool::PayTwice => json!({"fence": fence}),
+            Tool::Work | Tool::Labour | Tool::Graced | Tool::Capped | Tool::Paced | Tool::Pay | Tool::PayTwice => {
+                json!({"fence": fence})
+            }
             Tool::Append { .. } | Tool::Sleep { .. } => Value::Null,
         })
     }

@@ -61,7 +61,7 @@ impl<'a> Permits<'a> {
         Some(self.of_tools.entry(tool).or_insert_with(|| {
             let of = |tally: &Tally| tally.tools.get(&tool).copied().unwrap_or(0);
             let usage = self.state.index.throttle.usage(tool);
-            let free = limiter.free(usage.open.saturating_sub(of(&self.closed)));
+            let free = limiter.free(usage.counted().saturating_sub(of(&self.closed)));
             free.min(limiter.due(usage.unstarted, self.now)).saturating_sub(of(&self.opened))
         }))
     }

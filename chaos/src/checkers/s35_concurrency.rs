@@ -1,0 +1,61 @@
+//! S35: no more programs run at one time than `max_concurrent` and `max_parallel` allow.
+//!
+//! It uses only the ledger, in which a program runs from its first line to its last.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Fact, Violation};
+use crate::history::{Evidence, Line, Tool};
+use crate::work::limits::MAX_CONCURRENT;
+
+const PROPERTY: &str = "S35 concurrency limits";
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let is_capped = |line: &&Line| evidence.tool(&line.graph, &line.node) == Some(&Tool::Capped);
+    at_most(MAX_CONCURRENT, "max_concurrent", evidence.ledger.iter().filter(is_capped))?;
+    for (id, graph) in &evidence.graphs {
+        if let Some(most) = graph.max_parallel {
+            at_most(most as usize, "max_parallel", evidence.ledger.iter().filter(|line| line.graph == *id))?;
+        }
+    }
+    Ok(())
+}
+
+fn at_most<'a>(most: usize, limit: &str, lines: impl Iterator<Item = &'a Line> + Clone) -> Result<(), Violation> {
+    let attempt = |line: &'a Line| (line.instance(), line.fence);
+    let last_lines: BTreeMap<_, _> =
+        lines.clone().enumerate().map(|(position, line)| (attempt(line), position)).collect();
+    let mut running = BTreeSet::new();
+    for (position, line) in lines.enumerate() {
+        running.insert(attempt(line));
+        if running.len() > most {
+            return Err(Violation::new(
+                PROPERTY,
+                format!("{limit} is {most}, but at {} ms these ran: {running:?}", line.at),
+            ));
+        }
+        if last_lines[&attempt(line)] == position {
+            running.remove(&attempt(line));
+        }
+    }
+    Ok(())
+}
+
+/// For the core simulation, in whose runs with limits all attempts that may not overlap belong to one limited tool.
+pub(crate) fn check_facts(facts: &[Fact]) -> Result<(), Violation> {
+    let mut running = BTreeSet::new();
+    for fact in facts {
+        match fact {
+            Fact::Started { attempt, may_overlap: false, at, .. } => {
+                running.insert(attempt);
+                if running.len() > MAX_CONCURRENT {
+                    let what = format!("max_concurrent is {MAX_CONCURRENT}, but at {at} ms these ran: {running:?}");
+                    return Err(Violation::new(PROPERTY, what));
+                }
+            }
+            Fact::Ended { attempt, .. } => drop(running.remove(attempt)),
+            Fact::Started { .. } | Fact::Dispatched { .. } | Fact::EpochSeen { .. } => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,87 @@
+//! Runs with other scheduling policies than the default, and a client who submits graphs with limits.
+
+use std::time::Duration;
+
+use antfarm_forager::{ForagerConfig, ToolProgram};
+use antfarm_model::{Name, Order, Placement};
+use antfarm_queen::QueenOptions;
+use tokio::time::sleep;
+
+use super::client::submit;
+use super::field::{Field, PATIENCE};
+use super::plan::Plan;
+use super::settings::Varied;
+use crate::random::Random;
+use crate::work::{LIMITED_PROGRAMS, limits};
+
+/// One seed in this many has limits.
+const EVERY: u64 = 4;
+
+/// The longest pause between two submissions. On average, they ask for about half of what the limits allow.
+const MAX_PAUSE_MS: u64 = 4_000;
+
+const POLICIES: [(Order, Placement); 6] = [
+    (Order::Fair, Placement::LeastLoaded),
+    (Order::Deadline, Placement::Spread),
+    (Order::Fair, Placement::RegistryOrder),
+    (Order::Deadline, Placement::LeastLoaded),
+    (Order::Fair, Placement::Spread),
+    (Order::Deadline, Placement::RegistryOrder),
+];
+
+/// How a run with limits is configured.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limited {
+    /// The position in [`POLICIES`] of the queens' first start.
+    policies: usize,
+    prefetch: u32,
+}
+
+impl Limited {
+    pub(super) fn of(seed: u64) -> Option<Self> {
+        let policies = usize::try_from(seed / EVERY).unwrap_or(0) % POLICIES.len();
+        (seed % EVERY == 1).then(|| Self { policies, prefetch: if Random::new(seed).percent(50) { 3 } else { 0 } })
+    }
+
+    /// Sets the policies for a queen's start number `life`. If settings vary, each restart brings the next ones.
+    pub(super) fn configure_queen(self, options: &mut QueenOptions, varied: Varied, life: u32) {
+        let revision = if varied == Varied::Nothing { 0 } else { (life as usize - 1) % 3 };
+        (options.order, options.placement) = POLICIES[(self.policies + revision) % POLICIES.len()];
+    }
+
+    pub(super) fn configure_forager(self, config: &mut ForagerConfig) {
+        let name = |text| Name::new(text).expect("a name");
+        config.prefetch = self.prefetch;
+        config.labels.insert(name("zone"), limits::zone_of(config.name.as_str()).to_owned());
+        for program in &LIMITED_PROGRAMS {
+            config.tools.insert(name(program.name), ToolProgram { command: vec![program.name.to_owned()] });
+        }
+    }
+}
+
+pub(super) fn start(field: &Field, plan: &Plan) {
+    if plan.limited.is_some() && plan.slow.is_none() {
+        field.clients.spawn(Box::pin(work(field.clone(), Random::new(plan.seed ^ 0x11_3175))));
+    }
+}
+
+async fn work(field: Field, mut random: Random) {
+    let _working = field.begin_work();
+    let client = field.client(&field.queen_ids(), PATIENCE);
+    for manifest in limits::manifests() {
+        let tool = serde_json::from_value(manifest).expect("it is a manifest");
+        // It is refused until the cluster is at feature level 2.
+        while field.has_work() && client.define_tool(&tool).await.is_err() {
+            sleep(Duration::from_millis(500)).await;
+        }
+    }
+    let mut pen = field.chronicle.pen("client-limits");
+    let mut submitted = 0;
+    while field.has_work() {
+        submitted += 1;
+        let graph = limits::graph(format!("limited-{submitted}"), &mut random);
+        field.known().graphs.push(graph.clone());
+        submit(&field, &mut pen, field.any_queen(&mut random), &graph).await;
+        sleep(Duration::from_millis(random.below(MAX_PAUSE_MS))).await;
+    }
+}

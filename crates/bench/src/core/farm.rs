@@ -44,7 +44,11 @@ pub(super) struct Cost {
 
 /// Builds a farm, assigns until all slots are taken, ends everything, and so on.
 pub(super) fn measure(size: Size) -> Cost {
-    let mut farm = Farm::new(size);
+    measure_in(Farm::new(size))
+}
+
+/// Like [`measure`], in a farm that is already built.
+pub(super) fn measure_in(mut farm: Farm) -> Cost {
     farm.cycle(); // the allocator tidies up behind what was built, which is not what is measured
     let (mut assigned, mut assigning, mut ending) = (0, 0.0, 0.0);
     while assigned < MEASURED {
@@ -125,13 +129,17 @@ impl Farm {
 
     /// Registers a forager with these tools.
     pub(super) fn register(&mut self, number: u32, tools: Vec<Name>) {
+        self.register_with_slots(number, SLOTS, tools);
+    }
+
+    pub(super) fn register_with_slots(&mut self, number: u32, slots: u32, tools: Vec<Name>) {
         let registration = Registration {
             name: name(&format!("forager-{number}")),
             process: None,
             former: None,
             known: Vec::new(),
             rebooted: false,
-            slots: SLOTS,
+            slots,
             class_slots: [None; 3],
             prefetch: 0,
             tools,
@@ -163,7 +171,7 @@ impl Farm {
         took
     }
 
-    fn decide(&self) -> Vec<Command> {
+    pub(super) fn decide(&self) -> Vec<Command> {
         let budget = Budget { sweep: false, ..Budget::default() };
         decide(&self.state, &InFlight::default(), self.now(), &self.liveness, &Policy::default(), budget)
     }

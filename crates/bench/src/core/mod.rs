@@ -1,6 +1,7 @@
 //! `antfarm bench core`: what one assignment costs the pure scheduler, against the size of everything around it.
 
 mod farm;
+mod features;
 mod memory;
 mod snapshot;
 mod submission;
@@ -16,6 +17,7 @@ use serde::Serialize;
 
 use super::range::Range;
 use farm::Size;
+use features::{Comparison, Features};
 pub(super) use memory::linked;
 use snapshot::Costs;
 
@@ -36,6 +38,12 @@ pub(super) struct Core {
     /// Maximum number of open or finished nodes; foragers and graphs go up to 1/100 of it, tools to 1/1000
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=4_000_000))]
     nodes: u32,
+    /// Number of tools with limits, in the comparison with a plain run
+    #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(2..=10_000))]
+    limited_tools: u32,
+    /// Number of schedules, in the same comparison
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    schedules: u32,
 }
 
 /// Costs in nanoseconds, by what grew and how large it was.
@@ -51,6 +59,8 @@ struct Report {
     snapshot: Costs,
     /// Of graphs of as many nodes, by their shape.
     submission: BTreeMap<&'static str, submission::Costs>,
+    /// The cost of a node with a feature in use, against the plain run.
+    features: BTreeMap<String, Comparison>,
 }
 
 impl Core {
@@ -65,6 +75,7 @@ impl Core {
             counted_bytes_per_open_node: memory.counted,
             snapshot: snapshot::measure(self.nodes),
             submission: submission::measure(self.nodes),
+            features: BTreeMap::new(),
         };
         let few = self.nodes / 100;
         let grown = [
@@ -85,6 +96,17 @@ impl Core {
                 report.cost_ns.entry(what).or_default().insert(number, assignment);
                 report.end_ns.entry(what).or_default().insert(number, end);
             }
+        }
+        let (tools, schedules) = (self.limited_tools, self.schedules);
+        let both = Features { tools, limited: true, schedules };
+        let compared = [
+            (format!("{tools} limited tools"), Features { schedules: 0, ..both }),
+            (format!("{schedules} schedules"), Features { limited: false, ..both }),
+            (format!("{tools} limited tools and {schedules} schedules"), both),
+        ];
+        for (what, features) in compared {
+            console.progress(&what);
+            report.features.insert(what, features::compare(features, self.runs));
         }
         console.end_progress();
         console.result(&report, || report.text())?;
@@ -137,6 +159,14 @@ impl Report {
             writeln!(
                 text,
                 "A submission ({shape}) is read in {read_ms:.0} ms beside the state, and applied in {apply_ms:.2} ms."
+            )
+            .expect("a String takes all");
+        }
+        for (what, Comparison { plain_ns, with_ns, ratio }) in &self.features {
+            writeln!(
+                text,
+                "With {what}, a node costs {:.2} times the plain run ({:.2}–{:.2}): {:.0} ns against {:.0} ns.",
+                ratio.median, ratio.min, ratio.max, with_ns.median, plain_ns.median
             )
             .expect("a String takes all");
         }

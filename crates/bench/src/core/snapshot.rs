@@ -40,6 +40,9 @@ pub(super) fn measure(nodes: u32) -> Costs {
     let begin_us = began.elapsed().as_secs_f64() * 1e6;
     let mut longest: f64 = 0.0;
     for _ in 0..ROUNDS {
+        if farm.state.ready_count(antfarm_model::CostClass::Io) == 0 {
+            break; // few nodes are finished sooner
+        }
         let cycle = farm.cycle();
         longest = longest.max(cycle.assigning).max(cycle.ending);
     }

@@ -1,0 +1,125 @@
+//! What limited tools and schedules cost, as a ratio to the same work without them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{CatchUp, CostClass, FeatureLevel, Manifest, Overlap, Rate, Schedule, Span, Timing, ToolLimits};
+use antfarm_scheduler::{Command, LimitedTool, ScheduleCommand};
+use serde::Serialize;
+
+use super::BESIDE;
+use super::farm::{self, Farm, independent, name};
+use crate::range::Range;
+
+/// The nodes of each tool that is at its limit: one has been assigned, and the others wait.
+const NODES_PER_BLOCKED_TOOL: u32 = 10;
+
+/// Limits that are counted but never reached.
+const GENEROUS: ToolLimits = ToolLimits {
+    max_concurrent: Some(1_000_000),
+    rate: Some(Rate { count: 1_000, per: Span(1_000), burst: 1_000_000 }),
+};
+
+/// Limits that one attempt exhausts.
+const TIGHT: [ToolLimits; 2] = [
+    ToolLimits { max_concurrent: Some(1), rate: None },
+    ToolLimits { max_concurrent: None, rate: Some(Rate { count: 1, per: Span::from_secs(3_600), burst: 1 }) },
+];
+
+/// What a farm has besides its work.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Features {
+    /// Half of them are used by the measured work.
+    pub(super) tools: u32,
+    /// Whether all tools have limits. The other half is then at its limits, with older work waiting.
+    pub(super) limited: bool,
+    /// Each has its next time in the future.
+    pub(super) schedules: u32,
+}
+
+/// The cost of a node, assigned and ended, with and without the features.
+#[derive(Debug, Serialize)]
+pub(super) struct Comparison {
+    pub(super) plain_ns: Range,
+    pub(super) with_ns: Range,
+    /// Of runs that directly followed each other.
+    pub(super) ratio: Range,
+}
+
+pub(super) fn compare(features: Features, runs: u32) -> Comparison {
+    let cost = |features| {
+        let cost = farm::measure_in(build(features));
+        cost.assignment_ns + cost.end_ns
+    };
+    let pairs: Vec<(f64, f64)> =
+        (0..runs).map(|_| (cost(Features { limited: false, schedules: 0, ..features }), cost(features))).collect();
+    Comparison {
+        plain_ns: Range::of(pairs.iter().map(|(plain, _)| *plain)),
+        with_ns: Range::of(pairs.iter().map(|(_, with)| *with)),
+        ratio: Range::of(pairs.iter().map(|(plain, with)| with / plain)),
+    }
+}
+
+fn build(Features { tools, limited, schedules }: Features) -> Farm {
+    let mut farm = Farm::empty();
+    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+    add_schedules(&mut farm, schedules);
+    let blocked_count = tools / 2;
+    let tools: Vec<String> = (0..tools).map(|tool| format!("tool-{tool}")).collect();
+    let (blocked, used) = tools.split_at(blocked_count as usize);
+    let all = blocked.iter().zip(TIGHT.into_iter().cycle()).chain(used.iter().map(|tool| (tool, GENEROUS)));
+    let put = all.map(|(tool, limits)| {
+        let manifest = Manifest::new(name(tool), CostClass::Io);
+        if limited {
+            Command::PutLimitedTool(Box::new(LimitedTool { manifest, grace: None, limits }))
+        } else {
+            Command::PutTool(manifest)
+        }
+    });
+    farm.apply(put.collect());
+    if limited {
+        // One more forager holds the attempts that exhaust the limits.
+        farm.register_with_slots(BESIDE.foragers, blocked_count, blocked.iter().map(|tool| name(tool)).collect());
+        farm.submit(&independent("blocked", blocked_count * NODES_PER_BLOCKED_TOOL, blocked));
+        while let commands @ [_, ..] = &farm.decide()[..] {
+            farm.apply(commands.to_vec());
+        }
+    }
+    for forager in 0..BESIDE.foragers {
+        farm.register(forager, tools.iter().map(|tool| name(tool)).collect());
+    }
+    farm.submit(&independent("measured", BESIDE.nodes, used));
+    farm
+}
+
+fn add_schedules(farm: &mut Farm, count: u32) {
+    let interval = Span::from_secs(3_600);
+    let schedule = |number| Schedule {
+        id: name(&format!("schedule-{number}")),
+        timing: Timing::Every(interval),
+        timezone: "UTC".into(),
+        overlap: Overlap::default(),
+        catch_up: CatchUp::default(),
+        graph: r#"{"nodes":{"a":{"tool":"noop"}}}"#.into(),
+        params: BTreeMap::new(),
+    };
+    farm.apply((0..count).map(|number| Command::Schedule(ScheduleCommand::Put(Arc::new(schedule(number))))).collect());
+    let now = farm.state.wall();
+    let plans = farm.state.due_schedules(now).map(|due| due.plan(now, &|_, time| Some(time.plus(interval))));
+    let advances = plans.filter_map(|plan| plan.advance).map(Command::Schedule).collect();
+    farm.apply(advances);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tools_at_their_limit_stay_there_while_the_others_fill_every_slot() {
+        let mut farm = build(Features { tools: 8, limited: true, schedules: 3 });
+        assert_eq!((farm.state.schedule_count(), farm.state.due_schedules(farm.state.wall()).count()), (3, 0));
+        assert_eq!(farm.cycle().instances, 256);
+        let open = ["tool-0", "tool-1", "tool-4"].map(|tool| farm.state.tool_usage(tool).map(|usage| usage.open));
+        assert_eq!(open, [Some(1), Some(1), Some(0)]);
+    }
+}

@@ -73,7 +73,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::ResentRetryRuns, 100),
     sim(Bug::OverdueTimesForgotten, 100),
     sim(Bug::QueuedRunStartsEarly, 100),
-    sim(Bug::UnstartedNotCounted, 100),
+    core(Bug::UnstartedNotCounted, 500),
     sim(Bug::RateIgnoresDelay, 100),
 ];
 

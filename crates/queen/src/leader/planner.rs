@@ -3,13 +3,16 @@
 use std::cell::LazyCell;
 use std::time::Duration;
 
-use antfarm_model::Elapsed;
+use antfarm_model::{Elapsed, Span};
 use antfarm_scheduler::{Budget, Command, Forager, InFlight, Liveness, Now, State, decide, foresee, mark_silent};
 
 use super::context::Context;
 use super::lease::revoke_for;
 use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
+
+/// A shorter part of a wait for a rate is not worth a log entry.
+const MIN_SAVED_RATE_WAIT: Span = Span::from_secs(1);
 
 pub(super) struct Planner {
     /// The effects of proposals that are not applied yet, so that nothing is decided twice.
@@ -125,8 +128,11 @@ fn decision(commands: Vec<Command>) -> Option<Item> {
 }
 
 /// Whether to commit the clock even without commands. The next leader repeats the part of a wait that is not committed,
-/// so that part is kept below an eighth of this leadership, and of a lease.
+/// so that part is kept below an eighth of this leadership, and of the wait.
 fn must_save_wait(context: &Context, state: &State, now: Now) -> bool {
-    let period = now.elapsed.since(context.clock.started_at()).min(context.settings.policy.lease_ttl);
-    now.elapsed.since(state.elapsed()).0 > period.0 / 8 && state.awaits_lease_end()
+    let (led_for, unsaved) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
+    let is_overdue = |wait: Span| unsaved.0 > led_for.min(wait).0 / 8;
+    let for_rate = state.next_permit_after(state.elapsed()).map(|at| at.since(state.elapsed()));
+    (is_overdue(context.settings.policy.lease_ttl) && state.awaits_lease_end())
+        || (unsaved >= MIN_SAVED_RATE_WAIT && for_rate.is_some_and(is_overdue))
 }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::{FeatureLevel, ForagerNo};
-use antfarm_protocol::{AttemptRef, Cancelled, Hello, Outcome, QueenMessage, Reject, RejectReason, TaskResult};
+use antfarm_protocol::{
+    AttemptRef, Cancelled, Hello, JsonText, Outcome, QueenMessage, Reject, RejectReason, TaskResult,
+};
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -69,6 +71,25 @@ async fn a_silent_forager_gets_no_lease_until_its_mark_is_cleared() {
     assert_eq!(forager.beat().await.0.lease_ms, None);
     forager.incarnation().await;
     assert!(!is_marked() && forager.beat().await.0.lease_ms.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn most_of_a_long_wait_for_a_rate_is_committed_for_the_next_leader() {
+    let cluster = Cluster::of(1, &[]).await;
+    let client = cluster.client();
+    let mut echo = client.tool_definition("echo").await.expect("it is built in");
+    echo.rate = Some("1/min".into());
+    client.define_tool(&echo).await.expect("it is valid");
+    let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
+    cluster.submit("g").await;
+    let attempt = forager.until(assigned).await;
+    forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result: JsonText::null() } }).await;
+    for _ in 0..40 {
+        sleep(Duration::from_secs(1)).await;
+        forager.beat().await;
+    }
+    let left = cluster.queen(1).read(|state| Some(state.next_permit_after(state.elapsed())?.since(state.elapsed())));
+    assert!(left.is_some_and(|left| (15_000..25_000).contains(&left.0)), "{left:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,7 +6,7 @@ use antfarm_model::{CostClass, EffectClass, Elapsed, Epoch, ForagerNo, Order, Pl
 use antfarm_scheduler::{Command, Entry, InFlight, Instances, Refusal, RejectReason, ToolUsage};
 use expect_test::expect;
 
-use crate::farm::Farm;
+use crate::farm::{Farm, interrupted};
 use crate::policies::{concurrency, per_second, put};
 
 const F: ForagerNo = ForagerNo(0);
@@ -158,6 +158,17 @@ fn a_rejected_attempt_leaves_the_window() {
     farm.pass(Span(999));
     farm.reject(F, farm.open(F)[0], RejectReason::NoSlot);
     assert_eq!(farm.pass_and_work(Span(1)), ["g/a to other"]);
+}
+
+#[test]
+fn an_interrupted_attempt_counts_as_a_start_for_one_period() {
+    let mut farm = farm(9, 0);
+    farm.limit("call", per_second(1, 1));
+    farm.array("g", "call", 1, "");
+    farm.work();
+    farm.end(F, farm.open(F)[0], interrupted()).expect("it is open");
+    assert_eq!(farm.pass_and_work(Span(1_000)), NOTHING);
+    assert_eq!(farm.pass_and_work(Span(1)), ["g/a to f"]);
 }
 
 #[test]

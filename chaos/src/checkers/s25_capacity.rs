@@ -1,4 +1,4 @@
-//! S25: a forager never has more open attempts than slots, of all classes and of each.
+//! S25: a forager never has more open attempts than slots plus prefetch, of all classes and of each.
 
 use super::Violation;
 use crate::history::{Evidence, What};
@@ -7,7 +7,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let model_slots = evidence.plan().map_or(u32::MAX, |plan| plan.model_slots);
     for record in &evidence.records {
         let What::Foragers { index, foragers } = &record.what else { continue };
-        let full = foragers.iter().find(|one| one.open > one.slots || one.open_model > model_slots);
+        let full = foragers.iter().find(|one| {
+            one.open > one.slots + one.prefetch || one.open_model > model_slots.saturating_add(one.prefetch)
+        });
         if let Some(one) = full {
             let what = format!(
                 "at index {index} {} has {} open attempts and {} slots, and {} of the class model of {model_slots}",

@@ -48,7 +48,8 @@ fn check_none_missed(schedule: &ScheduleHistory<'_>, end: &ScheduleEnd) -> anyho
         schedule.graphs.iter().filter_map(|graph| schedule.time_of(&graph.id)).map(|time| (time, time)).collect();
     for skip in &end.skips {
         ensure!(skip.reason != "overlap" || schedule.overlap == "skip", "{skip:?} with overlap: {}", schedule.overlap);
-        ranges.insert(skip.first, skip.last);
+        let last = ranges.entry(skip.first).or_default();
+        *last = skip.last.max(*last);
     }
     let (mut expected, mut missed, mut first_missed) = ((end.created_at / every + 1) * every, 0, None);
     let after_all = end.due_until + every;

@@ -106,7 +106,7 @@ pub(super) fn shown(id: &str, state: &str) -> GraphShown {
 
 /// A forager with 8 slots and so many open attempts.
 pub(super) fn forager(open: u32, open_model: u32) -> ForagerSeen {
-    ForagerSeen { name: "forager-1".into(), state: "ready".into(), slots: 8, open, open_model }
+    ForagerSeen { name: "forager-1".into(), state: "ready".into(), slots: 8, prefetch: 0, open, open_model }
 }
 
 /// The graphs of the sample: `g1` runs, `g2` is cancelled, `g3` says something.

@@ -271,6 +271,7 @@ impl World {
             state: "ready".into(),
             slots: SLOTS,
             open: *open,
+            prefetch: 0,
             open_model: 0,
         };
         let foragers: Vec<ForagerSeen> = open.iter().map(seen).collect();

@@ -27,6 +27,7 @@ impl ForagerSeen {
                 name: one["name"].as_str().unwrap_or_default().to_owned(),
                 state: one["state"].as_str().unwrap_or_default().to_owned(),
                 slots: number(&one["slots"]),
+                prefetch: number(&one["prefetch"]),
                 open: number(&open["cpu"]) + number(&open["io"]) + number(&open["model"]),
                 open_model: number(&open["model"]),
             }

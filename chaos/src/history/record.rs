@@ -334,6 +334,8 @@ pub(crate) struct ForagerSeen {
     pub(crate) name: String,
     pub(crate) state: String,
     pub(crate) slots: u32,
+    #[serde(default)]
+    pub(crate) prefetch: u32,
     /// Open attempts of all classes.
     pub(crate) open: u32,
     /// Open attempts of the class `model`.

@@ -121,7 +121,8 @@ impl Operator {
             started: schedule.totals.started,
             refused: schedule.totals.refused,
             forgotten_skips: schedule.totals.skipped - skipped.clone().map(|run| run.count).sum::<u64>(),
-            skips: skipped.filter(|run| run.kind == "scheduled").map(skip).collect(),
+            // A time that a backfill queued first is skipped as a backfill.
+            skips: skipped.filter(|run| run.kind != "manual").map(skip).collect(),
         })
     }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use antfarm_cli_support::Tool;
 use antfarm_forager::{ProgramOptions, Template};
 use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace, tool_limits};
-use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, Span};
+use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, SHELL_TOOL, Span};
 use serde::Deserialize;
 
 use crate::exit::Stop;
@@ -96,6 +96,11 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let grace = table.remove("disconnect_grace").map(Span::deserialize_text::<_, String>).transpose();
     let grace = grace.map_err(|error| located(&name, &text, &[format!("disconnect_grace: {error}")]))?;
     let limits = ["max_concurrent", "rate", "burst"].map(|key| table.remove(key));
+    if table.get("name").and_then(toml::Value::as_str) == Some(SHELL_TOOL) {
+        let shell = Manifest::shell();
+        table.entry("timeout").or_insert(shell.timeout.to_string().into());
+        table.entry("retries").or_insert(shell.retries.into());
+    }
     let document: ManifestDocument = table.try_into().map_err(|error| located(&name, &text, &[error.to_string()]))?;
     let tool = convert(document, grace.as_deref(), limits)
         .map_err(|faults| located(&name, &text, &faults.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
@@ -148,7 +153,8 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     (options.env, options.secret_env) = (tool.env, tool.secret_env);
     options.no_retry_exit_codes = tool.no_retry_exit_codes;
     faults.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
-    let mut document = ManifestDocument::from(&Manifest::new(stand_in(), tool.cost_class));
+    let defaults = if name == SHELL_TOOL { Manifest::shell() } else { Manifest::new(stand_in(), tool.cost_class) };
+    let mut document = ManifestDocument::from(&Manifest { cost_class: tool.cost_class, ..defaults });
     name.clone_into(&mut document.name);
     document.effects = tool.effects;
     document.backoff = tool.backoff;
@@ -219,6 +225,15 @@ mod tests {
             for invalid in ["5", "'soon'", "'25h'", "'5m'\neffects = 'pure'"] {
                 assert!(grace(invalid).expect_err(invalid).to_string().contains("disconnect_grace"));
             }
+        }
+    }
+
+    #[test]
+    fn limiting_the_shell_tool_keeps_its_timeout_and_adds_no_retries() {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        for head in ["[tools.'antfarm.shell']", "name = 'antfarm.shell'"] {
+            std::fs::write(&file, format!("{head}\ncost_class = 'cpu'\nmax_concurrent = 2")).expect("a file");
+            assert_eq!(read_manifests(file.path()).expect("it is valid")[0].manifest, Manifest::shell());
         }
     }
 

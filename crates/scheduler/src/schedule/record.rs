@@ -189,7 +189,8 @@ impl ScheduleRecord {
             self.cursor = times.last;
         }
         // Times that are due together do not skip each other: none of them was running when the next one came.
-        let overlaps = self.definition.overlap == Overlap::Skip && (is_running || !self.queue.is_empty());
+        let skips = self.definition.overlap == Overlap::Skip;
+        let overlaps = skips && self.has_unfinished_besides_backfill(is_running);
         for &time in &advance.due {
             let run = Run { time, kind: RunKind::Scheduled };
             let after = std::mem::replace(&mut self.cursor, time);
@@ -201,7 +202,10 @@ impl ScheduleRecord {
             } else if self.queued(RunKind::Scheduled) >= Self::MAX_QUEUED {
                 skipped.push(run.with(RunOutcome::Skipped(SkipReason::QueueFull)));
             } else {
-                self.queue.push_back(if self.former.is_some() { Queued::alone(run) } else { Queued { run, after } });
+                // Behind a long backfill, it would make the following times overlap.
+                let ahead = self.queue().take_while(|queued| !skips || queued.kind != RunKind::Backfill).count();
+                self.queue
+                    .insert(ahead, if self.former.is_some() { Queued::alone(run) } else { Queued { run, after } });
             }
         }
         self.next = advance.next.map_or(Next::Never, Next::At);
@@ -210,6 +214,14 @@ impl ScheduleRecord {
             self.cursor = self.cursor.max(until);
         }
         self.record_all(skipped)
+    }
+
+    fn has_unfinished_besides_backfill(&self, is_running: bool) -> bool {
+        let mut unfinished =
+            self.history.iter().filter(|run| matches!(run.outcome, RunOutcome::Started { end: None, .. }));
+        let only_backfill_runs =
+            unfinished.next().is_some_and(|run| run.kind == RunKind::Backfill) && unfinished.next().is_none();
+        (is_running && !only_backfill_runs) || self.queue().any(|run| run.kind != RunKind::Backfill)
     }
 
     /// Empties the queue. Returns the new history entries.

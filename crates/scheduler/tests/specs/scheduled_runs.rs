@@ -136,6 +136,16 @@ fn a_backfill_skips_times_that_had_a_graph_even_after_their_ids_are_free() {
 }
 
 #[test]
+fn a_backfill_delays_a_scheduled_run_by_one_graph_and_does_not_skip_it() {
+    let mut farm = farm(Overlap::Skip);
+    farm.one(farm.backfill([980, 990])).expect("they are past");
+    farm.fire_after(0);
+    farm.fire_after(10);
+    farm.finish_runs();
+    assert_eq!(farm.outcomes(), "-20 backfill succeeded, 10 running, -10 backfill queued");
+}
+
+#[test]
 fn a_backfill_is_bounded_and_in_the_past_and_a_pause_ends_it() {
     let mut farm = farm(Overlap::Skip);
     assert_eq!(farm.one(farm.backfill([1_010])), Err(Refusal::InvalidRunTimes));

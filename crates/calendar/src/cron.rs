@@ -57,6 +57,12 @@ fn read(expression: &str) -> Result<Cron, String> {
             ));
         }
     };
+    // Cron would restart such a step in every hour or day, so `*/90` would run hourly.
+    for ((field, (name, _)), size) in fields.into_iter().zip(FIELDS).zip([60, 60, 24]) {
+        if field.strip_prefix("*/").and_then(|step| step.parse::<u32>().ok()).is_some_and(|step| step > size) {
+            return Err(format!("the step of the {name} must be at most {size}; for a longer interval, use every"));
+        }
+    }
     parse_fields(fields).map_err(|error| wrong_field(fields).unwrap_or_else(|| reason(error)))
 }
 

@@ -115,6 +115,7 @@ fn an_error_names_the_field_and_the_cause() {
         "0 0 30 2 *",
         "* 2 * 3 0L",
         "@reboot",
+        "*/90 * * * *",
         "@every 5m",
         "CRON_TZ=UTC 0 0 * * *",
     ];
@@ -134,6 +135,7 @@ fn an_error_names_the_field_and_the_cause() {
         cron: the cron expression "0 0 30 2 *" never matches
         cron: the cron expression "* 2 * 3 0L" never matches
         cron: invalid cron expression "@reboot": expected @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually
+        cron: invalid cron expression "*/90 * * * *": the step of the minute must be at most 60; for a longer interval, use every
         cron: invalid cron expression "@every 5m": use the every field instead
         cron: invalid cron expression "CRON_TZ=UTC 0 0 * * *": put the time zone in the timezone field
         every: must be a whole number of seconds and at least 1s, not 0ms

@@ -108,6 +108,9 @@ impl Workflow {
                 return Err(Unsound::Reference(no));
             }
         }
+        if self.constraints.max_parallel == Some(0) {
+            return Err(Unsound::Empty);
+        }
         for (&no, labels) in &self.constraints.requires {
             if no.0 as usize >= self.graph.nodes.len() || labels.is_empty() || !labels_fit(labels) {
                 return Err(Unsound::Dependency(no));

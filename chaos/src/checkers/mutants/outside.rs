@@ -102,7 +102,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     mutant("S25", "a forager has more attempts than slots", |history, random| {
         history.change(random, |what| match what {
             What::Foragers { foragers, .. } if !foragers.is_empty() => {
-                foragers[0].open = foragers[0].slots + 1;
+                foragers[0].open = foragers[0].slots + foragers[0].prefetch + 1;
                 true
             }
             _ => false,

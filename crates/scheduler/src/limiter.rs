@@ -15,6 +15,10 @@ use crate::state::State;
 /// An assignment may be this late without delaying the following ones, in microseconds.
 const SLACK_US: u64 = 5_000;
 
+/// A start stays in the window a tenth of a period longer, and at most this long. Programs differ in how soon they send
+/// their request, and a strict server counts requests.
+const MAX_MARGIN: Span = Span(100);
+
 /// Starts within the same fraction of a period share one entry of the window.
 const WINDOW_PARTS: u64 = 256;
 
@@ -140,9 +144,9 @@ fn burst_us(rate: Rate) -> u64 {
     interval_us(rate).saturating_mul(u64::from(rate.burst.saturating_sub(1)))
 }
 
-/// One millisecond is added because times are rounded down.
+/// The margin is at least one millisecond, because times are rounded down.
 fn leaves_window(started_at: Elapsed, rate: Rate) -> Elapsed {
-    started_at.plus(rate.per).plus(Span(1))
+    started_at.plus(rate.per).plus(Span((rate.per.0 / 10).clamp(1, MAX_MARGIN.0)))
 }
 
 impl State {

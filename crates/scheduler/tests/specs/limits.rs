@@ -111,7 +111,7 @@ fn a_rate_spaces_assignments_evenly() {
     let mut farm = farm(9, 0);
     farm.limit("call", per_second(5, 1));
     farm.array("g", "call", 8, "");
-    assert_eq!(pace(&mut farm, Span(9_000)), [0, 200, 400, 600, 800, 1_001, 1_201, 1_401]);
+    assert_eq!(pace(&mut farm, Span(9_000)), [0, 200, 400, 600, 800, 1_100, 1_300, 1_500]);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn a_burst_goes_at_once_and_is_not_saved_up() {
     farm.limit("call", per_second(2, 3));
     farm.pass(Span(60_000));
     farm.array("g", "call", 6, "");
-    assert_eq!(pace(&mut farm, Span(9_000)), [60_000, 60_000, 60_000, 60_495, 61_001, 61_495]);
+    assert_eq!(pace(&mut farm, Span(9_000)), [60_000, 60_000, 60_000, 60_495, 61_100, 61_495]);
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn undelivered_assignments_stay_in_the_window() {
     for attempt in farm.open(F) {
         farm.start(F, attempt);
     }
-    assert_eq!(farm.pass_and_work(Span(1_000)), NOTHING);
+    assert_eq!(farm.pass_and_work(Span(1_099)), NOTHING);
     assert_eq!(farm.pass_and_work(Span(1)), ["g/a[2..3] to f"]);
 }
 
@@ -167,7 +167,7 @@ fn an_interrupted_attempt_counts_as_a_start_for_one_period() {
     farm.array("g", "call", 1, "");
     farm.work();
     farm.end(F, farm.open(F)[0], interrupted()).expect("it is open");
-    assert_eq!(farm.pass_and_work(Span(1_000)), NOTHING);
+    assert_eq!(farm.pass_and_work(Span(1_099)), NOTHING);
     assert_eq!(farm.pass_and_work(Span(1)), ["g/a to f"]);
 }
 
@@ -181,7 +181,7 @@ fn paced_work_is_never_prefetched_and_holds_up_prefetching_only_with_a_permit() 
         farm.array("h", "work", 9, "");
         assert_eq!(farm.work(), ["g/a to f", "h/a[0..2] to f"]);
         farm.succeed(F, farm.open(F)[0], "1").expect("it is open");
-        assert_eq!(farm.pass_and_work(Span(1_001)), NOTHING);
+        assert_eq!(farm.pass_and_work(Span(1_100)), NOTHING);
         assert_eq!(force(&mut farm, "g", 1), Some(Refusal::NoSlot));
         assert_eq!(farm.end_and_assign(F, farm.open(F)[0]), NOTHING);
         assert_eq!(farm.end_and_assign(F, farm.open(F)[0]), ["g/a[1..2] to f", "h/a[2..4] to f"]);

@@ -142,7 +142,7 @@ fn a_backfill_delays_a_scheduled_run_by_one_graph_and_does_not_skip_it() {
     farm.fire_after(0);
     farm.fire_after(10);
     farm.finish_runs();
-    assert_eq!(farm.outcomes(), "-20 backfill succeeded, 10 running, -10 backfill queued");
+    assert_eq!(farm.outcomes(), "-20 backfill succeeded, 10 running, -10 queued");
 }
 
 #[test]

@@ -51,6 +51,7 @@ mod tokens;
 mod tools;
 mod upgrade;
 mod upload;
+mod wording;
 
 use std::sync::Arc;
 

@@ -10,7 +10,6 @@ use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
 use crate::graph_record::GraphRecord;
-use crate::instances::InstanceId;
 use crate::state::State;
 
 /// An assignment may be this late without delaying the following ones, in microseconds.
@@ -165,12 +164,6 @@ impl State {
     /// The first time after `now` at which a rate permits an attempt that it does not permit now.
     pub fn next_permit_after(&self, now: Elapsed) -> Option<Elapsed> {
         self.index.throttle.next_after(now)
-    }
-
-    /// Whether an instance's tool has a rate.
-    pub fn is_paced(&self, id: InstanceId) -> bool {
-        let tool = || Some(self.graph(id.graph)?.shape().tool(id.node).tool);
-        !self.core.limiters.is_empty() && tool().is_some_and(|tool| self.has_rate(tool))
     }
 
     /// Whether attempts of a node must start when they arrive, and so are never prefetched.

@@ -10,8 +10,12 @@ use axum::extract::{Path, State};
 use super::Api;
 use super::ask::Asked;
 use super::convert::{ToApi, moment};
-use super::picture::{Place, with_upgrade_hint};
+use super::picture::Place;
 use super::problem::Problem;
+use super::wording::for_display;
+
+const NO_FORAGERS: &str = "start a forager. If foragers are running, read their logs: they refuse the queens of another cluster, \
+    including queens that all restarted without their data";
 
 /// For a whole array node, explains the first instance that has not ended, or else the first that failed or expired.
 pub(super) async fn show(
@@ -26,13 +30,8 @@ pub(super) async fn show(
         .look(picture, move |picture| {
             let graph = &picture.graph;
             let index = place.index.unwrap_or_else(|| {
-                let first = |wanted: fn(InstanceState) -> bool| {
-                    let states = (0..).map_while(|index| Some(graph.state_of(graph.instance(place.node, index)?)));
-                    states.zip(0..).find_map(|(state, index)| wanted(state).then_some(index))
-                };
-                first(|state| !state.is_final())
-                    .or_else(|| first(|state| matches!(state, InstanceState::Failed | InstanceState::Expired)))
-                    .unwrap_or(0)
+                let states = (0..).map_while(|index| Some(graph.state_of(graph.instance(place.node, index)?)));
+                most_relevant(states)
             });
             let instance = InstanceId { graph: graph.no, node: place.node, index };
             let state = graph.instance(place.node, index).map(|one| graph.state_of(one));
@@ -54,17 +53,34 @@ pub(super) async fn show(
         id: name,
         state: state.to_api().into(),
         reason: explained.reason.to_api().into(),
-        explanation: with_upgrade_hint(&explained.to_string()),
+        explanation: for_display(&explained.to_string()),
         change: explained.change(),
         deadline: explained.deadline.map(moment),
         foragers: foragers.collect(),
     };
+    if explained.reason.to_api() == Reason::NoForagerWithTool
+        && api.shared.replica.read(|state| state.foragers().next().is_none())
+    {
+        view.explanation += " No forager has registered with this cluster.";
+        view.change = Some(NO_FORAGERS.to_owned());
+    }
     if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
         view.reason = Reason::OutOfCapacity.into();
         view.explanation = format!("{} is ready, but assignments are on hold: {shortage}.", explained.path);
         view.change = Some(format!("Assignments resume when you {}.", shortage.remedy()));
     }
     Ok(Json(view))
+}
+
+fn most_relevant(states: impl Iterator<Item = InstanceState>) -> u32 {
+    let mut failed = None;
+    for (state, index) in states.zip(0..) {
+        if !state.is_final() {
+            return index;
+        }
+        failed = failed.or(matches!(state, InstanceState::Failed | InstanceState::Expired).then_some(index));
+    }
+    failed.unwrap_or(0)
 }
 
 fn view(name: String, obstacle: Obstacle) -> ObstacleView {

@@ -9,6 +9,7 @@ use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, Instanc
 use super::Api;
 use super::convert::{ToApi, hex, label_map, moment};
 use super::problem::Problem;
+use super::wording::for_display;
 
 /// Graphs with more instances are looked at on a thread that may be held up.
 const MAX_INLINE: u32 = 20_000;
@@ -156,7 +157,7 @@ impl Picture {
             pin: spec.pin.map(ToString::to_string),
             reason: instance
                 .filter(|one| one.state != InstanceState::Succeeded)
-                .and_then(|one| one.text.as_deref().map(with_upgrade_hint)),
+                .and_then(|one| one.text.as_deref().map(for_display)),
             needs: None,
             needs_count: None,
             args: None,
@@ -213,7 +214,7 @@ impl Picture {
             let trouble = |(place, one): (Place, &Instance)| TroubleView {
                 id: self.name(place),
                 state: one.state.to_api().into(),
-                reason: one.text.as_deref().map(with_upgrade_hint),
+                reason: one.text.as_deref().map(for_display),
             };
             view.troubles = troubled.map(trouble).collect();
         }
@@ -226,13 +227,6 @@ pub(super) fn no_such_graph(id: &str) -> Problem {
         "there is no graph {id:?}: it was never submitted, or has been removed; `antfarm graph list` shows the existing \
          ones"
     ))
-}
-
-/// Adds the remedy to level 1's failure for oversized arguments, whose stored wording must stay that of 0.1.0.
-pub(super) fn with_upgrade_hint(reason: &str) -> String {
-    const LEVEL_1: &str = "the arguments have more than 1048576 bytes: refer to smaller parts of them";
-    const HINT: &str = ", or run `antfarm cluster upgrade`, after which limits.args_bytes applies (16 MiB by default)";
-    reason.replacen(LEVEL_1, &format!("{LEVEL_1}{HINT}"), 1)
 }
 
 /// What a graph's view tells of.

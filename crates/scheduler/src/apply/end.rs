@@ -111,9 +111,7 @@ impl Step<'_> {
                 } else if attempt.cancel == Some(CancelReason::Timeout) {
                     let timeout =
                         self.shape(instance.graph).map(|shape| shape.timeout(instance.node)).unwrap_or_default();
-                    // The message is stored, so level 1 keeps its spelling.
-                    let word = if self.state.feature_level() > FeatureLevel::V1 { "timeout" } else { "time-out" };
-                    let message = format!("it ran longer than its {word} of {timeout} and was cancelled");
+                    let message = format!("it ran longer than its time-out of {timeout} and was cancelled");
                     self.fail_attempt(instance, true, message.into());
                 } else {
                     self.requeue(instance);

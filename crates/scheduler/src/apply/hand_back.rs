@@ -1,6 +1,6 @@
 //! `Reject` and `Return`: a forager hands back attempts that it never started.
 
-use antfarm_model::{FeatureLevel, ForagerNo};
+use antfarm_model::ForagerNo;
 
 use super::Answer;
 use super::step::Step;
@@ -36,13 +36,7 @@ impl Step<'_> {
         });
         let irrevocable = self.shape(id.instance.graph).is_some_and(|shape| shape.is_irrevocable(id.instance.node));
         if waits && irrevocable && attempt.started_at.is_some() {
-            // The message is stored, so level 1 keeps its wording.
-            let why = if self.state.feature_level() > FeatureLevel::V1 {
-                "its forager returned it after reporting its start"
-            } else {
-                "its forager handed it back after it had said that it ran"
-            };
-            self.need_decision(id.instance, why.into());
+            self.need_decision(id.instance, "its forager handed it back after it had said that it ran".into());
         } else if waits {
             self.requeue(id.instance);
         }

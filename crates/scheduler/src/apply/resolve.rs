@@ -178,14 +178,10 @@ impl Results for Metered<'_> {
 pub(super) fn describe(shape: &Shape, error: RenderError, level: FeatureLevel) -> Arc<str> {
     let name = |node| shape.node(node).map_or("?", |node| node.id);
     let why = match error {
-        RenderError::MissingPointer { node, pointer, .. } => {
-            let advice = if level > FeatureLevel::V1 {
-                "check that result, and correct the reference"
-            } else {
-                "look at that result, and mend the reference"
-            };
-            format!("the result of {} has nothing at {pointer}, which the arguments refer to: {advice}", name(node))
-        }
+        RenderError::MissingPointer { node, pointer, .. } => format!(
+            "the result of {} has nothing at {pointer}, which the arguments refer to: look at that result, and mend the reference",
+            name(node)
+        ),
         RenderError::MissingResult { node, index, .. } => {
             format!("{}[{index}] has no result, which the arguments refer to", name(node))
         }

@@ -224,8 +224,7 @@ fn rounds(budget: Option<u32>, text: &str, failures: u64) -> Vec<String> {
         drain(&mut farm, restart_sometimes);
         farm.pass(Span::from_secs(1));
         drain(&mut farm, restart_sometimes);
-        // The run without a budget is at level 1, which words the advice after a missing pointer differently.
-        farm.state.render().lines().skip(1).filter_map(|line| line.split("refer to:").next()).collect()
+        farm.state.render().lines().skip(1).collect()
     };
     (0..5).map(round).collect()
 }

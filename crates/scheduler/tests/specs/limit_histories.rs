@@ -50,7 +50,9 @@ impl History {
         let open: Vec<(ForagerNo, AttemptId)> = all.filter(|(_, id)| !self.ended.contains(id)).collect();
         let Some(&(forager, id)) = open.get(pick % open.len().max(1)) else { return };
         if self.started.insert(id) {
-            self.calls.extend(state.is_paced(id.instance).then_some(self.farm.now.elapsed.0));
+            let node = state.graph(id.instance.graph).and_then(|graph| graph.shape().node(id.instance.node));
+            let is_call = node.is_some_and(|node| node.tool.as_str() == "call");
+            self.calls.extend(is_call.then_some(self.farm.now.elapsed.0));
             self.propose(vec![Command::Started { forager, attempts: id.into() }]);
         } else {
             self.ended.insert(id);

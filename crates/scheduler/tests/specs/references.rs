@@ -118,19 +118,3 @@ pub(crate) fn graphs(farm: &Farm) -> String {
     let text = farm.state.render();
     text.find("graph").map(|at| text[at..].to_owned()).unwrap_or_default()
 }
-
-#[test]
-fn level_2_stores_a_missing_pointer_in_its_own_wording() {
-    let mut farm = farm();
-    farm.one(antfarm_scheduler::Command::RaiseFeatureLevel { level: antfarm_model::FeatureLevel::V2 })
-        .expect("accepted");
-    let text = r#"{"id": "g", "nodes": {"a": {"tool": "work"}, "b": {"tool": "work", "args": {"$ref": "a#/x"}}}}"#;
-    farm.submit(text).expect("accepted");
-    farm.run_all("1");
-    expect![[r#"
-        graph g failed
-          a[0] succeeded 1
-          b[0] failed the result of a has nothing at /x, which the arguments refer to: check that result, and correct the reference
-    "#]]
-    .assert_eq(&graphs(&farm));
-}

@@ -53,7 +53,7 @@ fn main() -> ExitCode {
         Ok(None) => {}
         Ok(Some(status)) => return status,
         Err(error) => {
-            eprintln!("antfarm: {error:#}");
+            eprintln!("antfarm: {}", exit::describe(&error));
             return Exit::Failed.into();
         }
     }

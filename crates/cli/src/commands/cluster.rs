@@ -203,10 +203,10 @@ fn summary(status: &ClusterStatus) -> String {
         ("uid", status.cluster_uid.clone().unwrap_or_else(|| "-".to_owned())),
         ("leader", leader.unwrap_or_else(|| "none".to_owned())),
         ("applied", format!("{} of {} committed entries", cluster.applied_index, cluster.commit_index)),
-        ("state", cluster.state_digest.clone()),
+        ("state", format!("{} (digest)", cluster.state_digest)),
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),
         ("open", format!("{} attempts", cluster.open_attempts)),
-        ("level", feature_level(status)),
+        ("features", format!("level {}", feature_level(status))),
         ("alarms", status.alarms.len().to_string()),
     ])
 }

@@ -11,7 +11,7 @@ use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
 use crate::conversion_args::ConversionArgs;
-use crate::exit::{Exit, Stop};
+use crate::exit::{self, Exit, Stop};
 use crate::fate;
 use crate::graph_file::Submission;
 use crate::hints;
@@ -62,9 +62,9 @@ impl Submit {
                 }
                 Err(error) => {
                     worst = worst.max(Exit::of(&error));
-                    console.tell(&format!("antfarm: {error:#}"));
-                    documents
-                        .push(json!({"file": file, "error": format!("{error:#}"), "exit": Exit::of(&error).code()}));
+                    let cause = exit::describe(&error);
+                    console.tell(&format!("antfarm: {cause}"));
+                    documents.push(json!({"file": file, "error": cause, "exit": Exit::of(&error).code()}));
                 }
             }
         }

@@ -92,9 +92,9 @@ fn peer_unreachable(seen: &Observations) -> Vec<Alarm> {
             (false, true) => "Raft address",
             (false, false) => return None,
         };
-        let tls = if seen.certificates.is_empty() { "" } else { " check both logs for a refused certificate," };
         let message = format!(
-            "queen {id} does not respond to queen {} at its {address}; start it,{tls} repair the network, or replace it",
+            "queen {id} does not respond to queen {} at its {address}; start it, check both logs for a refused \
+             certificate or another cluster, repair the network, or replace it",
             seen.member
         );
         Some(critical(AlarmName::PeerUnreachable, id.0, message))

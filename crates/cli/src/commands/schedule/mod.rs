@@ -4,6 +4,8 @@ mod apply;
 mod runs;
 mod show;
 
+use antfarm_client::Client;
+use antfarm_client::views::ScheduleView;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -50,9 +52,13 @@ struct Pause {
 /// The times that passed during the pause are recorded as skipped. Use `antfarm schedule backfill` to run them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/schedule-resume.txt"))]
+#[group(required = true, multiple = false)]
 struct Resume {
     /// The schedule
-    id: String,
+    id: Option<String>,
+    /// Resume every paused schedule, as after a restore
+    #[arg(long)]
+    all: bool,
 }
 
 /// Delete a schedule
@@ -76,10 +82,7 @@ impl Schedule {
                     let schedule = client.pause_schedule(id).await?;
                     console.result(&schedule, || format!("{id} paused\n"))?;
                 }
-                Command::Resume(Resume { id }) => {
-                    let schedule = client.resume_schedule(id).await?;
-                    console.result(&schedule, || format!("{id} resumed; {}\n", show::next_run(&schedule)))?;
-                }
+                Command::Resume(resume) => resume.run(&client, console).await?,
                 Command::Trigger(trigger) => trigger.run(&client, console).await?,
                 Command::Backfill(backfill) => backfill.run(&client, console).await?,
                 Command::Delete(Delete { id }) => {
@@ -89,5 +92,28 @@ impl Schedule {
             }
             Ok(Exit::Done)
         })
+    }
+}
+
+impl Resume {
+    async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
+        let line = |schedule: &ScheduleView| format!("{} resumed; {}\n", schedule.id, show::next_run(schedule));
+        if let Some(id) = &self.id {
+            let schedule = client.resume_schedule(id).await?;
+            console.result(&schedule, || line(&schedule))?;
+            return Ok(());
+        }
+        let mut resumed = Vec::new();
+        for paused in show::all(client, Some("paused".to_owned())).await? {
+            match client.resume_schedule(&paused.id).await {
+                Err(error) if error.is_not_found() => {} // deleted since the listing
+                schedule => resumed.push(schedule?),
+            }
+        }
+        console.result(&json!({"schedules": resumed}), || resumed.iter().map(line).collect())?;
+        if resumed.is_empty() {
+            console.say("no schedule is paused");
+        }
+        Ok(())
     }
 }

@@ -35,16 +35,7 @@ pub(super) struct Show {
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
-        let mut schedules = Vec::new();
-        let mut page = Page { state: self.state.clone(), ..Page::default() };
-        loop {
-            let shown = client.schedules(&page).await?;
-            schedules.extend(shown.schedules);
-            page.after = shown.next;
-            if page.after.is_none() {
-                break;
-            }
-        }
+        let schedules = all(client, self.state.clone()).await?;
         let mut table = Table::new(&["schedule", "state", "timing", "timezone", "next", "running", "queued", "last"]);
         for schedule in &schedules {
             table.row([
@@ -63,6 +54,20 @@ impl List {
             console.hint("no schedules; create one with `antfarm schedule apply FILE`");
         }
         Ok(())
+    }
+}
+
+/// Reads every page of the schedules in `state`, or of all schedules.
+pub(super) async fn all(client: &Client, state: Option<String>) -> anyhow::Result<Vec<ScheduleView>> {
+    let mut schedules = Vec::new();
+    let mut page = Page { state, ..Page::default() };
+    loop {
+        let shown = client.schedules(&page).await?;
+        schedules.extend(shown.schedules);
+        page.after = shown.next;
+        if page.after.is_none() {
+            return Ok(schedules);
+        }
     }
 }
 

@@ -28,7 +28,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 const QUICK_SEEDS: u64 = 5_000;
 
 #[derive(Debug, Parser)]
-#[command(about = "Looks for histories in which a promise of the scheduler breaks")]
+#[command(about = "Injects faults and checks Antfarm's safety and liveness properties")]
 struct Arguments {
     #[command(subcommand)]
     tier: Tier,
@@ -36,14 +36,14 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Tier {
-    /// What runs before every change lands.
+    /// Run the checks that CI runs for every change.
     Quick,
-    /// The pure core over an abstract log: leaders come and go, messages are late, lost, doubled and reordered.
+    /// Simulate the scheduler over an abstract log, with elections and delayed, lost, duplicated and reordered messages.
     Core {
         /// How many seeds to run.
         #[arg(long, default_value_t = 10_000)]
         seeds: u64,
-        /// The first one.
+        /// The first seed.
         #[arg(long, default_value_t = 0)]
         from: u64,
     },
@@ -52,13 +52,13 @@ enum Tier {
         /// How many seeds to run.
         #[arg(long, default_value_t = 100)]
         seeds: u64,
-        /// The first one.
+        /// The first seed.
         #[arg(long, default_value_t = 0)]
         from: u64,
     },
-    /// Hostile bytes for every decoder.
+    /// Fuzz every decoder.
     Fuzz(fuzz::FuzzArguments),
-    /// What a power cut may leave of logs, votes, snapshots and journals, each recovered and judged.
+    /// Recover logs, votes, snapshots and journals from each state that a power loss can leave.
     Crash(crash_states::CrashArguments),
     /// Opens logs on behalf of `crash`, in a process that may end.
     #[command(hide = true)]
@@ -73,9 +73,9 @@ enum Tier {
     Real(real::RealArguments),
     /// Measures elections, failover and throughput of real processes on slow links and disks.
     Latency(real::LatencyArguments),
-    /// Makes mistakes on purpose, one after the other, in a build for that: each must be found.
+    /// Enable each planted bug in turn, and fail unless a checker catches it.
     Score(score::ScoreArguments),
-    /// One of them, or none, in one layer; what `score` runs.
+    /// Run one test layer with one planted bug, or none. Used by `score`.
     Trial(score::TrialArguments),
     /// The whole cluster in one process: real consensus, transport, API, foragers and clients on simulated machines.
     Sim(sim::SimArguments),
@@ -84,8 +84,11 @@ enum Tier {
 fn main() -> anyhow::Result<()> {
     match Arguments::parse().tier {
         Tier::Quick => {
-            core_seeds(0..QUICK_SEEDS)?;
-            sim::quick()?;
+            std::thread::scope(|scope| {
+                let core = scope.spawn(|| core_seeds(0..QUICK_SEEDS)); // uses one core
+                sim::quick()?;
+                core.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            })?;
             real::quick()
         }
         Tier::Core { seeds, from } => core_seeds(from..from.saturating_add(seeds)),

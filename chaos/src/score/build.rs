@@ -30,7 +30,7 @@ pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     }
     let status = command.status().context("cargo cannot be run")?;
     if !status.success() {
-        bail!("the score is not what it must be");
+        bail!("the score failed; see the output above");
     }
     Ok(())
 }

@@ -62,7 +62,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     core(Bug::CancelNotChecked, 500),
     scene(Bug::LengthBelieved, Scene::AnnouncedLength, 2),
     sim(Bug::OldLeaseIgnored, 100),
-    Case { bug: Bug::HeartbeatDeadline, layer: Layer::SlowSim, seeds: 10 },
+    Case { bug: Bug::HeartbeatDeadline, layer: Layer::SlowSim, seeds: 100 },
     Case { bug: Bug::BatchDeadline, layer: Layer::SlowSim, seeds: 10 },
     Case { bug: Bug::SubmittedTwice, layer: Layer::SlowSim, seeds: 10 },
     scene(Bug::GraceNotAwaited, Scene::Outages, 2),

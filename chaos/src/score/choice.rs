@@ -8,7 +8,7 @@ pub(crate) struct ScoreArguments {
     /// Only these, such as `M3,M7`.
     #[arg(long, value_delimiter = ',', value_parser = bug, conflicts_with = "rotate")]
     pub(super) bugs: Vec<Bug>,
-    /// Only so many, others every day.
+    /// Only this many, chosen by the date.
     #[arg(long)]
     pub(super) rotate: Option<usize>,
 }
@@ -16,7 +16,7 @@ pub(crate) struct ScoreArguments {
 /// Reads a number such as `M3`.
 pub(super) fn bug(text: &str) -> Result<Bug, String> {
     let number = text.trim_start_matches(['M', 'm']).parse().ok();
-    number.and_then(Bug::of_number).ok_or_else(|| format!("{text} is no number of a mistake: M1, M2, …"))
+    number.and_then(Bug::of_number).ok_or_else(|| format!("{text} is not the number of a planted bug: M1, M2, …"))
 }
 
 /// So many of a list, beginning elsewhere every day and going on at its start.

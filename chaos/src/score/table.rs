@@ -16,9 +16,8 @@ use super::choice::rotated;
 use super::layer::Layer;
 use super::trial::{Found, Verdict};
 
-/// A trial that takes longer is ended: what it looks for is not found within its budget. The longest, without a mistake in a
-/// hundred seeds of the whole cluster, takes less than two minutes of a processor, which it may have to share.
-const PATIENCE: Duration = Duration::from_mins(10);
+/// Ends a trial that hangs. The longest, the control of `sim`, needs about ten minutes of a core that it may have to share.
+const PATIENCE: Duration = Duration::from_hours(1);
 
 /// How often it is looked whether a trial has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
@@ -82,11 +81,11 @@ fn control(cases: &[Case]) -> anyhow::Result<()> {
     let layers: Vec<(Layer, u64)> = budgets.into_iter().collect();
     let outcomes = all(&layers, |(layer, seeds)| trial(None, *layer, *seeds), |_, _| {});
     for ((layer, seeds), outcome) in layers.iter().zip(outcomes) {
-        let verdict = outcome.with_context(|| format!("the control of {} did not end well", layer.name()))?;
+        let verdict = outcome.with_context(|| format!("the control of {} failed", layer.name()))?;
         if let Some(Found { what, .. }) = verdict.found {
-            bail!("{} finds something although no mistake is made: {what}", layer.name());
+            bail!("{} found a violation without a planted bug: {what}", layer.name());
         }
-        println!("no mistake: nothing in {seeds} seeds of {}, {} s", layer.name(), seconds(verdict.ms));
+        println!("control: no violation in {seeds} seeds of {}, {} s", layer.name(), seconds(verdict.ms));
     }
     Ok(())
 }

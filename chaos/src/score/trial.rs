@@ -46,7 +46,7 @@ pub(super) struct Found {
 /// Runs seeds until something is violated, and says what.
 pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     if let Some(bug) = arguments.bug {
-        ensure!(plant(bug), "this build makes no mistakes: `score` makes one that does");
+        ensure!(plant(bug), "this build has no planted bugs; run `score`, which builds them");
     }
     let began = Instant::now();
     let mut verdict = Verdict { seeds: 0, ms: 0, found: None };

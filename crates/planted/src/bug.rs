@@ -36,67 +36,67 @@ macro_rules! bugs {
 bugs! {
     1 AckBeforeSync: "A queen acknowledges entries that are not durable yet.",
         "S16: durable before reply";
-    2 VoteBeforeSync: "A queen answers a vote that is not durable yet.",
+    2 VoteBeforeSync: "A queen grants a vote before it is durable.",
         "S14: one vote in a term";
-    3 SentBeforeCommit: "A leader sends an assignment as soon as it has proposed it.",
+    3 SentBeforeCommit: "A leader sends an assignment before it is committed.",
         "S3: commit before dispatch";
-    4 EpochInMemory: "A forager keeps the highest epoch that it has seen in memory only.",
+    4 EpochInMemory: "A forager does not store its highest epoch.",
         "S4: fencing, across restarts";
-    5 LowerEpochHeard: "A forager does what a message of a lower epoch says.",
-        "S4: fencing (two queens at once, 2013-07)";
-    6 OfficeResumed: "A leader that restarts goes on leading in its former term.",
-        "S1: one leader in an epoch, in one life";
-    7 FenceNotCompared: "A result closes whatever attempt at the instance its forager has, of any fence.",
+    5 LowerEpochHeard: "A forager accepts messages of a lower epoch.",
+        "S4: fencing";
+    6 OfficeResumed: "A restarted leader resumes its term.",
+        "S1: one leader per epoch";
+    7 FenceNotCompared: "A result closes an attempt with another fencing token.",
         "S7: results are accepted by attempt";
-    8 TombstonesNotKept: "A snapshot leaves out which ids are still taken.",
+    8 TombstonesNotKept: "A snapshot omits the ids of removed graphs.",
         "S10: idempotent submission, after the log is purged";
-    9 AnotherId: "A client that has to submit again does so under another id.",
+    9 AnotherId: "A client retries a submission under another id.",
         "S10: idempotent submission";
     10 OpenAttemptsNotKept: "A snapshot is read without the open attempts of foragers.",
-        "S9, L2: what is under way survives";
-    11 ClockInApply: "Apply looks at something that is another on each replica.",
+        "S9, L2: open attempts survive";
+    11 ClockInApply: "`apply` reads a value that differs between replicas.",
         "S15: deterministic apply";
-    12 LocalReads: "A queen answers linearizable reads from what she has applied, and asks nobody.",
+    12 LocalReads: "A queen serves linearizable reads without a quorum.",
         "S12: linearizable reads";
     13 OfficeBeforeBarrier: "A leader acts before it has applied everything that precedes its first entry.",
-        "S3, S21: nothing committed is unknown to a leader";
+        "S3, S21: a leader knows all committed entries";
     14 WallClockLease: "A leader measures leases by the wall clock, which may jump.",
-        "S22, L7: clocks that jump shorten no lease";
-    15 FailedSyncIgnored: "A queen takes a write that failed for a write that succeeded.",
+        "S22, L7: clock jumps do not shorten leases";
+    15 FailedSyncIgnored: "A queen ignores a failed disk write.",
         "S17: fail-stop on a broken disk";
-    16 DamageTakenForTail: "Damage in the middle of a journal is cut off like a torn tail, with all that follows.",
+    16 DamageTakenForTail: "Corruption in the middle of a journal is truncated like a torn write.",
         "S18: damage is detected";
-    17 FolderNotSynced: "A snapshot counts as durable before its name is.",
+    17 FolderNotSynced: "A snapshot counts as durable before its directory is synced.",
         "S9: the log is purged behind a durable snapshot";
-    18 NamedUnsynced: "A snapshot gets its name although its content is not synced.",
+    18 NamedUnsynced: "A snapshot is renamed before its content is synced.",
         "S14: a crash leaves a snapshot whole or absent";
-    19 SilenceSurvivesOffice: "A leader that leads again counts silence from its former office on.",
-        "L7: no false mass death (I26)";
-    20 WorkTakenBack: "A new leader takes back what former ones had assigned, as if nobody had been sent it.",
-        "S6: no concurrent attempts (I16, jobs added again)";
-    21 NoGrace: "A new leader counts the silence of foragers from before its own start.",
+    19 SilenceSurvivesOffice: "A re-elected leader keeps the heartbeat deadlines of its previous term.",
+        "L7: healthy foragers are not lost";
+    20 WorkTakenBack: "A new leader reassigns the open attempts of earlier leaders.",
+        "S6: no concurrent attempts";
+    21 NoGrace: "A new leader declares foragers lost without waiting for a lease.",
         "L7, S6: leases of a former leader hold";
-    22 NoJitter: "Foragers come back all in the same moment.",
+    22 NoJitter: "Foragers reconnect without jitter.",
         "L7: registrations after a failover are spread";
-    23 UnboundedOutbox: "What waits for a forager that does not read has no bound.",
+    23 UnboundedOutbox: "The queue for a forager that does not read is unbounded.",
         "L8: every queue has a bound";
-    24 OfficeWithoutDisk: "A leader goes on leading although its disk hangs, or has failed.",
-        "L6: a leader that cannot write gives up office";
-    25 LateResultTaken: "A lost forager's result is taken although its attempt was closed, and another one may run.",
+    24 OfficeWithoutDisk: "A leader does not step down when its disk hangs or fails.",
+        "L6: a leader that cannot write steps down";
+    25 LateResultTaken: "A lost forager's result is accepted after its attempt was closed.",
         "S7: one accepted result";
     26 FollowerReaps: "A replica that starts from a snapshot forgets foragers that look dead.",
         "S15: only the log changes state";
-    27 QuorumNotAsked: "A member is removed although no quorum of those who are left can be reached.",
+    27 QuorumNotAsked: "A member is removed although the rest have no reachable quorum.",
         "S19, L1: a change leaves a quorum";
-    28 PurgedAtOnce: "The log is purged up to a snapshot of what was just applied, whoever has not caught up.",
-        "L5: a queen catches up with few snapshots (I34)";
+    28 PurgedAtOnce: "The log is purged up to the latest snapshot, ignoring lagging followers.",
+        "L5: a queen catches up with few snapshots";
     29 NoDeadline: "A request to a peer has no deadline.",
-        "L1: a silent link stops nobody for ever";
-    30 NeverSilent: "A leader without a quorum goes on sending, and so keeps followers from electing another.",
-        "L1: one-way cuts";
+        "L1: a leader after a silent link heals";
+    30 NeverSilent: "A leader without a quorum keeps sending, which prevents an election.",
+        "L1: one-way partitions";
     31 CancelNotChecked: "An assignment is opened although its graph was cancelled meanwhile.",
         "S13: cancel wins once acknowledged";
-    32 LengthBelieved: "The length that a frame announces is allocated, whatever it is.",
+    32 LengthBelieved: "A frame's announced length is allocated without a limit.",
         "S20, L8: bounded before allocation";
     33 OldLeaseIgnored: "After `lease.ttl` is lowered, a leader waits only for the new length.",
         "S22: lease order, across a change of settings";

@@ -11,7 +11,7 @@ fn a_new_cluster_starts_at_the_latest_level_and_shows_its_versions() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.agrees();
     let status = cluster.antfarm(&["cluster", "status"]).exits(0).stdout;
-    let level = status.lines().find_map(|line| line.strip_prefix("features"));
+    let level = status.lines().find_map(|line| line.strip_prefix("level"));
     assert!(level.is_some_and(|level| level.ends_with(" 2")) && status.contains(env!("CARGO_PKG_VERSION")), "{status}");
     let uid = cluster.antfarm(&["cluster", "status", "--json"]).exits(0).json()["cluster_uid"].clone();
     assert!(uid.as_str().is_some_and(|uid| uid.len() == 32 && status.contains(uid)), "{uid}: {status}");

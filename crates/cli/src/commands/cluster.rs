@@ -206,7 +206,7 @@ fn summary(status: &ClusterStatus) -> String {
         ("state", format!("{} (digest)", cluster.state_digest)),
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),
         ("open", format!("{} attempts", cluster.open_attempts)),
-        ("features", format!("level {}", feature_level(status))),
+        ("level", feature_level(status)),
         ("alarms", status.alarms.len().to_string()),
     ])
 }

@@ -61,13 +61,13 @@ pub(super) async fn show(
     if explained.reason.to_api() == Reason::NoForagerWithTool
         && api.shared.replica.read(|state| state.foragers().next().is_none())
     {
-        view.explanation += " No forager has registered with this cluster.";
+        view.explanation += "; none has registered with this cluster";
         view.change = Some(NO_FORAGERS.to_owned());
     }
     if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
         view.reason = Reason::OutOfCapacity.into();
-        view.explanation = format!("{} is ready, but assignments are on hold: {shortage}.", explained.path);
-        view.change = Some(format!("Assignments resume when you {}.", shortage.remedy()));
+        view.explanation = format!("assignments are on hold: {shortage}");
+        view.change = Some(format!("assignments resume when you {}", shortage.remedy()));
     }
     Ok(Json(view))
 }

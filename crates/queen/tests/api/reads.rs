@@ -67,7 +67,7 @@ async fn an_instance_is_explained() {
     assert_eq!((explained.reason.as_str(), explained.state.as_str()), ("waits_for", "waiting"));
     let explained = cluster.client().explain("g", "fan").await.expect("it is there");
     assert_eq!((explained.id.as_str(), explained.reason.as_str()), ("fan[0]", "no_forager_with_tool"));
-    assert!(explained.explanation.ends_with(". No forager has registered with this cluster."), "{explained:?}");
+    assert_eq!(explained.explanation, "no forager has the tool echo; none has registered with this cluster");
     assert!(explained.change.is_some_and(|change| change.contains("another cluster")));
 }
 

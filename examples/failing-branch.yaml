@@ -1,18 +1,18 @@
-# Three files are counted, and one of them does not exist. That branch fails; the others go on.
+# Counts the lines of three files. One does not exist, so its branch fails and the others continue.
 #
 #   readme ────► readme-report
 #   missing ───► missing-report      fails, so its successor is skipped
 #   changelog ─► changelog-report
 #
-#   antfarm submit --wait examples/failing-branch.yaml   # ends with 1, since something failed
-#   antfarm graph show failing-branch --nodes            # what became of each node
-#   antfarm node logs failing-branch/missing             # what its program said
+#   antfarm submit --wait examples/failing-branch.yaml   # exits with status 1
+#   antfarm graph show failing-branch --nodes            # the state of each node
+#   antfarm node logs failing-branch/missing             # the program's log
 #   antfarm node explain failing-branch/missing-report   # why it was skipped
-#   antfarm graph results failing-branch                 # what the other branches found
+#   antfarm graph results failing-branch                 # the results of the other branches
 #
-# Once the file is there, run it again under another id: one id is one run.
+# After creating the file, rerun only the failed branch:
 #
-#   antfarm submit --wait --id failing-branch-2 examples/failing-branch.yaml
+#   antfarm graph retry --wait failing-branch
 id: failing-branch
 # fail_graph (the default) would cancel the other branches as soon as one node has failed.
 on_failure: continue

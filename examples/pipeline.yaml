@@ -1,4 +1,4 @@
-# What do the longest texts of this project talk about? A pipeline: each node works on what others found.
+# Lists the headings of this project's two longest documents, passing results from node to node.
 #
 #   largest ──┬──► first ───┬──► summary
 #             └──► second ──┘
@@ -6,15 +6,14 @@
 #   antfarm submit --wait examples/pipeline.yaml
 #   antfarm graph results pipeline summary
 #
-# A reference is an object with the one key $ref: before the node runs, the result of the other node stands in its place.
-# It also makes the node wait for the other one. Behind # stands a JSON pointer (RFC 6901) into the result.
-# Quotes are needed around it, because # begins a comment in YAML.
+# {$ref: NODE} is replaced by that node's result, and makes the node a dependency.
+# A JSON Pointer (RFC 6901) after # selects a part of the result.
 id: pipeline
 nodes:
   largest: {tool: largest-texts, args: {most: 3}}
   first: {tool: headings, args: {path: {$ref: "largest#/texts/0/path"}}}
   second: {tool: headings, args: {path: {$ref: "largest#/texts/1/path"}}}
-  # `echo` is built in: its result is its arguments. So it joins results without a program of one's own.
+  # The built-in `echo` returns its arguments, so it can combine results.
   summary:
     tool: echo
     args:

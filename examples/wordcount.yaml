@@ -1,10 +1,12 @@
-# Which words do this project's own texts use most?
+# Finds the most frequent words in this project's documents.
 #
 #   texts ──┬──► words[0…159] ──┬──► report
 #           └──► whole ─────────┘
 #
-# `words` counts in 160 shards, each its own part of the alphabet; `whole` counts everything in one piece.
-# `report` adds the shards up and says whether both counts agree: they do, whatever was killed meanwhile.
+#   antfarm submit --wait examples/wordcount.yaml
+#
+# `words` counts in 160 shards of the alphabet, and `whole` counts everything at once.
+# `report` sums the shards and checks that both counts agree, even after a failover.
 id: wordcount
 defaults: {timeout: 1m}
 nodes:
@@ -12,7 +14,7 @@ nodes:
   words:
     tool: count-shard
     array: {count: 160}
-    # Each shard also takes a pause of three seconds, so that there is time to kill the leader.
+    # Each shard sleeps 3 s, which leaves time to kill the leader.
     args: {shards: 160, pause: 3, texts: {$ref: texts}}
   whole: {tool: count-whole, args: {texts: {$ref: texts}}}
   report: {tool: report, args: {whole: {$ref: "whole#/words"}, shards: {$ref: words}}}

@@ -89,3 +89,28 @@ fn links_between_pages_lead_somewhere() {
     });
     nothing_is_wrong("a link leads nowhere", wrong);
 }
+
+/// The names under every `properties` key of a JSON schema.
+fn schema_fields(schema: &serde_json::Value) -> Vec<String> {
+    let own = schema["properties"].as_object().into_iter().flat_map(|fields| fields.keys().cloned());
+    let objects = schema.as_object().into_iter().flat_map(|object| object.values());
+    let nested = objects.chain(schema.as_array().into_iter().flatten()).flat_map(schema_fields);
+    own.chain(nested).collect()
+}
+
+#[test]
+fn the_references_name_every_field_of_a_graph_and_a_manifest() {
+    let read = |path| {
+        let text = std::fs::read_to_string(root().join(path)).expect("it is committed");
+        serde_json::from_str::<serde_json::Value>(&text).expect("it is JSON")
+    };
+    let (graph, api) = (read("crates/model/graph.schema.json"), read("crates/api/openapi.json"));
+    for (page, schema) in [("docs/graphs.md", &graph), ("docs/tools.md", &api["components"]["schemas"]["Tool"])] {
+        let (mut fields, text) = (schema_fields(schema), &file(page).text);
+        fields.retain(|field| field != "open_attempts"); // only in responses
+        assert!(fields.len() > 5, "{page}: {fields:?}");
+        let is_named =
+            |field: &String| [format!("`{field}"), format!("{field}:")].iter().any(|form| text.contains(form));
+        nothing_is_wrong(&format!("{page} lacks the field"), fields.into_iter().filter(|field| !is_named(field)));
+    }
+}

@@ -14,7 +14,8 @@ use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, 
 
 const JSON: &str = "application/json";
 
-const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. Every request is safe to retry. \
+const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. Requests are safe to repeat, \
+    except a trigger without request_id and a graph retry without run. \
     The Antfarm-Index response header is a log index that the response reflects. Forwarded responses carry the \
     leader's address in Antfarm-Leader. Clients must tolerate unknown fields, enum values and event types.";
 

@@ -30,7 +30,7 @@ pub(crate) struct DaemonArgs {
     /// Configuration file (TOML)
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Override a configuration key, such as `slots=4`; repeatable
+    /// Override a configuration key; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_and_value)]
     set: Vec<(String, String)>,
     #[command(flatten)]

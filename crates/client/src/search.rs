@@ -220,7 +220,7 @@ impl<'a> Search<'a> {
     }
 
     fn give_up(self) -> ClientError {
-        let last = self.last.unwrap_or_else(|| format!("No answer from {}", self.servers.join(", ")));
+        let last = self.last.unwrap_or_else(|| format!("No response from {}", self.servers.join(", ")));
         if self.may_have_arrived && !self.ask.is_read() {
             ClientError::OutcomeUnknown(last)
         } else {

@@ -77,7 +77,7 @@ impl Default for Counters {
             leader_changes: counter("antfarm_leader_changes_total", "Times this queen became leader."),
             elections: by_label("antfarm_elections_total", "cause", "Elections that this queen won."),
             assignments: by_label("antfarm_assignments_total", "class", "Attempts assigned to foragers."),
-            results: by_label("antfarm_results_total", "outcome", "Instances that finished."),
+            results: by_label("antfarm_results_total", "outcome", "Instances that finished or need a decision."),
             rejects: by_label("antfarm_rejects_total", "reason", "Attempts rejected by foragers."),
             reissues: by_label("antfarm_reissues_total", "cause", "Instances reissued as a new attempt."),
             stale_messages: by_label("antfarm_stale_messages_total", "type", "Stale forager messages ignored."),

@@ -12,7 +12,7 @@ use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
 
-/// Print events about graphs, nodes, foragers, tools, tokens and drills
+/// Print events about graphs, nodes, schedules, foragers and the cluster
 ///
 /// Events are printed in log order, each with its log index. A failover only pauses the stream.
 #[derive(Debug, Args)]

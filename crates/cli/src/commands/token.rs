@@ -50,8 +50,8 @@ enum Command {
 ///
 /// The secret is printed once, on standard output. The cluster receives only its hash.
 ///
-/// `read` may read everything except the list of tokens. `submit` may also submit, cancel, pause, resume, retry, decide and
-/// delete graphs. `operate` may do everything.
+/// `read` may read everything except tokens and backups. `submit` may also submit and control graphs and schedules.
+/// `operate` may do everything.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/token-create.txt"))]
 struct Create {

@@ -53,7 +53,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         Free,
         "Address that other queens connect to. Defaults to this queen's entry in initial_members.",
     ),
-    setting("insecure", Free, "Allow listening on non-loopback addresses without TLS."),
+    setting("insecure", Free, "Allow listening on non-loopback addresses without enforcing TLS and tokens."),
     option(
         "allowed_hosts",
         Free,
@@ -133,7 +133,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Maximum number of nodes in a graph. A graph may have ten times as many instances.",
     ),
     setting("limits.entry_bytes", Size("64KiB", "64MiB"), "Maximum size of a Raft log entry."),
-    setting("limits.result_bytes", Size("64B", "16MiB"), "Maximum size of a result, as JSON."),
+    setting(
+        "limits.result_bytes",
+        Size("64B", "16MiB"),
+        "Maximum size of a result, as JSON. Values above 1MiB act as 1MiB.",
+    ),
     option(
         "limits.args_bytes",
         Size("1MiB", "64MiB"),

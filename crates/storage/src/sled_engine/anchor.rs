@@ -5,7 +5,8 @@
 //! pages, even the anchor's. The next recovery then finds no log and erases the whole file.
 //!
 //! sled names its snapshot after the position that it recovered, before it erases anything. We move the anchor to that
-//! segment, which holds the latest writes.
+//! segment, which holds the latest writes. A power loss can tear that rewrite, but the segment's own position is the same
+//! in the old header and the new one, so the next start finds the segment and writes its header again.
 
 use std::fs::File;
 use std::io;
@@ -16,7 +17,7 @@ use crate::disk::{Disk, SystemDisk};
 use crate::error::StorageError;
 
 /// sled's default.
-const SEGMENT_BYTES: usize = 512 << 10;
+const SEGMENT_BYTES: u32 = 512 << 10;
 
 const HEADER_BYTES: usize = 20;
 
@@ -27,10 +28,18 @@ struct Header {
     stable_lsn: i64,
 }
 
+/// The header of the segment at `offset`, and whether its checksum matches.
+struct Found {
+    offset: u64,
+    header: Header,
+    is_valid: bool,
+}
+
 /// Durably moves the anchor to the segment in which sled's last recovery ended, unless it is there or beyond.
 pub(super) fn advance(folder: &Path) -> Result<(), StorageError> {
     let position = |name: &String| i64::from_str_radix(name.strip_prefix("snap.")?, 16).ok();
     let Some(recovered) = SystemDisk.list(folder)?.iter().filter_map(position).max() else { return Ok(()) };
+    SystemDisk.sync_folder(folder)?; // repairing a torn header needs the snapshot's name
     let path = folder.join("db");
     match File::options().read(true).write(true).open(&path).and_then(|file| advance_to(&file, recovered)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StorageError::io(&path, "updating", error)),
@@ -40,9 +49,11 @@ pub(super) fn advance(folder: &Path) -> Result<(), StorageError> {
 
 fn advance_to(file: &File, recovered: i64) -> io::Result<()> {
     let headers = headers(file)?;
-    let last = headers.iter().filter(|(_, header)| header.lsn <= recovered).max_by_key(|(_, header)| header.lsn);
-    if let Some(&(offset, Header { lsn, .. })) = last
-        && headers.iter().all(|(_, header)| header.stable_lsn.max(0) < lsn)
+    let is_recovered = |lsn: i64| (0..=recovered).contains(&lsn) && lsn % i64::from(SEGMENT_BYTES) == 0;
+    let last = headers.iter().filter(|found| is_recovered(found.header.lsn));
+    if let Some(&Found { offset, header: Header { lsn, .. }, .. }) =
+        last.max_by_key(|found| (found.header.lsn, found.is_valid))
+        && headers.iter().filter(|found| found.is_valid).all(|found| found.header.stable_lsn.max(0) < lsn)
     {
         file.sync_data()?; // the header must not claim more than is durable
         file.write_all_at(&Header { lsn, stable_lsn: lsn }.encode(), offset)?;
@@ -51,14 +62,17 @@ fn advance_to(file: &File, recovered: i64) -> io::Result<()> {
     Ok(())
 }
 
-/// The valid headers and their offsets.
-fn headers(file: &File) -> io::Result<Vec<(u64, Header)>> {
+fn headers(file: &File) -> io::Result<Vec<Found>> {
     let end = (file.metadata()?.len() + 1).saturating_sub(HEADER_BYTES as u64);
     let mut headers = Vec::new();
-    for offset in (0..end).step_by(SEGMENT_BYTES) {
+    for offset in (0..end).step_by(SEGMENT_BYTES as usize) {
         let mut bytes = [0; HEADER_BYTES];
         file.read_exact_at(&mut bytes, offset)?;
-        headers.extend(Header::decode(bytes).map(|header| (offset, header)));
+        headers.extend(Header::decode(bytes).map(|header| Found {
+            offset,
+            header,
+            is_valid: header.encode() == bytes,
+        }));
     }
     Ok(headers)
 }
@@ -66,7 +80,7 @@ fn headers(file: &File) -> io::Result<Vec<(u64, Header)>> {
 impl Header {
     fn decode(bytes: [u8; HEADER_BYTES]) -> Option<Self> {
         let position = |at: usize| Some(i64::from_le_bytes(*bytes[at..].first_chunk()?) ^ i64::MAX);
-        Some(Self { lsn: position(4)?, stable_lsn: position(12)? }).filter(|header| header.encode() == bytes)
+        Some(Self { lsn: position(4)?, stable_lsn: position(12)? })
     }
 
     fn encode(self) -> [u8; HEADER_BYTES] {

@@ -65,6 +65,31 @@ fn reopening_without_a_write_in_between_loses_nothing() {
     }
 }
 
+/// Opening rewrites the header of a live segment in place. The rewrite changes its checksum and its stable position.
+#[test]
+fn a_torn_rewrite_of_the_anchor_loses_nothing() {
+    const SEGMENT_BYTES: usize = 512 << 10;
+    let folder = folder();
+    let written: Vec<_> = (0..30).map(|index| record(index, &[7; 40_000])).collect();
+    let engine = open(&folder);
+    for one in &written {
+        wait(|done| engine.append(vec![one.clone()], done)).unwrap();
+    }
+    drop(engine);
+    let old = fs::read(folder.path().join("db")).unwrap();
+    drop(open(&folder));
+    let new = fs::read(folder.path().join("db")).unwrap();
+    let is_rewritten = |at: &usize| old[*at..][..20] != new[*at..][..20] && old[*at..][4..12] == new[*at..][4..12];
+    let anchor = (0..old.len()).step_by(SEGMENT_BYTES).find(is_rewritten).expect("opening moved the anchor");
+    for kept in [1, 4, 13] {
+        let (torn, mut bytes) = (super::folder(), new.clone());
+        bytes[anchor + kept..anchor + 20].copy_from_slice(&old[anchor + kept..anchor + 20]);
+        copy(folder.path(), torn.path());
+        fs::write(torn.path().join("db"), bytes).unwrap();
+        assert_eq!(open(&torn).read(0, u64::MAX, usize::MAX).unwrap(), written, "torn after {kept} bytes");
+    }
+}
+
 fn copy(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();

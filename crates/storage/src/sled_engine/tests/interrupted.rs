@@ -70,7 +70,7 @@ fn reopening_without_a_write_in_between_loses_nothing() {
 fn a_torn_rewrite_of_the_anchor_loses_nothing() {
     const SEGMENT_BYTES: usize = 512 << 10;
     let folder = folder();
-    let written: Vec<_> = (0..30).map(|index| record(index, &[7; 40_000])).collect();
+    let written: Vec<_> = (0..30).map(|index| record(index, &vec![7; 40_000])).collect();
     let engine = open(&folder);
     for one in &written {
         wait(|done| engine.append(vec![one.clone()], done)).unwrap();

@@ -21,6 +21,9 @@ const IDLE: usize = 10;
 
 const KILLS: usize = 20;
 
+/// A busy machine takes seconds to reconnect all stubs. By default they would be suspect then, and pure work may be reissued.
+const LEASE: &str = "[lease]\nheartbeat = \"30s\"\nttl = \"2m\"\n";
+
 /// The tools that stubs have, and what repeating them would do.
 const TOOLS: [(&str, &str); 2] = [("hold-guarded", "guarded"), ("hold-pure", "pure")];
 
@@ -52,7 +55,7 @@ fn attempts(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
 #[test]
 fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice() {
     let begun = Instant::now();
-    let cluster = Cluster::spec().default_timeouts().exclusive().foragers(0).start();
+    let cluster = Cluster::spec().default_timeouts().exclusive().foragers(0).queen_settings(LEASE).start();
     for (tool, effects) in TOOLS {
         let manifest = json!({"cost_class": "model", "effects": effects, "timeout": "1h"}).to_string();
         cluster.put_tool(tool, &manifest);

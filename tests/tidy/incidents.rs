@@ -9,12 +9,12 @@ const PAGE: &str = "docs/incidents.md";
 /// Rows that may say why they have no test.
 const MOST_WITHOUT_A_TEST: usize = 10;
 
-/// A row: its number, and what shows that it does not happen here.
+/// The incident and the tests of each row.
 fn rows() -> Vec<(&'static str, &'static str)> {
-    let cells = file(PAGE).text.lines().filter(|line| line.starts_with("| R")).map(|line| {
+    let cells = file(PAGE).text.lines().filter(|line| line.starts_with("| [")).map(|line| {
         let mut cells = line.trim_matches('|').split(" | ");
-        let number = cells.next().unwrap_or_default().trim();
-        (number, cells.last().unwrap_or_default())
+        let incident = cells.next().unwrap_or_default().trim();
+        (incident, cells.last().unwrap_or_default())
     });
     cells.collect()
 }
@@ -51,10 +51,10 @@ fn every_test_that_the_table_of_incidents_names_is_there() {
 #[test]
 fn every_incident_has_a_test_or_says_which_feature_it_would_need() {
     let rows = rows();
-    let numbers: BTreeSet<&str> = rows.iter().map(|(number, _)| *number).collect();
-    assert!(numbers.len() == rows.len() && rows.len() > 40, "{} rows, {} numbers", rows.len(), numbers.len());
+    let incidents: BTreeSet<&str> = rows.iter().map(|(incident, _)| *incident).collect();
+    assert!(incidents.len() == rows.len() && rows.len() > 40, "{} rows, {} distinct", rows.len(), incidents.len());
     let without: Vec<_> = rows.iter().filter(|(_, shown_by)| tests(shown_by).is_empty()).collect();
     assert!(without.len() <= MOST_WITHOUT_A_TEST, "{without:?}");
     let unsaid = without.iter().filter(|(_, shown_by)| !shown_by.contains("no test: "));
-    nothing_is_wrong("a row has neither a test nor a reason", unsaid.map(|(number, _)| (*number).to_owned()));
+    nothing_is_wrong("a row has neither a test nor a reason", unsaid.map(|(incident, _)| (*incident).to_owned()));
 }

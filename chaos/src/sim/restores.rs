@@ -197,8 +197,9 @@ impl Scene<'_> {
 
     /// Resumes at once, while attempts of the previous cluster still run.
     async fn resume_all(&mut self, lines: usize) -> anyhow::Result<()> {
-        let first = json!({"id": format!("first-{}", self.bases.len()), "nodes": {"n": {"tool": "noop"}}});
-        self.client.submit(first.to_string(), "application/json").await?;
+        let first = format!("first-{}", self.bases.len());
+        let graph = json!({"id": first, "nodes": {"n": {"tool": "noop"}}});
+        self.client.submit(graph.to_string(), "application/json").await?;
         self.bases.push((self.read(State::restore_base)?.context("the cluster was not activated")?, lines));
         for id in &self.graphs {
             let phase = self.read(|state| state.graph_named(id).map(|graph| graph.phase))?;
@@ -208,6 +209,7 @@ impl Scene<'_> {
                 GraphPhase::Stopped(_) => {}
             }
         }
+        self.graphs.insert(first); // it may still be open in the next backup
         Ok(())
     }
 
@@ -305,5 +307,10 @@ mod tests {
         let mut totals = Totals::default();
         play(2, &mut totals).expect("seed 2");
         assert!(totals.restores > 0 && totals.recoveries > 0 && totals.decisions > 0 && totals.lost > 0, "{totals:?}");
+    }
+
+    #[test]
+    fn a_graph_submitted_directly_after_one_restore_is_resumed_after_the_next() {
+        play(201, &mut Totals::default()).expect("seed 201");
     }
 }

@@ -21,6 +21,7 @@ mod huge_pages;
 mod init;
 mod log;
 mod log_fields;
+mod pages;
 mod pki;
 mod process_fault;
 mod programs;

@@ -15,6 +15,7 @@ use crate::commands::forager;
 use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::pages;
 use crate::table::{self, Table};
 use crate::tools_file;
 
@@ -97,16 +98,8 @@ impl Tool {
 }
 
 async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
-    let mut tools = Vec::new();
-    let mut page = Page::default();
-    loop {
-        let shown = client.tool_definitions(&page).await?;
-        tools.extend(shown.tools);
-        page.after = shown.next;
-        if page.after.is_none() {
-            break;
-        }
-    }
+    let fetch = async |page: &Page| client.tool_definitions(page).await.map(|list| (list.tools, list.next));
+    let tools = pages::all(Page::default(), fetch).await?;
     let mut foragers = forager::all(client).await?;
     foragers.retain(|forager| {
         matches!(

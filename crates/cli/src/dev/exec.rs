@@ -13,6 +13,7 @@ use crate::escape;
 use crate::exit::{Exit, Stop};
 use crate::fate;
 use crate::graph_file::Submission;
+use crate::pages;
 use crate::table::shortened;
 use crate::tools_file::Tool;
 use crate::watch;
@@ -152,15 +153,9 @@ async fn attempts(client: &Client, graph: &GraphView) -> anyhow::Result<Option<u
     }
     let mut attempts = 0;
     for state in ["succeeded", "failed", "expired", "cancelled"] {
-        let mut page = Page { state: Some(state.to_owned()), limit: Some(1_000), ..Page::default() };
-        loop {
-            let shown = client.nodes(&graph.id, &page).await?;
-            attempts += shown.nodes.iter().map(|node| u64::from(node.attempts)).sum::<u64>();
-            page.after = shown.next;
-            if page.after.is_none() {
-                break;
-            }
-        }
+        let first = Page { state: Some(state.to_owned()), limit: Some(Page::MAX_LIMIT), ..Page::default() };
+        let fetch = async |page: &Page| client.nodes(&graph.id, page).await.map(|list| (list.nodes, list.next));
+        attempts += pages::all(first, fetch).await?.iter().map(|node| u64::from(node.attempts)).sum::<u64>();
     }
     Ok(Some(attempts))
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::pages;
 use crate::table::{Table, shortened};
 use crate::words;
 
@@ -72,14 +73,6 @@ pub(crate) async fn all(client: &Client) -> anyhow::Result<Vec<ForagerView>> {
 }
 
 async fn all_with_labels(client: &Client) -> anyhow::Result<Vec<ForagerDetails>> {
-    let mut foragers = Vec::new();
-    let mut page = Page::default();
-    loop {
-        let shown = client.foragers_with_labels(&page).await?;
-        foragers.extend(shown.foragers);
-        page.after = shown.next;
-        if page.after.is_none() {
-            return Ok(foragers);
-        }
-    }
+    let fetch = async |page: &Page| client.foragers_with_labels(page).await.map(|list| (list.foragers, list.next));
+    Ok(pages::all(Page::default(), fetch).await?)
 }

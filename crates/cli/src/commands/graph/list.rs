@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::pages;
 use crate::table::Table;
 
 /// What a graph can be.
@@ -28,17 +29,10 @@ pub(super) struct List {
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut graphs = Vec::new();
-        let mut page = Page { state: self.state.clone(), ..Page::default() };
-        loop {
-            let shown = client.graphs(&page).await?;
-            graphs.extend(shown.graphs);
-            page.after = shown.next;
-            if page.after.is_none() || graphs.len() >= self.limit {
-                break;
-            }
-        }
-        let more = graphs.len() > self.limit || page.after.is_some();
+        let fetch = async |page: &Page| client.graphs(page).await.map(|list| (list.graphs, list.next));
+        let first = Page { state: self.state.clone(), ..Page::default() };
+        let mut graphs = pages::collect(first, self.limit.saturating_add(1), fetch).await?;
+        let more = graphs.len() > self.limit;
         graphs.truncate(self.limit);
         let mut table = Table::new(&["graph", "state", "nodes", "done", "running", "failed", "submitted", "finished"]);
         for graph in &graphs {

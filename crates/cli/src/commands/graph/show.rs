@@ -10,6 +10,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::fate;
 use crate::hints;
+use crate::pages;
 use crate::table::{self, Table};
 use crate::watch;
 
@@ -77,17 +78,8 @@ impl Show {
     }
 
     async fn all_nodes(&self, client: &Client) -> anyhow::Result<Vec<NodeView>> {
-        let mut nodes = Vec::new();
-        let mut page = Page { state: self.state.clone(), ..Page::default() };
-        while nodes.len() < MAX_NODES {
-            let shown = client.nodes(&self.id, &page).await?;
-            nodes.extend(shown.nodes);
-            page.after = shown.next;
-            if page.after.is_none() {
-                break;
-            }
-        }
-        Ok(nodes)
+        let fetch = async |page: &Page| client.nodes(&self.id, page).await.map(|list| (list.nodes, list.next));
+        Ok(pages::collect(Page { state: self.state.clone(), ..Page::default() }, MAX_NODES, fetch).await?)
     }
 }
 

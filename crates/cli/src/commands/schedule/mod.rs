@@ -6,6 +6,7 @@ mod show;
 
 use antfarm_client::Client;
 use antfarm_client::views::ScheduleView;
+use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -107,7 +108,9 @@ impl Resume {
         for paused in show::all(client, Some("paused".to_owned())).await? {
             match client.resume_schedule(&paused.id).await {
                 Err(error) if error.is_not_found() => {} // deleted since the listing
-                schedule => resumed.push(schedule?),
+                schedule => resumed.push(schedule.with_context(|| {
+                    format!("cannot resume {} (resumed so far: {}; repeat the command)", paused.id, resumed.len())
+                })?),
             }
         }
         console.result(&json!({"schedules": resumed}), || resumed.iter().map(line).collect())?;

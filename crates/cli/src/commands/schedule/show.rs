@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
+use crate::pages;
 use crate::table::{self, Table};
 use crate::words;
 
@@ -59,16 +60,8 @@ impl List {
 
 /// Reads every page of the schedules in `state`, or of all schedules.
 pub(super) async fn all(client: &Client, state: Option<String>) -> anyhow::Result<Vec<ScheduleView>> {
-    let mut schedules = Vec::new();
-    let mut page = Page { state, ..Page::default() };
-    loop {
-        let shown = client.schedules(&page).await?;
-        schedules.extend(shown.schedules);
-        page.after = shown.next;
-        if page.after.is_none() {
-            return Ok(schedules);
-        }
-    }
+    let fetch = async |page: &Page| client.schedules(page).await.map(|list| (list.schedules, list.next));
+    Ok(pages::all(Page { state, ..Page::default() }, fetch).await?)
 }
 
 impl Show {

@@ -14,8 +14,8 @@ use super::picture::Place;
 use super::problem::Problem;
 use super::wording::for_display;
 
-const NO_FORAGERS: &str = "start a forager. If foragers are running, read their logs: they refuse the queens of another cluster, \
-    including queens that all restarted without their data";
+const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
+    queens that all restarted without their data";
 
 /// For a whole array node, explains the first instance that has not ended, or else the first that failed or expired.
 pub(super) async fn show(
@@ -61,8 +61,8 @@ pub(super) async fn show(
     if explained.reason.to_api() == Reason::NoForagerWithTool
         && api.shared.replica.read(|state| state.foragers().next().is_none())
     {
-        view.explanation += "; none has registered with this cluster";
-        view.change = Some(NO_FORAGERS.to_owned());
+        view.explanation += "; this cluster has no foragers";
+        view.change = view.change.map(|change| format!("{change}. {NO_FORAGERS}"));
     }
     if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
         view.reason = Reason::OutOfCapacity.into();

@@ -33,3 +33,4 @@ mod tools;
 mod upgrades;
 mod views;
 mod wall_time;
+mod wording;

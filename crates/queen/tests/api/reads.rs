@@ -67,8 +67,10 @@ async fn an_instance_is_explained() {
     assert_eq!((explained.reason.as_str(), explained.state.as_str()), ("waits_for", "waiting"));
     let explained = cluster.client().explain("g", "fan").await.expect("it is there");
     assert_eq!((explained.id.as_str(), explained.reason.as_str()), ("fan[0]", "no_forager_with_tool"));
-    assert_eq!(explained.explanation, "no forager has the tool echo; none has registered with this cluster");
-    assert!(explained.change.is_some_and(|change| change.contains("another cluster")));
+    assert_eq!(explained.explanation, "no forager has the tool echo; this cluster has no foragers");
+    assert!(
+        explained.change.is_some_and(|change| change.starts_with("add echo") && change.contains("another cluster"))
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,60 @@
+//! Failure reasons that `apply` stores in the words of 0.1.0 are shown in the current ones.
+
+use antfarm_model::document::ManifestDocument;
+use antfarm_model::{CostClass, EffectClass, Manifest, Name};
+use antfarm_protocol::{Accept, AttemptRef, JsonText, Outcome, Returned, TaskResult};
+use serde_json::json;
+
+use crate::cluster::{Cluster, PATIENCE, tick};
+use crate::forager::{Forager, hello};
+use crate::storage_failure::assigned;
+
+/// Starts node `a` of a graph whose node `b` refers to a part of its result.
+async fn start(cluster: &Cluster) -> (Forager, AttemptRef) {
+    let (mut forager, _) = Forager::registered(cluster, hello("f")).await;
+    let nodes = json!({"a": {"tool": "echo"}, "b": {"tool": "echo", "args": {"$ref": "a#/x"}}});
+    cluster
+        .client()
+        .submit(json!({"id": "g", "nodes": nodes}).to_string(), "application/json")
+        .await
+        .expect("it is valid");
+    let attempt = forager.until(assigned).await;
+    forager.say(Accept { attempts: vec![attempt] }).await;
+    reason_in(cluster, "a", "running").await;
+    (forager, attempt)
+}
+
+/// Waits until `node` is in `state`, and returns its reason.
+async fn reason_in(cluster: &Cluster, node: &str, state: &str) -> String {
+    let reached = async {
+        loop {
+            let view = cluster.client().node("g", node).await.expect("it exists");
+            if view.state == state {
+                return view.reason.unwrap_or_default();
+            }
+            tick().await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, reached).await.expect(state)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_pointer() {
+    let cluster = Cluster::of(1, &[]).await;
+    let (mut forager, attempt) = start(&cluster).await;
+    let result = JsonText::new("{}".to_owned()).expect("it is JSON");
+    forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
+    let reason = reason_in(&cluster, "b", "failed").await;
+    assert!(reason.ends_with("check that result, and correct the reference"), "{reason}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_irrevocable_attempt_returned_after_its_start() {
+    let cluster = Cluster::of(1, &[]).await;
+    let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
+    let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };
+    cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
+    let (mut forager, attempt) = start(&cluster).await;
+    forager.say(Returned { attempts: vec![attempt] }).await;
+    assert_eq!(reason_in(&cluster, "a", "needs_decision").await, "its forager returned it after reporting its start");
+}

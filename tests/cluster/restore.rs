@@ -58,6 +58,12 @@ fn a_backup_is_restored_twice_with_rising_fences_and_the_same_foragers() {
     cluster.put_tool("pay", r#"{"cost_class": "io", "effects": "irrevocable"}"#);
     let gate = json!({"tool": "gate", "args": path(&cluster, "open")});
     cluster.submit(&json!({"id": "payroll", "nodes": {"gate": gate, "pay": {"tool": "pay", "after": ["gate"]}}}));
+    for id in ["active", "held"] {
+        let schedule = json!({"id": id, "cron": "0 0 29 2 *", "graph": {"nodes": {"n": {"tool": "noop"}}}});
+        cluster.scratch().write("schedule.json", &schedule.to_string());
+        let _ = cluster.antfarm(&["schedule", "apply", &path(&cluster, "schedule.json")]).exits(0);
+    }
+    let _ = cluster.antfarm(&["schedule", "pause", "held"]).exits(0);
     run_graph(&cluster, "before");
     let file = path(&cluster, "backup");
     let _ = cluster.antfarm(&["cluster", "backup", &file]).exits(0);
@@ -101,6 +107,12 @@ fn a_backup_is_restored_twice_with_rising_fences_and_the_same_foragers() {
     cluster.scratch().write("open", "");
     let _ = cluster.antfarm(&["graph", "resume", "payroll"]).exits(0);
     cluster.wait_for_success("payroll", GRAPH_WITHIN);
+    assert!(cluster.antfarm(&["schedule", "show", "active"]).exits(0).stdout.contains("paused by restore"));
+    assert!(cluster.antfarm(&["schedule", "resume", "--restored"]).exits(0).stderr.contains("held stays paused"));
+    assert_eq!(
+        ["active", "held"].map(|id| get(&cluster, &format!("/v1/schedules/{id}"))["paused"] == true),
+        [false, true]
+    );
     cluster.agrees();
 }
 

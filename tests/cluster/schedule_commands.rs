@@ -56,10 +56,6 @@ fn a_schedule_is_applied_run_backfilled_and_deleted() {
     assert_eq!(cluster.antfarm(&["graph", "results", "s-20240229T153000Z", "a"]).exits(0).json(), "eu 2024-03-01");
 
     assert_eq!(ask(&["resume", "s"])["paused"], false);
-    assert_eq!(ask(&["resume", "--all"]), json!({"schedules": []}));
-    assert_eq!(ask(&["pause", "s"])["paused"], true);
-    let resumed = &ask(&["resume", "--all"])["schedules"][0];
-    assert_eq!((&resumed["id"], &resumed["paused"]), (&json!("s"), &json!(false)));
     let _ = cluster.antfarm(&["schedule", "resume"]).exits(2);
     assert_eq!(ask(&["delete", "s"]), json!({"deleted": "s"}));
     assert!(cluster.antfarm(&["schedule", "show", "s"]).exits(4).stderr.contains("there is no schedule s"));

@@ -76,6 +76,11 @@ impl State {
         self.activated().map(|activated| activated.base)
     }
 
+    /// When the restored cluster started, or a later time if the plan's `fence_above` has raised the base.
+    pub(crate) fn restored_at(&self) -> Option<WallTime> {
+        self.restore_base().map(|base| WallTime(base / 1_000))
+    }
+
     /// Whether a fence was issued before the latest restore.
     pub fn precedes_restore(&self, fence: Fence) -> bool {
         self.restore_base().is_some_and(|base| fence.0 < base)

@@ -23,7 +23,7 @@ pub use command::{Advance, ScheduleCommand};
 pub use history::{Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, SkipReason, Times};
 pub use plan::{PendingSchedule, SchedulePlan};
 pub use record::ScheduleRecord;
-pub(crate) use record::{Next, Queued};
+pub(crate) use record::{Next, Pause, Queued};
 pub(crate) use store::{ScheduleIndex, Schedules, SchedulesRecord};
 
 use crate::state::State;
@@ -75,7 +75,11 @@ impl State {
 
     fn pending_schedule(&self, id: &Name) -> Option<PendingSchedule> {
         let record = Arc::clone(self.core.schedules.records.get(id)?);
-        Some(PendingSchedule { record, is_running: self.index.schedules.is_running(id) })
+        Some(PendingSchedule {
+            record,
+            is_running: self.index.schedules.is_running(id),
+            restored_at: self.restored_at(),
+        })
     }
 }
 

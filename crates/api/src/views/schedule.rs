@@ -14,6 +14,8 @@ pub struct ScheduleView {
     pub id: String,
     /// Whether scheduled runs are stopped.
     pub paused: bool,
+    /// Whether it is paused only because the cluster was restored or recovered.
+    pub paused_by_restore: bool,
     /// The cron expression; null if it has `every`.
     pub cron: Option<String>,
     /// The interval, such as `15m`; null if it has `cron`.

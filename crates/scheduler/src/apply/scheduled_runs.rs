@@ -10,7 +10,8 @@ use crate::command::GraphSource;
 use crate::event::Event;
 use crate::outcome::{Refusal, Reply};
 use crate::schedule::{
-    Advance, Queued, Run, RunKind, RunOutcome, RunRecord, ScheduleCommand, ScheduleEvent, ScheduleRecord, SkipReason,
+    Advance, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, ScheduleCommand, ScheduleEvent, ScheduleRecord,
+    SkipReason,
 };
 use crate::state::State;
 
@@ -68,8 +69,8 @@ impl Step<'_> {
 
     fn pause_schedule(&mut self, id: &Name) -> Answer {
         let version = self.state.applied().index;
-        if !self.known_schedule(id)?.paused {
-            self.change_schedule(id, |record| (record.paused, record.version) = (true, version));
+        if self.known_schedule(id)?.pause != Pause::Requested {
+            self.change_schedule(id, |record| (record.pause, record.version) = (Pause::Requested, version));
             self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Paused });
         }
         self.record_runs(id, |record| record.skip_queue(SkipReason::Paused));
@@ -78,9 +79,9 @@ impl Step<'_> {
 
     fn resume_schedule(&mut self, id: &Name) -> Answer {
         let (version, now) = (self.state.applied().index, self.wall());
-        if self.known_schedule(id)?.paused {
+        if self.known_schedule(id)?.is_paused() {
             self.change_schedule(id, |record| {
-                (record.paused, record.version) = (false, version);
+                (record.pause, record.version) = (Pause::None, version);
                 record.resumed_at = record.due_at().filter(|due| *due <= now).map(|_| now);
             });
             self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Resumed });
@@ -137,7 +138,7 @@ impl Step<'_> {
     fn advance_schedule(&mut self, advance: &Advance) -> Answer {
         let id = &advance.id;
         let record = self.schedule_at(id, advance.version)?;
-        if record.paused || record.cursor != advance.cursor {
+        if record.is_paused() || record.cursor != advance.cursor {
             return Err(Refusal::ScheduleChanged(id.clone()));
         }
         let skipped = advance.skipped.iter().map(|(times, _)| (times.first, times.last));

@@ -82,7 +82,7 @@ pub enum SkipReason {
     Missed,
     /// The schedule was paused.
     Paused,
-    /// It was queued in a backup. The previous cluster may have run it.
+    /// It was queued in a backup, or due between the backup and the restore. The previous cluster may have run it.
     Restored,
 }
 

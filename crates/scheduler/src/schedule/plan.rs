@@ -22,6 +22,7 @@ pub struct PendingSchedule {
     pub(super) record: Arc<ScheduleRecord>,
     /// One of its graphs is unfinished.
     pub(super) is_running: bool,
+    pub(super) restored_at: Option<WallTime>,
 }
 
 /// What the leader should propose for a schedule, in this order.
@@ -42,8 +43,8 @@ impl PendingSchedule {
     /// Plans at the time `now`. `next_after` must return a definition's first time after an instant. It is called at most
     /// a few thousand times, however long the schedule was paused or the cluster down.
     pub fn plan(&self, now: WallTime, next_after: &dyn Fn(&Schedule, WallTime) -> Option<WallTime>) -> SchedulePlan {
-        let is_due = !self.record.paused && self.record.due_at().is_some_and(|due| due <= now);
-        let advance = is_due.then(|| Timeline { record: &self.record, next_after }.advance(now));
+        let is_due = !self.record.is_paused() && self.record.due_at().is_some_and(|due| due <= now);
+        let advance = is_due.then(|| Timeline { record: &self.record, next_after }.advance(now, self.restored_at));
         let mut record = Arc::clone(&self.record);
         if let Some(advance) = &advance {
             Arc::make_mut(&mut record).advance(advance, self.is_running);
@@ -77,7 +78,7 @@ struct Passed {
 }
 
 impl Timeline<'_> {
-    fn advance(&self, now: WallTime) -> Advance {
+    fn advance(&self, now: WallTime, restored_at: Option<WallTime>) -> Advance {
         let record = self.record;
         // The stored time takes precedence, because this leader's time zone data may differ from its predecessor's.
         let mut first = match record.next {
@@ -87,9 +88,13 @@ impl Timeline<'_> {
         };
         let mut skipped = Vec::new();
         if let Some(resumed_at) = record.resumed_at {
-            let paused = self.passed(first, resumed_at.min(now), 0);
-            skipped.extend(paused.earlier.map(|times| (times, SkipReason::Paused)));
-            first = paused.next;
+            let end = resumed_at.min(now);
+            let restored = restored_at.filter(|at| *at <= end).map(|at| (at, SkipReason::Restored));
+            for (end, reason) in restored.into_iter().chain([(end, SkipReason::Paused)]) {
+                let passed = self.passed(first, end, 0);
+                skipped.extend(passed.earlier.map(|times| (times, reason)));
+                first = passed.next;
+            }
         }
         let keep = if record.definition.catch_up == CatchUp::All { ScheduleRecord::MAX_QUEUED } else { 1 };
         let Passed { earlier, latest: mut due, next } = self.passed(first, now, keep);

@@ -18,7 +18,7 @@ pub struct ScheduleRecord {
     pub(crate) version: LogIndex,
     pub(crate) created_at: WallTime,
     pub(crate) updated_at: WallTime,
-    pub(crate) paused: bool,
+    pub(crate) pause: Pause,
     /// Every time up to this one is queued, has an outcome, or precedes the schedule. It never goes back.
     pub(crate) cursor: WallTime,
     pub(crate) next: Next,
@@ -34,6 +34,15 @@ pub struct ScheduleRecord {
     /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They outlast the graphs' ids.
     pub(crate) covered: Vec<(WallTime, WallTime)>,
     pub(crate) digest: Memo<[u8; 32]>,
+}
+
+/// Why a schedule is paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pause {
+    None,
+    Requested,
+    /// It was active until a restore.
+    Restore,
 }
 
 /// The first time after the cursor.
@@ -98,7 +107,12 @@ impl ScheduleRecord {
 
     /// Whether it is paused.
     pub fn is_paused(&self) -> bool {
-        self.paused
+        self.pause != Pause::None
+    }
+
+    /// Whether only a restore has paused it.
+    pub fn is_paused_by_restore(&self) -> bool {
+        self.pause == Pause::Restore
     }
 
     /// No time up to this one will be scheduled again, even if the wall clock is set back.
@@ -109,7 +123,7 @@ impl ScheduleRecord {
     /// The next time. `None` if it is paused or has no further time, and for a moment after a change.
     pub fn next(&self) -> Option<WallTime> {
         match self.next {
-            Next::At(time) if !self.paused && self.resumed_at.is_none() => Some(time),
+            Next::At(time) if !self.is_paused() && self.resumed_at.is_none() => Some(time),
             Next::At(_) | Next::Unknown | Next::Never => None,
         }
     }
@@ -136,7 +150,7 @@ impl ScheduleRecord {
             version,
             created_at: now,
             updated_at: now,
-            paused: false,
+            pause: Pause::None,
             cursor: now,
             next: Next::Unknown,
             former: None,

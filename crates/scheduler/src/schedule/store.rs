@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, Name, Schedule, WallTime};
 
 use super::history::{RunKind, RunOutcome, RunRecord, SkipReason};
-use super::record::{Next, Queued, ScheduleRecord};
+use super::record::{Next, Pause, Queued, ScheduleRecord};
 use crate::memory::{COUNTERS, allocated, of_set, of_text};
 use crate::shared_map::SharedMap;
 use crate::state::{Core, State};
@@ -59,7 +59,8 @@ impl Schedules {
     /// Pauses all schedules and empties their queues, for a restore.
     pub(crate) fn pause_all(&mut self) {
         for (id, record) in self.records.clone().iter() {
-            let mut record = ScheduleRecord { paused: true, ..ScheduleRecord::clone(record) };
+            let pause = if record.is_paused() { record.pause } else { Pause::Restore };
+            let mut record = ScheduleRecord { pause, ..ScheduleRecord::clone(record) };
             record.skip_queue(SkipReason::Restored);
             self.records.insert(id.clone(), Arc::new(record));
         }
@@ -110,7 +111,7 @@ impl ScheduleIndex {
 
     pub(crate) fn insert(&mut self, record: &ScheduleRecord) {
         let id = &record.definition.id;
-        self.due.extend(record.due_at().filter(|_| !record.paused).map(|time| (time, id.clone())));
+        self.due.extend(record.due_at().filter(|_| !record.is_paused()).map(|time| (time, id.clone())));
         self.startable.extend(record.startable(self.is_running(id)).map(|run| (run.time, id.clone())));
     }
 

@@ -7,8 +7,8 @@ use antfarm_model::{
     CatchUp, Elapsed, Epoch, FeatureLevel, Limits, Overlap, Schedule, ScheduledTime, Span, Timing, WallTime,
 };
 use antfarm_scheduler::{
-    Command, Entry, GraphSource, LoadError, PendingSchedule, Refusal, Reply, RestorePlan, RunKind, RunOutcome,
-    RunRecord, ScheduleCommand, ScheduleRecord, State,
+    Activation, Command, Entry, GraphSource, LoadError, PendingSchedule, Refusal, Reply, RestorePlan, RunKind,
+    RunOutcome, RunRecord, ScheduleCommand, ScheduleRecord, State,
 };
 use expect_test::expect;
 
@@ -206,11 +206,31 @@ fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_ha
     farm.fire_after(30);
     farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
     farm.elect();
-    farm.fire_after(25);
-    assert!(farm.schedule().is_paused());
+    farm.pass(Span::from_secs(15));
+    farm.one(Command::Activate(Activation { now: farm.now.wall, random: 3, lease_wait: Span(0) }))
+        .expect("it is valid");
+    farm.fire_after(10);
+    assert!(farm.schedule().is_paused_by_restore());
     farm.one(on_s(ScheduleCommand::Resume)).expect("it exists");
     farm.fire_after(5);
-    assert_eq!(farm.outcomes(), "10 running, 20..30 (2) restored, 40..50 (2) paused, 60 queued");
+    assert_eq!(farm.outcomes(), "10 running, 20..40 (3) restored, 50 paused, 60 queued");
+}
+
+#[test]
+fn a_requested_pause_outranks_a_restore() {
+    for requests_first in [true, false] {
+        let mut farm = Farm::with_schedule(every(10, Overlap::Queue, CatchUp::All));
+        if requests_first {
+            farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
+        }
+        for _ in 0..2 {
+            farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+            assert_eq!(farm.schedule().is_paused_by_restore(), !requests_first);
+        }
+        farm.elect();
+        farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
+        assert!(farm.schedule().is_paused() && !farm.schedule().is_paused_by_restore());
+    }
 }
 
 #[test]

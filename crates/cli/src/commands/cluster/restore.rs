@@ -198,13 +198,13 @@ impl Restored {
                 .say(&format!("{} belongs to root; if the queen runs as another user, `chown -R` it", self.data_dir));
         }
         let start = if self.voters.len() > 1 {
-            "start the queens; the others need the same restore or an empty data directory"
+            "restore the same backup on the other queens, or leave their data directories empty; then start all queens"
         } else {
             "start this queen, and add others with `antfarm cluster add`"
         };
         console.hint(&format!("{start}\n`antfarm graph list --state paused` then shows what to review and resume"));
         if self.paused_schedules > 0 {
-            console.hint("no schedule runs until you resume it with `antfarm schedule resume`");
+            console.hint("schedules are paused; resume them with `antfarm schedule resume --restored`");
         }
     }
 }

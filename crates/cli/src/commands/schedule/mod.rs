@@ -51,15 +51,16 @@ struct Pause {
 /// Resume a paused schedule
 ///
 /// The times that passed during the pause are recorded as skipped. Use `antfarm schedule backfill` to run them.
+/// The previous cluster may have run those that are marked `restored`, so check before you backfill them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/schedule-resume.txt"))]
 #[group(required = true, multiple = false)]
 struct Resume {
     /// The schedule
     id: Option<String>,
-    /// Resume every paused schedule, as after a restore
+    /// Resume all schedules that were paused by a restore or a recovery
     #[arg(long)]
-    all: bool,
+    restored: bool,
 }
 
 /// Delete a schedule
@@ -106,6 +107,10 @@ impl Resume {
         }
         let mut resumed = Vec::new();
         for paused in show::all(client, Some("paused".to_owned())).await? {
+            if !paused.paused_by_restore {
+                console.say(&format!("{} stays paused, because it was paused on request", paused.id));
+                continue;
+            }
             match client.resume_schedule(&paused.id).await {
                 Err(error) if error.is_not_found() => {} // deleted since the listing
                 schedule => resumed.push(schedule.with_context(|| {
@@ -115,7 +120,7 @@ impl Resume {
         }
         console.result(&json!({"schedules": resumed}), || resumed.iter().map(line).collect())?;
         if resumed.is_empty() {
-            console.say("no schedule is paused");
+            console.say("no schedule is paused by a restore");
         }
         Ok(())
     }

@@ -125,8 +125,7 @@ fn reason(run: &RunView) -> String {
         "overlap" => "overlap: an earlier run was unfinished",
         "queue_full" => "queue_full: too many runs were waiting",
         "missed" => "missed: the cluster was unavailable",
-        "paused" => "paused: the schedule was paused",
-        "restored" => "restored: it was queued in the backup",
+        "restored" => "restored: the previous cluster may have run it",
         other => other,
     };
     let Some(until) = &run.until else { return reason.to_owned() };
@@ -135,7 +134,8 @@ fn reason(run: &RunView) -> String {
 }
 
 fn state(schedule: &ScheduleView) -> String {
-    if schedule.paused { "paused" } else { "active" }.to_owned()
+    let paused = if schedule.paused_by_restore { "paused by restore" } else { "paused" };
+    if schedule.paused { paused } else { "active" }.to_owned()
 }
 
 fn timing(schedule: &ScheduleView) -> String {

@@ -34,6 +34,7 @@ impl Snapshot {
         ScheduleView {
             id: definition.id.to_string(),
             paused: record.is_paused(),
+            paused_by_restore: record.is_paused_by_restore(),
             cron,
             every,
             timezone: definition.timezone.to_string(),

@@ -9,7 +9,7 @@ use crate::codec::frozen::{Frozen, frozen};
 use crate::codec::v1::snapshot::GraphStateV1;
 use crate::memo::Memo;
 use crate::schedule::{
-    Advance, Next, Queued, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleCommand, ScheduleRecord,
+    Advance, Next, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleCommand, ScheduleRecord,
     SchedulesRecord, SkipReason, Times,
 };
 
@@ -60,7 +60,7 @@ frozen! {
         version: u64,
         created_at: u64,
         updated_at: u64,
-        paused: bool,
+        pause: PauseV2,
         cursor: u64,
         next: NextV2,
         former: Option<(Box<ScheduleV2>, u64)>,
@@ -86,6 +86,7 @@ frozen! { enum TimingV2 for Timing { Cron(expression: Arc<str>), Every(interval:
 frozen! { enum OverlapV2 for Overlap { Skip, Queue, Allow } }
 frozen! { enum CatchUpV2 for CatchUp { Latest, All, None } }
 frozen! { enum NextV2 for Next { Unknown, At(time: u64), Never } }
+frozen! { enum PauseV2 for Pause { None, Requested, Restore } }
 frozen! { enum RunKindV2 for RunKind { Scheduled, Backfill, Manual } }
 frozen! { enum SkipReasonV2 for SkipReason { Overlap, QueueFull, Missed, Paused, Restored } }
 frozen! { struct RunV2 for Run { time: u64, kind: RunKindV2 } }

@@ -283,7 +283,12 @@ mod long_check {
         unharmed_within(MILLION_NODES_MIB, &cluster, || {
             let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
             assert_eq!(answer.status, 201, "{}", answer.body);
-            assert_eq!(cluster.graph("many").expect("it is there")["nodes"]["ready"], 1_000_000);
+            // The work budget spreads this over several entries.
+            antfarm_testkit::wait_until("all nodes to be ready", crate::given::GRAPH_WITHIN, || {
+                let nodes = &cluster.graph("many")?["nodes"];
+                anyhow::ensure!(nodes["ready"] == 1_000_000, "{nodes}");
+                Ok(())
+            });
             let cancelled = http.post("/v1/graphs/many/cancel", "").and_then(|answer| answer.ok()).expect("it answers");
             assert_eq!(cancelled["state"], "cancelled");
         });

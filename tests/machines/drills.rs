@@ -128,9 +128,11 @@ fn every_drill_passes_from_another_host() {
     every_drill_passes(&Site::set_up_with(ELECTION_TIMEOUTS), 1);
 }
 
+/// A test build checks all invariants after each entry, so it cannot replay this test's log within the drill's timeout.
 #[test]
-#[ignore = "long: 15 minutes; needs root, iproute2 and iptables"]
+#[ignore = "long: 15 minutes; needs root, iproute2, iptables and a release build in ANTFARM_BIN"]
 fn long_check_every_drill_passes_twenty_times() {
+    assert!(std::env::var_os("ANTFARM_BIN").is_some(), "set ANTFARM_BIN to a release build");
     every_drill_passes(&Site::set_up_with(""), 20);
 }
 

@@ -145,9 +145,9 @@ impl StateMachine {
         if took > LONG {
             tracing::info!(
                 ms = took.as_millis(),
-                by,
+                cause = by,
                 index = self.last.map(|last| last.index),
-                "applying entries was delayed"
+                "state machine was busy"
             );
         }
     }

@@ -124,12 +124,12 @@ fn describe(error: &rustls::Error) -> String {
             other => other.to_string(),
         },
         rustls::Error::AlertReceived(Alert::UnknownCA | Alert::DecryptError) => {
-            "the other end does not trust the CA of this end's certificate".to_owned()
+            "the peer does not trust the CA of our certificate".to_owned()
         }
         rustls::Error::AlertReceived(Alert::CertificateExpired) => {
-            "the other end refused this end's certificate as expired or not yet valid".to_owned()
+            "the peer refused our certificate as expired or not yet valid".to_owned()
         }
-        rustls::Error::InvalidMessage(_) => "the other end does not use TLS; its address may need http://".to_owned(),
+        rustls::Error::InvalidMessage(_) => "the peer does not use TLS; its address may need http://".to_owned(),
         other => other.to_string(),
     }
 }

@@ -140,7 +140,7 @@ impl Status {
         console.result(&status, || format!("{}\n{}{}", summary(&status), listing(&status), alarms(&status.alarms)))?;
         if status.cluster.leader.is_none() {
             console.say(if status.cluster.members.is_empty() {
-                "there is no leader, because this queen is in no cluster yet: a new cluster bootstraps once all its \
+                "there is no leader, because this queen has not joined a cluster: a new cluster bootstraps once all its \
                  `initial_members` are running and connected, and a queen with `join` needs `antfarm cluster add`"
             } else {
                 "there is no leader: an election takes less than a second if a majority of the queens is running and \

@@ -97,7 +97,7 @@ fn affordable(connections: u32) -> u32 {
 async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
-    let _lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory")?;
+    let _lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory (`data_dir`)")?;
     data_dir::complete_replacement(&config.data_dir).context("cannot complete an interrupted restore")?;
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
     let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;

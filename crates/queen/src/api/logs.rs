@@ -102,7 +102,9 @@ impl Source {
         let detail = if self.is_open {
             format!("forager {name} has no log of the attempt (fencing token {fence}) yet")
         } else {
-            format!("forager {name} has no log of the attempt (fencing token {fence}): it logged nothing, or {removal}")
+            format!(
+                "forager {name} has no log of the attempt (fencing token {fence}): the program wrote no log output, or {removal}"
+            )
         };
         LogChunkView::empty(LogState::Missing, offset, Some(detail))
     }

@@ -151,7 +151,7 @@ impl Timer {
     fn log_cause(&self, vote: Vote) {
         let cause = match (self.campaigns, vote.committed) {
             (1, true) => "no heartbeat from the leader",
-            (1, false) => "no leader emerged in this term",
+            (1, false) => "no leader was elected in this term",
             _ => "no quorum granted the last pre-vote",
         };
         let Latency { round_trip, sync } = self.context.timing.latency();

@@ -106,7 +106,7 @@ struct Unanswered {
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 enum Closed {
-    #[error("the peer closed the connection; if it refused the frame, its log has the reason: {0}")]
+    #[error("the peer closed the connection ({0}); check its log")]
     ByPeer(io::Error),
     #[error("invalid frame: {0}")]
     Invalid(io::Error),
@@ -159,7 +159,7 @@ impl LaneTask {
         let error = match timeout(within, self.attempt()).await {
             Ok(Ok(connection)) => {
                 if self.wait.failures > 0 {
-                    tracing::info!(member = %self.member, address = %self.address, "reconnected to a peer");
+                    tracing::info!(member = %self.member, address = %self.address, "connected to a peer");
                 }
                 self.wait = Backoff::default();
                 return Ok(connection);

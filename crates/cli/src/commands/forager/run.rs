@@ -85,7 +85,7 @@ async fn serve(
     match ending {
         Ending::Itself | Ending::Orphaned => forager.stop(),
         Ending::HandOver => {
-            tracing::info!("handing over: the keeper keeps programs running");
+            tracing::info!("exiting for a restart; the keeper keeps programs running");
             forager.hand_over();
         }
         Ending::Drain => {

@@ -48,10 +48,7 @@ impl Results {
                 results.extend(shown.results);
             } else {
                 let lines = table::lines(
-                    shown
-                        .results
-                        .iter()
-                        .map(|one| format!("{}  {}", one.id, escape::flattened(&one.result.to_string()))),
+                    shown.results.iter().map(|one| format!("{}  {}", one.id, one_line(&one.result.to_string()))),
                 );
                 console.print(&lines)?;
                 console.ensure_open()?;
@@ -69,5 +66,20 @@ impl Results {
                 .hint(&format!("no node of {id} has a result; `antfarm graph show {id} --nodes` shows their states"));
         }
         Ok(Exit::Done)
+    }
+}
+
+/// Removes line breaks and indentation, which in JSON are always outside strings.
+fn one_line(json: &str) -> String {
+    escape::flattened(&json.lines().map(str::trim_ascii).collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn indented_json_is_listed_on_one_line_with_its_strings_intact() {
+        assert_eq!(one_line("{\r\n    \"a\": [\n\t\" x  y \",\n 1\n]\n}"), r#"{"a": [" x  y ",1]}"#);
     }
 }

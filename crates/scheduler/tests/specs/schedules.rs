@@ -202,7 +202,14 @@ fn no_time_repeats_or_fires_early_when_the_wall_clock_is_set_back() {
 
 #[test]
 fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_have_run() {
-    let mut farm = Farm::with_schedule(every(10, Overlap::Queue, CatchUp::All));
+    let mut farm = Farm::new();
+    farm.pass(Span::from_secs(300_000_000)); // past the old fences, so that the restore base is the time
+    farm.apply(vec![
+        Command::RaiseFeatureLevel { level: FeatureLevel::V2 },
+        put(every(10, Overlap::Queue, CatchUp::All)),
+    ]);
+    farm.forager("f", 4, &["noop"]);
+    farm.fire_after(0);
     farm.fire_after(30);
     farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
     farm.elect();
@@ -213,7 +220,10 @@ fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_ha
     assert!(farm.schedule().is_paused_by_restore());
     farm.one(on_s(ScheduleCommand::Resume)).expect("it exists");
     farm.fire_after(5);
-    assert_eq!(farm.outcomes(), "10 running, 20..40 (3) restored, 50 paused, 60 queued");
+    assert_eq!(
+        farm.outcomes(),
+        "300000010 running, 300000020..300000040 (3) restored, 300000050 paused, 300000060 queued"
+    );
 }
 
 #[test]
@@ -226,8 +236,8 @@ fn a_requested_pause_outranks_a_restore() {
         for _ in 0..2 {
             farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
             assert_eq!(farm.schedule().is_paused_by_restore(), !requests_first);
+            farm.elect();
         }
-        farm.elect();
         farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
         assert!(farm.schedule().is_paused() && !farm.schedule().is_paused_by_restore());
     }

@@ -17,6 +17,7 @@ SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),
     "nomad": (["program", "jobs", *FAULTS], {"tasks": 200, "runs": 3, "slots": 24, "trials": 20}),
     "etcd": (FAULTS, {"trials": 20, "heartbeat": 50, "election": 250}),
+    "antfarm": (FAULTS, {"trials": 20}),
 }
 HELP = {
     "tasks": "tasks per throughput run",

@@ -170,8 +170,8 @@ function Times({ schedule: { cron, every, timezone } }: { schedule: Summary }): 
   );
 }
 
-function NextRun({ schedule: { paused, next } }: { schedule: Summary }): JSX.Element {
-  if (paused) return <Badge state="paused" />;
+function NextRun({ schedule: { paused, paused_by_restore, next } }: { schedule: Summary }): JSX.Element {
+  if (paused) return <Badge state={paused_by_restore ? "paused_by_restore" : "paused"} as="warn" />;
   if (!next[0]) return <>never</>;
   const waitMs = Date.parse(next[0]) - (overview.value?.wall_ms ?? Date.now());
   return (

@@ -100,8 +100,9 @@ impl ForagerConfig {
         let mut has_options = !options.is_empty();
         let mut options: ForagerOptions = options.try_into().map_err(invalid)?;
         options.auto_prefetch = !table.contains_key("prefetch");
-        if let Some(error) = misplaced_key(&table) {
-            return Err(ConfigError::Toml(error));
+        let misplaced = misplaced_keys(&table);
+        if !misplaced.is_empty() {
+            return Err(ConfigError::Toml(misplaced.join("\n")));
         }
         options.programs = toml::from_str::<ProgramsDocument>(text).map_err(invalid)?.tools;
         options.programs.retain(|_, program| *program != ProgramOptions::default());
@@ -177,8 +178,8 @@ impl ForagerConfig {
     }
 }
 
-/// Explains a key under `[tools]` that belongs elsewhere, as after appending to the file or pasting a tools file.
-fn misplaced_key(file: &Table) -> Option<String> {
+/// Explains each key under `[tools]` that belongs elsewhere, as after appending to the file or pasting a tools file.
+fn misplaced_keys(file: &Table) -> Vec<String> {
     const MANIFEST_KEYS: [&str; 9] = [
         "cost_class",
         "effects",
@@ -191,18 +192,23 @@ fn misplaced_key(file: &Table) -> Option<String> {
         "burst",
     ];
     const TOP: &str = "if this is a top-level key, move it above the first [table]";
-    file.get("tools")?.as_table()?.iter().find_map(|(name, tool)| {
-        let Some(tool) = tool.as_table() else { return Some(format!("tools.{name}: must be a table; {TOP}")) };
-        tool.keys().find_map(|key| {
+    let mut errors = Vec::new();
+    for (name, tool) in file.get("tools").and_then(Value::as_table).into_iter().flatten() {
+        let Some(tool) = tool.as_table() else {
+            errors.push(format!("tools.{name}: must be a table; {TOP}"));
+            continue;
+        };
+        for key in tool.keys() {
             if MANIFEST_KEYS.contains(&key.as_str()) {
-                Some(format!(
+                errors.push(format!(
                     "tools.{name}.{key}: belongs to the manifest; remove it here, and use `antfarm tool apply`"
-                ))
-            } else {
-                KEYS.contains(&key.as_str()).then(|| format!("tools.{name}.{key}: is not a key of a tool; {TOP}"))
+                ));
+            } else if KEYS.contains(&key.as_str()) {
+                errors.push(format!("tools.{name}.{key}: is not a key of a tool; {TOP}"));
             }
-        })
-    })
+        }
+    }
+    errors
 }
 
 #[cfg(test)]
@@ -261,6 +267,7 @@ mod tests {
             ("output = 'txt'", "`text`"),
             ("secrets = 1", "`secret_env`"),
             ("cost_class = 'cpu'", "tools.t.cost_class: belongs to the manifest"),
+            ("cost_class = 'cpu'\nretries = 2", "apply`\ntools.t.retries: belongs to the manifest"),
             ("allow_shell = true", "move it above the first [table]"),
             ("[tools]\nslots = 4", "tools.slots: must be a table"),
             ("env = { ANTFARM_FENCE = '1' }", "tools.t.env.ANTFARM_FENCE"),

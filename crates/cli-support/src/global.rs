@@ -1,9 +1,10 @@
 //! The options that every command accepts.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use antfarm_model::{Span, TokenSecret};
 use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser};
 
 /// Where the help lists what every command takes.
 const EVERYWHERE: &str = "Global options";
@@ -17,6 +18,7 @@ pub struct Global {
     pub server: Vec<String>,
     /// CA certificates (PEM) for https addresses [default: the system's]
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_CA", value_name = "FILE")]
+    #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub ca: Option<PathBuf>,
     /// API token; prefer the variable, because other users can read a command line
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
@@ -30,4 +32,11 @@ pub struct Global {
     /// Give up if no leader responds within this time
     #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "TIME", default_value = "10s")]
     pub timeout: Span,
+}
+
+impl Global {
+    /// The CA file. An empty value, as from `ANTFARM_CA=`, counts as unset.
+    pub fn ca_file(&self) -> Option<&Path> {
+        self.ca.as_deref().filter(|path| !path.as_os_str().is_empty())
+    }
 }

@@ -124,6 +124,12 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_ca_counts_as_unset() {
+        let has_ca = |ca| Cli::parse_from(["antfarm", "version", "--ca", ca]).global.ca_file().is_some();
+        assert_eq!(["", "ca.pem"].map(has_ca), [false, true]);
+    }
+
+    #[test]
     fn servers_are_separated_by_commas() {
         let cli =
             Cli::try_parse_from(["antfarm", "version", "--server", "http://a:1,http://b:2"]).expect("a command line");

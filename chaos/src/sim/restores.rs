@@ -3,6 +3,8 @@
 //! Each seed destroys the cluster several times, and rebuilds it from any earlier backup or from one survivor. Meanwhile an
 //! old queen may keep running, a forager may be cut off, and the new queens lose power.
 
+mod schedules;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Cursor;
 use std::ops::Range;
@@ -44,9 +46,10 @@ pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
         play(seed, &mut totals)
             .with_context(|| format!("seed {seed}; replay: chaos restores --from {seed} --seeds 1"))?;
     }
-    let Totals { restores, recoveries, decisions, lost } = totals;
+    let Totals { restores, recoveries, decisions, lost, scheduled } = totals;
     println!(
-        "{} seeds: {restores} restores, {recoveries} recoveries, {decisions} decisions, {lost} acknowledged graphs lost",
+        "{} seeds: {restores} restores, {recoveries} recoveries, {decisions} decisions, {scheduled} scheduled payments, \
+         {lost} acknowledged graphs lost",
         seeds.count()
     );
     Ok(())
@@ -58,6 +61,7 @@ struct Totals {
     recoveries: u64,
     decisions: u64,
     lost: usize,
+    scheduled: usize,
 }
 
 fn play(seed: u64, totals: &mut Totals) -> anyhow::Result<()> {
@@ -71,7 +75,11 @@ fn play(seed: u64, totals: &mut Totals) -> anyhow::Result<()> {
         let client = field.client(&field.queen_ids(), WITHIN);
         let (random, graphs) = (Random::new(seed ^ 0xbac4), BTreeSet::new());
         let mut scene =
-            Scene { field, client, random, totals, submitted: 0, graphs, backups: Vec::new(), bases: Vec::new() };
+            Scene { field, plan, client, random, totals, submitted: 0, graphs, backups: Vec::new(), bases: Vec::new() };
+        if schedules::are_in(plan) {
+            schedules::apply(&scene.client).await?;
+            scene.await_agreement().await?; // any queen may be the survivor
+        }
         for _ in 0..DISASTERS {
             scene.work().await?;
             scene.take_backup().await?;
@@ -82,13 +90,17 @@ fn play(seed: u64, totals: &mut Totals) -> anyhow::Result<()> {
         if let Ok(exit) = exited.try_recv() {
             bail!("machine {} exited: {}", exit.machine, exit.why);
         }
-        check_ledger(&field.sink.lines(), &scene.bases)
+        let ledger = field.sink.lines();
+        let is_scheduled = |line: &&Line| line.event == Mark::Start && line.graph.starts_with(schedules::ACTIVE);
+        scene.totals.scheduled += ledger.iter().filter(is_scheduled).count();
+        check_ledger(&ledger, &scene.bases)
     });
     finished.map(drop)
 }
 
 struct Scene<'a> {
     field: &'a Field,
+    plan: &'a Plan,
     client: Client,
     random: Random,
     totals: &'a mut Totals,
@@ -164,6 +176,9 @@ impl Scene<'_> {
         self.start_unsteadily(&queens).await;
         self.client = field.client(&queens.iter().map(|queen| queen.host.0).collect::<Vec<_>>(), WITHIN);
         self.resume_all(lines).await?;
+        if schedules::are_in(self.plan) {
+            self.resume_scheduled().await?;
+        }
         self.pause(6_000).await;
         cut_off.inspect(|forager| self.each_link(forager.host, Fabric::heal));
         if let Some(stray) = stray {
@@ -213,6 +228,19 @@ impl Scene<'_> {
         Ok(())
     }
 
+    /// Resumes the scheduled runs that were open in the backup, and then their schedule.
+    async fn resume_scheduled(&self) -> anyhow::Result<()> {
+        sleep(schedules::clock_margin(self.plan)).await;
+        let paused: Vec<String> = self.read(|state| {
+            let paused = state.graphs_from(GraphNo(0)).filter(|graph| graph.phase == GraphPhase::Paused);
+            paused.map(|graph| graph.shape().graph().id.to_string()).collect()
+        })?;
+        for id in paused.iter().filter(|id| id.starts_with(schedules::ACTIVE)) {
+            self.client.resume(id).await?;
+        }
+        schedules::resume(&self.client).await
+    }
+
     /// Decides as an operator would: by looking at what really happened.
     async fn decide_all(&mut self) -> anyhow::Result<()> {
         let undecided: Vec<(String, u64)> = self.read(|state| {
@@ -234,6 +262,9 @@ impl Scene<'_> {
     }
 
     async fn finish(&mut self) -> anyhow::Result<()> {
+        if schedules::are_in(self.plan) {
+            self.client.pause_schedule(schedules::ACTIVE).await?;
+        }
         sleep(LEASE_WAIT).await;
         let deadline = Instant::now() + WITHIN;
         loop {
@@ -307,6 +338,14 @@ mod tests {
         let mut totals = Totals::default();
         play(2, &mut totals).expect("seed 2");
         assert!(totals.restores > 0 && totals.recoveries > 0 && totals.decisions > 0 && totals.lost > 0, "{totals:?}");
+    }
+
+    #[test]
+    fn a_schedule_repeats_no_time_after_a_restore() {
+        let seed = (0..).find(|seed| schedules::are_in(&Plan::with_fixed_settings(*seed))).expect("a seed");
+        let mut totals = Totals::default();
+        play(seed, &mut totals).unwrap_or_else(|error| panic!("seed {seed}: {error:#}"));
+        assert!(totals.restores > 0 && totals.scheduled > 0, "seed {seed}: {totals:?}");
     }
 
     #[test]

@@ -73,6 +73,7 @@ fn limits_survive_a_failover_block_nobody_else_and_can_be_changed() {
 mod long_check {
     use std::io::{BufRead, BufReader, Write};
     use std::net::{TcpListener, TcpStream};
+    use std::process::Command;
     use std::sync::Mutex;
     use std::time::{Duration, Instant};
 
@@ -97,8 +98,10 @@ mod long_check {
     }
 
     #[test]
-    #[ignore = "long: measures time, and needs curl"]
+    #[ignore = "long: measures time; needs curl and an idle machine"]
     fn forty_calls_stay_within_a_rate_of_five_a_second_through_a_leader_kill() {
+        // The limit covers program starts. Loading curl from disk would delay the first request by much of its margin.
+        assert!(Command::new("curl").arg("--version").output().expect("curl is installed").status.success());
         for prefetch in [0, 8] {
             let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
             let address = listener.local_addr().expect("it is bound");
@@ -115,8 +118,8 @@ mod long_check {
 
             let began = Instant::now();
             cluster.submit(&array("calls", "call", CALLS, &json!({})));
-            wait_until("half of the calls", SOON, || {
-                ensure!(times().len() >= CALLS / 2);
+            wait_until("half of the calls, or a refused one", SOON, || {
+                ensure!(times().len() >= CALLS / 2 || cluster.graph("calls")?["finished_at"].is_string());
                 Ok(())
             });
             cluster.leader().kill();

@@ -342,7 +342,7 @@ mod tests {
 
     #[test]
     fn a_schedule_repeats_no_time_after_a_restore() {
-        let seed = (0..).find(|seed| schedules::are_in(&Plan::with_fixed_settings(*seed))).expect("a seed");
+        let seed = (0..100).find(|seed| schedules::are_in(&Plan::with_fixed_settings(*seed))).expect("a seed");
         let mut totals = Totals::default();
         play(seed, &mut totals).unwrap_or_else(|error| panic!("seed {seed}: {error:#}"));
         assert!(totals.restores > 0 && totals.scheduled > 0, "seed {seed}: {totals:?}");

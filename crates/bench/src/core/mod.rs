@@ -143,9 +143,9 @@ impl Report {
         let Self { bytes_per_open_node, counted_bytes_per_open_node: counted, snapshot, .. } = self;
         write!(
             text,
-            "\nAn open node takes {bytes_per_open_node} bytes; the state counts {counted}.\n\
-             A snapshot of all of them is begun in {:.0} µs, written in {:.0} ms, has {} bytes, and is loaded in {:.0} ms.\n\
-             The longest application of an entry beside it takes {:.1} ms, and a removal of all of them {:.1} ms.\n",
+            "\nOpen node: {bytes_per_open_node} bytes resident, {counted} counted\n\
+             Snapshot: {:.0} µs to start, {:.0} ms to write {} bytes, {:.0} ms to load\n\
+             During the snapshot: longest apply {:.1} ms, graph removal {:.1} ms\n",
             snapshot.begin_us,
             snapshot.write_ms,
             snapshot.bytes,
@@ -156,16 +156,13 @@ impl Report {
         .expect("a String takes all");
         for (shape, cost) in &self.submission {
             let submission::Costs { read_ms, apply_ms } = cost;
-            writeln!(
-                text,
-                "A submission ({shape}) is read in {read_ms:.0} ms beside the state, and applied in {apply_ms:.2} ms."
-            )
-            .expect("a String takes all");
+            writeln!(text, "Submission ({shape}): {read_ms:.0} ms to parse, {apply_ms:.2} ms to apply")
+                .expect("a String takes all");
         }
         for (what, Comparison { plain_ns, with_ns, ratio }) in &self.features {
             writeln!(
                 text,
-                "With {what}, a node costs {:.2} times the plain run ({:.2}–{:.2}): {:.0} ns against {:.0} ns.",
+                "With {what}: {:.2} times the cost per node ({:.2}–{:.2}), {:.0} ns against {:.0} ns",
                 ratio.median, ratio.min, ratio.max, with_ns.median, plain_ns.median
             )
             .expect("a String takes all");

@@ -36,8 +36,8 @@ pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let (token, timeout) = (global.token.as_ref().map(|token| token.expose().to_owned()), global.timeout.to_std());
     let any = |scheme: &str| servers.iter().any(|server| server.trim().starts_with(scheme));
-    if any("https://") || (global.ca_file().is_some() && !any("http://")) {
-        let trust = Trust::load(global.ca_file()).map_err(|error| Stop::usage(format!("--ca: {error}")))?;
+    if any("https://") || (global.ca.is_some() && !any("http://")) {
+        let trust = Trust::load(global.ca.as_deref()).map_err(|error| Stop::usage(format!("--ca: {error}")))?;
         return Ok(Client::with_tls(env, (net, &trust), servers, token, timeout)?);
     }
     Ok(Client::new(env, net, servers, token, timeout)?)

@@ -1,6 +1,7 @@
 //! The options that every command accepts.
 
-use std::path::{Path, PathBuf};
+use std::ffi::OsString;
+use std::path::PathBuf;
 
 use antfarm_model::{Span, TokenSecret};
 use clap::Args;
@@ -18,7 +19,7 @@ pub struct Global {
     pub server: Vec<String>,
     /// CA certificates (PEM) for https addresses [default: the system's]
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_CA", value_name = "FILE")]
-    #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
+    #[arg(value_parser = OsStringValueParser::new().try_map(ca_file))]
     pub ca: Option<PathBuf>,
     /// API token; prefer the variable, because other users can read a command line
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
@@ -34,9 +35,7 @@ pub struct Global {
     pub timeout: Span,
 }
 
-impl Global {
-    /// The CA file. An empty value, as from `ANTFARM_CA=`, counts as unset.
-    pub fn ca_file(&self) -> Option<&Path> {
-        self.ca.as_deref().filter(|path| !path.as_os_str().is_empty())
-    }
+/// An empty value does not count as unset: addresses without a scheme would then send the token in plaintext.
+fn ca_file(path: OsString) -> Result<PathBuf, &'static str> {
+    if path.is_empty() { Err("it is empty; name a file, or unset ANTFARM_CA") } else { Ok(path.into()) }
 }

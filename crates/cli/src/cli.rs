@@ -124,9 +124,9 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_ca_counts_as_unset() {
-        let has_ca = |ca| Cli::parse_from(["antfarm", "version", "--ca", ca]).global.ca_file().is_some();
-        assert_eq!(["", "ca.pem"].map(has_ca), [false, true]);
+    fn an_empty_ca_is_refused_with_the_name_of_its_variable() {
+        let error = Cli::try_parse_from(["antfarm", "version", "--ca", ""]).expect_err("an empty path");
+        assert!(error.to_string().contains("unset ANTFARM_CA"), "{error}");
     }
 
     #[test]

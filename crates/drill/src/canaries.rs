@@ -44,7 +44,7 @@ impl Canaries {
         let (path, tool) = (std::path::absolute(directory.path())?, Name::new(&format!("{id}.canary"))?);
         // Canaries have no certificate. A queen admits them by the operator's token, under the drill's names only.
         let (mut options, mut tls) = (ForagerOptions::default(), ForagerTls::default());
-        tls.ca = queens.global.ca_file().map(std::path::absolute).transpose()?;
+        tls.ca = queens.global.ca.as_ref().map(std::path::absolute).transpose()?;
         options.tls = (queens.client.scheme() == "https://").then_some(tls);
         let token = options.tls.as_ref().and(queens.global.token.clone());
         let spec = |number: usize| {

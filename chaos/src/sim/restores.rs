@@ -235,7 +235,7 @@ impl Scene<'_> {
             let paused = state.graphs_from(GraphNo(0)).filter(|graph| graph.phase == GraphPhase::Paused);
             paused.map(|graph| graph.shape().graph().id.to_string()).collect()
         })?;
-        for id in paused.iter().filter(|id| id.starts_with(schedules::ACTIVE)) {
+        for id in &paused {
             self.client.resume(id).await?;
         }
         schedules::resume(&self.client).await

@@ -8,10 +8,10 @@ use serde_json::json;
 
 use crate::sim::plan::Plan;
 
-/// It pays every second, and would catch up on all the times that it takes for missed.
+/// Runs a payment every second, and catches up on all missed times.
 pub(super) const ACTIVE: &str = "active";
 
-/// An operator has paused it.
+/// Paused on request before the first backup.
 const HELD: &str = "held";
 
 /// Schedules need feature level 2.

@@ -75,6 +75,14 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::QueuedRunStartsEarly, 100),
     core(Bug::UnstartedNotCounted, 500),
     sim(Bug::RateIgnoresDelay, 100),
+    sim(Bug::RequestsNotRemembered, 100),
+    sim(Bug::RefusalsNotRemembered, 100),
+    sim(Bug::RepeatedWithoutId, 100),
+    sim(Bug::ReportSettlesUnknownList, 100),
+    sim(Bug::RestoreIgnoresOrder, 100),
+    sim(Bug::RetryIgnoresOverlap, 100),
+    sim(Bug::LostProgramNotCounted, 100),
+    sim(Bug::KeyFollowsIndex, 100),
 ];
 
 /// Some of them have to be found by another layer, too.

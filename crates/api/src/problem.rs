@@ -74,8 +74,11 @@ problem_types! {
     AttemptsStopping = "attempts-stopping", 409, retry: true, "Cancelled attempts are still stopping";
     ConfirmationRequired = "confirmation-required", 409, retry: false, "The request could repeat an irrevocable effect";
     Gone = "gone", 410, retry: false, "The requested events are no longer retained";
+    RequestExpired = "request-expired", 410, retry: false, "The request is too old to be applied";
+    RequestApplied = "request-applied", 410, retry: false, "The request took effect, and its subject is gone";
     TooLarge = "too-large", 413, retry: false, "The body is too large";
     Invalid = "invalid", 422, retry: false, "The document has errors";
+    KeyReused = "key-reused", 422, retry: false, "The Idempotency-Key belongs to a different request";
     UpgradeRequired = "upgrade-required", 426, retry: false, "The connection cannot be upgraded";
     Overloaded = "overloaded", 429, retry: true, "The queen is overloaded";
     Internal = "internal", 500, retry: false, "The queen could not produce a response";

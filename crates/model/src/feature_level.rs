@@ -16,11 +16,14 @@ impl FeatureLevel {
     /// The level of Antfarm 0.1.0.
     pub const V1: Self = Self(1);
 
-    /// Everything added after Antfarm 0.1.0.
+    /// The level of Antfarm 0.1.1.
     pub const V2: Self = Self(2);
 
+    /// The level of Antfarm 0.2.0.
+    pub const V3: Self = Self(3);
+
     /// The highest level that this build supports.
-    pub const LATEST: Self = Self::V2;
+    pub const LATEST: Self = Self::V3;
 }
 
 impl fmt::Display for FeatureLevel {

@@ -126,6 +126,22 @@ bugs! {
         "S35: concurrency limits";
     46 RateIgnoresDelay: "A rate spaces assignments, however late they are delivered.",
         "S36: rate limits";
+    47 RequestsNotRemembered: "The state does not remember the requests that it applied.",
+        "S38: a request takes effect at most once";
+    48 RefusalsNotRemembered: "A leader does not record that it refused a request.",
+        "S38: a refused request takes no effect later";
+    49 RepeatedWithoutId: "Below feature level 3, clients and followers send any write again.",
+        "S38: a request takes effect at most once";
+    50 ReportSettlesUnknownList: "After a restore, one item's result settles a `for_each` whose list was unknown.",
+        "S39: a success has an effect or a decision";
+    51 RestoreIgnoresOrder: "After a restore, a settled node releases its successors before its own dependencies end.",
+        "S8: dependency order, across a restore";
+    52 RetryIgnoresOverlap: "A retry of a scheduled run starts while another run is unfinished.",
+        "S34: runs of a schedule do not overlap";
+    53 LostProgramNotCounted: "A program that may still run on a lost forager stops counting against limits.",
+        "S35: concurrency limits";
+    54 KeyFollowsIndex: "The idempotency key of a `for_each` instance follows its index instead of its item.",
+        "S32: a retry keeps idempotency keys";
 }
 
 impl Bug {

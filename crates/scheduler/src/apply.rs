@@ -24,6 +24,7 @@ mod raise_feature_level;
 mod register;
 mod remove_forager;
 mod remove_graph;
+mod request;
 mod resolve;
 mod restore;
 mod retry;
@@ -89,11 +90,13 @@ impl State {
         }
         self.move_wall(entry);
         self.core.elapsed = self.core.elapsed.max(entry.elapsed.min(Elapsed::LAST));
+        self.core.requests.expire(self.core.elapsed);
         let mut step = Step::new(self, drafts);
         step.begin_phase();
         step.fire_timers();
         step.begin_phase();
-        let answers = entry.commands.iter().map(|command| step.attributed(|step| step.apply(command))).collect();
+        let apply = |command| step.at_most_once(|step| step.attributed(|step| step.apply(command)));
+        let answers = entry.commands.iter().map(apply).collect();
         step.begin_phase();
         step.run_backlog();
         let events = step.finish();
@@ -133,6 +136,7 @@ impl Step<'_> {
             Command::Drill(command) => self.drill(command),
             Command::Schedule(command) => self.schedule_command(command),
             Command::Access(command) => self.access(command),
+            Command::Request(command) => self.request(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),

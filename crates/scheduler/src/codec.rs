@@ -1,27 +1,31 @@
 //! Stored formats: `[kind u8][version u16, little endian][bincode payload]`.
 //!
-//! Payloads are the frozen types of [`v1`] and [`v2`], never the in-memory types. Each value is written in the oldest version
-//! that can express it, so a cluster at feature level 1 writes exactly the bytes of Antfarm 0.1.0.
+//! Payloads are the frozen types of [`v1`], [`v2`] and [`v3`], never the in-memory types. Each value is written in the oldest
+//! version that can express it, so a cluster writes exactly the bytes of the release that introduced its feature level.
 
 mod frozen;
+mod released;
 mod v1;
 mod v2;
+mod v3;
 
 use antfarm_model::{FeatureLevel, Graph, Workflow};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::command::Command;
 use crate::entry::Entry;
 use crate::gate::Gate;
 use crate::graph_record::NodeProgress;
 use crate::instance::Instance;
 use crate::snapshot::Record;
 use frozen::{Frozen, FrozenSlice};
-use v1::entry::EntryV1;
+use v1::entry::{CommandV1, EntryV1};
 use v1::graph::GraphV1;
 use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
 use v2::workflow::{GateV2, WorkflowV2};
-use v2::{EntryV2, RecordV2};
+use v2::{CommandV2, EntryV2, RecordV2};
+use v3::{EntryV3, RecordV3};
 
 /// What a blob is. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,11 +70,22 @@ pub enum CodecError {
 /// The newest version of a graph.
 const GRAPH_VERSION: u16 = 2;
 
-pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
-    if entry.feature_level() == FeatureLevel::V1 {
-        encode(Kind::Entry, 1, &EntryV1::freeze(entry))
+/// The level of the oldest format that can express the command, not counting the graphs in it.
+pub(crate) fn command_level(command: &Command) -> FeatureLevel {
+    if CommandV1::fits(command) {
+        FeatureLevel::V1
+    } else if CommandV2::fits(command) {
+        FeatureLevel::V2
     } else {
-        encode(Kind::Entry, 2, &EntryV2::freeze(entry))
+        FeatureLevel::V3
+    }
+}
+
+pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
+    match entry.feature_level() {
+        FeatureLevel::V1 => encode(Kind::Entry, 1, &EntryV1::freeze(entry)),
+        FeatureLevel::V2 => encode(Kind::Entry, 2, &EntryV2::freeze(entry)),
+        _ => encode(Kind::Entry, 3, &EntryV3::freeze(entry)),
     }
 }
 
@@ -79,7 +94,8 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
     match blob.version {
         1 => blob.decode().map(EntryV1::thaw),
         2 => blob.decode().map(EntryV2::thaw),
-        found => Err(CodecError::UnknownVersion { found, known: 2 }),
+        3 => blob.decode().map(EntryV3::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 3 }),
     }
 }
 
@@ -119,9 +135,12 @@ pub(crate) fn check_level(found: FeatureLevel, known: FeatureLevel) -> Result<()
 }
 
 pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
-    match RecordV2::freeze(record) {
-        Some(newer) => encode(Kind::SnapshotRecord, 2, &newer),
-        None => encode(Kind::SnapshotRecord, 1, &RecordV1::freeze(record)),
+    if RecordV1::fits(record) {
+        encode(Kind::SnapshotRecord, 1, &RecordV1::freeze(record))
+    } else if RecordV2::fits(record) {
+        encode(Kind::SnapshotRecord, 2, &RecordV2::freeze(record))
+    } else {
+        encode(Kind::SnapshotRecord, 3, &RecordV3::freeze(record))
     }
 }
 
@@ -130,7 +149,8 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
     match blob.version {
         1 => blob.decode().map(RecordV1::thaw),
         2 => blob.decode().map(RecordV2::thaw),
-        found => Err(CodecError::UnknownVersion { found, known: 2 }),
+        3 => blob.decode().map(RecordV3::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 3 }),
     }
 }
 

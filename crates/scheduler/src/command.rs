@@ -173,6 +173,8 @@ pub enum Command {
     Schedule(crate::ScheduleCommand),
     /// Like `PutTool`, for a manifest with limits. Needs feature level 2.
     PutLimitedTool(Box<crate::LimitedTool>),
+    /// Records a client's request, so that it takes effect at most once. Needs feature level 3.
+    Request(Box<crate::RequestCommand>),
 }
 
 impl Command {

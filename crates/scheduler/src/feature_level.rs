@@ -11,44 +11,17 @@ use crate::state::State;
 impl Command {
     /// The level that a replica must support to read and apply this command.
     pub fn feature_level(&self) -> FeatureLevel {
-        match self {
-            Self::RaiseFeatureLevel { level } => FeatureLevel::V2.max(*level),
-            Self::RemoveForager { .. }
-            | Self::PutLimitedTool(_)
-            | Self::SetClusterUid(_)
-            | Self::RewindWall
-            | Self::Activate(_)
-            | Self::Drill(_)
-            | Self::Access(_)
-            | Self::RetryGraph(_)
-            | Self::Lease(_)
-            | Self::SetWorkBudget { .. }
-            | Self::Configure(_) => FeatureLevel::V2,
-            Self::Schedule(_) => {
-                self.scheduled_graph().map_or(FeatureLevel::V2, |bytes| codec::graph_level(bytes).max(FeatureLevel::V2))
-            }
-            Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } => codec::graph_level(bytes),
-            Self::PutTool(_)
-            | Self::DeleteTool { .. }
-            | Self::Upload { .. }
-            | Self::Submit(GraphSource::Uploaded { .. })
-            | Self::CancelGraph { .. }
-            | Self::PauseGraph { .. }
-            | Self::ResumeGraph { .. }
-            | Self::RemoveGraph { .. }
-            | Self::Decide(_)
-            | Self::Register(_)
-            | Self::Drain { .. }
-            | Self::Undrain { .. }
-            | Self::Suspect { .. }
-            | Self::Trust { .. }
-            | Self::Lose { .. }
-            | Self::Assign { .. }
-            | Self::Started { .. }
-            | Self::Reject { .. }
-            | Self::Return { .. }
-            | Self::End { .. } => FeatureLevel::V1,
+        let raised = if let Self::RaiseFeatureLevel { level } = self { *level } else { FeatureLevel::V1 };
+        let of_graph = self.graph_start().map_or(FeatureLevel::V1, codec::graph_level);
+        codec::command_level(self).max(raised).max(of_graph)
+    }
+
+    /// The first bytes of the graph that this command carries.
+    fn graph_start(&self) -> Option<&[u8]> {
+        if let Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } = self {
+            return Some(bytes);
         }
+        self.scheduled_graph().map(AsRef::as_ref)
     }
 }
 
@@ -65,12 +38,7 @@ impl Entry {
     /// states would diverge.
     pub fn check_supported(&self, supported: FeatureLevel) -> Result<(), CodecError> {
         codec::check_level(self.feature_level(), supported)?;
-        self.commands.iter().try_for_each(|command| {
-            if let Command::Submit(GraphSource::Inline(bytes)) | Command::Upload { part: 0, bytes, .. } = command {
-                codec::check_graph_version(bytes)?;
-            }
-            command.scheduled_graph().map_or(Ok(()), |bytes| codec::check_graph_version(bytes))
-        })
+        self.commands.iter().filter_map(Command::graph_start).try_for_each(codec::check_graph_version)
     }
 }
 

@@ -131,6 +131,7 @@ impl InFlight {
                 | Command::RewindWall
                 | Command::Activate(_)
                 | Command::Drill(_)
+                | Command::Request(_)
                 | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }

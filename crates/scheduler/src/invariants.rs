@@ -44,6 +44,7 @@ impl State {
         tool_users_are_counted(core);
         self.check_leases();
         self.check_access();
+        self.check_requests();
         self.check_schedules();
         assert!(core.limiters.keys().all(|tool| core.tools.contains_key(tool)), "limits of an unknown tool");
         only_active_graphs_have_tasks(core);

@@ -34,6 +34,7 @@ mod memo;
 mod memory;
 mod outcome;
 mod render;
+mod request;
 mod restore;
 mod result_index;
 mod retry;
@@ -72,6 +73,7 @@ pub use instances::{AttemptId, Attempts, InstanceId, Instances};
 pub use lease::{LeaseCommand, LeaseTerms, stall};
 pub use limiter::{LimitedTool, ToolUsage};
 pub use outcome::{Outcome, Refusal, Reply};
+pub use request::{Request, RequestAnswer, RequestCommand, RequestCounts, RequestError, RequestId};
 pub use restore::{Activation, RestorePlan};
 pub use retry::Retry;
 pub use schedule::{

@@ -21,7 +21,7 @@ pub(crate) fn allocated(bytes: usize) -> usize {
 }
 
 /// The bytes behind a shared value, without what it owns beside.
-fn of_shared<T>() -> usize {
+pub(crate) fn of_shared<T>() -> usize {
     allocated(COUNTERS + size_of::<T>())
 }
 
@@ -60,6 +60,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
         core.tombstones.iter().filter(|(_, kept)| kept.summary.is_some()).count() * of_shared::<GraphSummary>();
     let maps = core.access.bytes()
         + core.schedules.bytes()
+        + core.requests.bytes()
         + core.tombstones.bytes()
         + of_map(&core.graphs)
         + of_map(&core.foragers)

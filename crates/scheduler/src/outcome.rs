@@ -281,6 +281,24 @@ pub enum Refusal {
     /// Times of runs are out of order or in the future.
     #[error("the times of runs must be in ascending order and in the past")]
     InvalidRunTimes,
+    /// An earlier copy of the request has its answer, which [`State::request`](crate::State::request) returns.
+    #[error("the request has already been answered")]
+    RequestRepeated,
+    /// The request is older than what the state remembers, or its position was never issued.
+    #[error(
+        "the request's id is too old, or was not issued by this cluster, so this copy was not applied; an earlier copy \
+         may have been"
+    )]
+    RequestExpired,
+    /// The id belongs to a request with other content.
+    #[error("this Idempotency-Key belongs to a different request: use a new key for each request")]
+    RequestIdReused,
+    /// The limit on callers' keys is reached.
+    #[error(
+        "the cluster remembers at most {0} Idempotency-Key values that callers chose: wait until older ones expire, or \
+         build the key from GET /v1/cluster/position"
+    )]
+    TooManyRequestKeys(usize),
 }
 
 fn some_of(first: &[Name], count: usize) -> String {

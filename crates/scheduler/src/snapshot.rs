@@ -24,6 +24,7 @@ use crate::instances::AttemptId;
 use crate::lease::LeaseRecord;
 use crate::limiter::Limiter;
 use crate::memory;
+use crate::request::RequestsRecord;
 use crate::restore::Restore;
 use crate::schedule::{Schedules, SchedulesRecord};
 use crate::settings::Settings;
@@ -107,6 +108,7 @@ pub(crate) enum Record {
     /// Follows the graphs.
     Schedules(SchedulesRecord),
     Access(AccessRecord),
+    Requests(RequestsRecord),
     Limiter(ToolNo, Arc<Limiter>),
     /// Precedes `GraphEnd`.
     Workflow(WorkflowRecord),
@@ -197,6 +199,7 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .chain(removed)
         .chain(core.leases.records().map(Record::Lease))
         .chain(core.access.records().map(Record::Access))
+        .chain(core.requests.records().map(Record::Requests))
 }
 
 impl State {
@@ -261,6 +264,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         }
         Record::Lease(record) => core.leases.load(record),
         Record::Access(record) => core.access.load(record),
+        Record::Requests(record) => core.requests.load(record),
         Record::Restore(restore) => core.restore = Some(restore),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::Drill(drill) => core.drill = Some(drill),

@@ -21,6 +21,7 @@ use crate::instance::{Instance, InstanceState};
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::Leases;
 use crate::limiter::Limiter;
+use crate::request::Requests;
 use crate::restore::Restore;
 use crate::schedule::Schedules;
 use crate::settings::Settings;
@@ -68,6 +69,7 @@ pub(crate) struct Core {
     pub(crate) drill: Option<Drill>,
     pub(crate) schedules: Schedules,
     pub(crate) access: Access,
+    pub(crate) requests: Requests,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
@@ -102,6 +104,7 @@ impl Core {
             drill: None,
             schedules: Schedules::default(),
             access: Access::default(),
+            requests: Requests::default(),
             applied: Position::default(),
             wall: WallTime::default(),
             elapsed: Elapsed::default(),

@@ -33,7 +33,12 @@ impl From<Refusal> for Problem {
             Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
             Refusal::RepeatsIrrevocable { .. } => Self::new(Kind::ConfirmationRequired, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
-            Refusal::UploadIncomplete | Refusal::StaleEpoch { .. } => Self::outcome_unknown(),
+            Refusal::RequestExpired => Self::new(Kind::RequestExpired, detail),
+            Refusal::RequestIdReused => Self::new(Kind::KeyReused, detail),
+            Refusal::TooManyRequestKeys(_) => Self::new(Kind::OutOfCapacity, detail),
+            Refusal::UploadIncomplete | Refusal::StaleEpoch { .. } | Refusal::RequestRepeated => {
+                Self::outcome_unknown()
+            }
             Refusal::GraphConflict(_)
             | Refusal::IdTaken(_)
             | Refusal::GraphEnded

@@ -9,7 +9,9 @@ use std::time::Duration;
 use antfarm_model::{ForagerNo, Name};
 use antfarm_protocol::AttemptRef;
 use antfarm_replication::{Pending, ProposeError};
-use antfarm_scheduler::{AttemptOutcome, Command, DrillCommand, GraphSource, LeaseCommand, Outcome};
+use antfarm_scheduler::{
+    AttemptOutcome, Command, DrillCommand, GraphSource, LeaseCommand, Outcome, RequestCommand, RequestError,
+};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
@@ -174,6 +176,10 @@ fn size_of_command(command: &Command) -> usize {
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
         Command::Schedule(command) => command.size(),
+        Command::Request(command) => match **command {
+            RequestCommand::Finish { error: Some(_), .. } => COMMAND_BYTES + RequestError::MAX_DETAIL_BYTES,
+            RequestCommand::Guard { .. } | RequestCommand::Start(_) | RequestCommand::Finish { .. } => 0,
+        },
         Command::Access(_) => Name::MAX_LENGTH,
         Command::Lease(LeaseCommand::SetLabels { labels, .. }) => antfarm_model::label_bytes(labels),
         Command::Lease(LeaseCommand::SetPrefetch { tools, .. }) => tools.len() * 130,

@@ -27,6 +27,7 @@ pub(super) struct Step<'a> {
     pub(super) author: Option<Name>,
     /// The author of the command after it.
     pub(super) next_author: Option<Name>,
+    pub(super) guarded: Option<super::request::Guarded>,
     events: Vec<Event>,
     /// Foragers whose indexes are brought up to date at the end.
     changed: BTreeSet<ForagerNo>,
@@ -37,8 +38,19 @@ pub(super) struct Step<'a> {
 
 impl<'a> Step<'a> {
     pub(super) fn new(state: &'a mut State, drafts: &'a mut Drafts) -> Self {
-        let (work, events, changed, metered_tools, metered_graphs) = Default::default();
-        Self { state, drafts, work, author: None, next_author: None, events, changed, metered_tools, metered_graphs }
+        let (work, guarded, events, changed, metered_tools, metered_graphs) = Default::default();
+        Self {
+            state,
+            drafts,
+            work,
+            author: None,
+            next_author: None,
+            guarded,
+            events,
+            changed,
+            metered_tools,
+            metered_graphs,
+        }
     }
 
     /// Applies one command. If the previous command named its author, [`Event::Author`] encloses its events.

@@ -1,9 +1,9 @@
 //! Declares stored types together with their conversions to and from in-memory types.
 //!
 //! The conversions name every field and variant, so changing an in-memory type is a compile error here instead of a silent
-//! change of the stored bytes.
+//! change of the stored bytes. They also decide the format version of a value, and with it the feature level that it needs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -14,26 +14,40 @@ use serde::{Serialize, Serializer};
 
 /// The stored form of the in-memory type `Live`.
 pub(super) trait Frozen<Live> {
+    /// Whether this form can express the value. [`Frozen::freeze`] panics otherwise.
+    fn fits(_: &Live) -> bool {
+        true
+    }
+
     fn freeze(live: &Live) -> Self;
     fn thaw(self) -> Live;
 }
 
 /// Declares a stored struct or enum. The order of fields and variants is the format.
 ///
-/// A tuple variant names its value: `Failed(kind: FailureKindV1)`. An enum whose in-memory type has grown lists the
-/// patterns of the newer variants after `except`; the caller must choose a newer format for those.
+/// A tuple variant names its value: `Failed(kind: FailureKindV1)`. A type that has grown in memory lists what is newer after
+/// `except`: the patterns of an enum's variants, or the names of a struct's fields. Such a variant does not fit, and such a
+/// field fits only with its default value.
 macro_rules! frozen {
-    (struct $frozen:ident for $live:ident { $($field:ident: $type:ty),* $(,)? }) => {
+    (struct $frozen:ident for $live:ident { $($field:ident: $type:ty),* $(,)? } $(except $($newer:ident),+)?) => {
         #[derive(serde::Serialize, serde::Deserialize)]
         pub(in crate::codec) struct $frozen { $($field: $type),* }
 
         impl Frozen<$live> for $frozen {
-            fn freeze($live { $($field),* }: &$live) -> Self {
+            fn fits($live { $($field,)* $($($newer),+)? }: &$live) -> bool {
+                $($($crate::codec::frozen::is_default($newer) &&)+)? $(<$type as Frozen<_>>::fits($field))&&*
+            }
+
+            fn freeze($live { $($field,)* $($($newer),+)? }: &$live) -> Self {
+                $($(assert!(
+                    $crate::codec::frozen::is_default($newer),
+                    concat!(stringify!($newer), " needs a newer format than ", stringify!($frozen))
+                );)+)?
                 Self { $($field: Frozen::freeze($field)),* }
             }
 
             fn thaw(self) -> $live {
-                $live { $($field: self.$field.thaw()),* }
+                $live { $($field: self.$field.thaw(),)* $($($newer: Default::default()),+)? }
             }
         }
     };
@@ -43,10 +57,18 @@ macro_rules! frozen {
         }
         $(except $newer:pat)?
     ) => {
-        #[derive(serde::Serialize, serde::Deserialize)]
-        pub(in crate::codec) enum $frozen { $($variant $(($inner))? $({ $($field: $type),* })?),* }
+        $crate::codec::frozen::stored_enum! { $frozen { $($variant $(($inner))? $({ $($field: $type),* })?),* } }
 
         impl Frozen<$live> for $frozen {
+            fn fits(live: &$live) -> bool {
+                match live {
+                    $($live::$variant $(($value))? $({ $($field),* })? => {
+                        true $(&& <$inner as Frozen<_>>::fits($value))? $($(&& <$type as Frozen<_>>::fits($field))*)?
+                    })*
+                    $($newer => false,)?
+                }
+            }
+
             fn freeze(live: &$live) -> Self {
                 match live {
                     $($live::$variant $(($value))? $({ $($field),* })? => {
@@ -67,10 +89,35 @@ macro_rules! frozen {
     };
 }
 
+/// Declares a stored enum without conversions.
+macro_rules! stored_enum {
+    ($name:ident { $($variant:ident $(($($values:tt)*))? $({ $($fields:tt)* })?),* $(,)? }) => {
+        #[derive(serde::Serialize, serde::Deserialize)]
+        pub(in crate::codec) enum $name { $($variant $(($($values)*))? $({ $($fields)* })?),* }
+
+        impl $crate::codec::frozen::Variants for $name {
+            const COUNT: usize = [$(stringify!($variant)),*].len();
+        }
+    };
+}
+
+/// The number of variants of a stored enum, which `codec/released.rs` pins.
+pub(super) trait Variants {
+    const COUNT: usize;
+}
+
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// Stores newtypes as the value that they wrap.
 macro_rules! unwrapped {
     ($frozen:ty: $($live:ident),*) => {
         $(impl Frozen<$live> for $frozen {
+            fn fits(live: &$live) -> bool {
+                <Self as Frozen<_>>::fits(&live.0)
+            }
+
             fn freeze(live: &$live) -> Self {
                 Frozen::freeze(&live.0)
             }
@@ -82,7 +129,7 @@ macro_rules! unwrapped {
     };
 }
 
-pub(super) use {frozen, unwrapped};
+pub(super) use {frozen, stored_enum, unwrapped};
 
 macro_rules! unchanged {
     ($($type:ty),*) => {
@@ -104,8 +151,12 @@ unwrapped!(u64: Elapsed, Epoch, Fence, GraphNo, Incarnation, LogIndex, MemberId,
 
 /// Implements [`Frozen`] for a container whose elements are frozen one by one.
 macro_rules! container {
-    ([$($generics:tt)*] $live:ty as $frozen:ty, |$from:ident| $freeze:expr, |$to:ident| $thaw:expr) => {
+    ([$($generics:tt)*] $live:ty as $frozen:ty, |$from:ident| ($fits:expr, $freeze:expr), |$to:ident| $thaw:expr) => {
         impl<$($generics)*> Frozen<$live> for $frozen {
+            fn fits($from: &$live) -> bool {
+                $fits
+            }
+
             fn freeze($from: &$live) -> Self {
                 $freeze
             }
@@ -118,32 +169,52 @@ macro_rules! container {
     };
 }
 
-container!([L, F: Frozen<L>] Option<L> as Option<F>, |live| live.as_ref().map(F::freeze), |stored| stored.map(F::thaw));
-container!([L, F: Frozen<L>] Box<L> as Box<F>, |live| Box::new(F::freeze(live)), |stored| Box::new(F::thaw(*stored)));
-container!([L, F: Frozen<L>] Arc<L> as Box<F>, |live| Box::new(F::freeze(live)), |stored| Arc::new(F::thaw(*stored)));
+container!(
+    [L, F: Frozen<L>] Option<L> as Option<F>,
+    |live| (live.as_ref().is_none_or(F::fits), live.as_ref().map(F::freeze)),
+    |stored| stored.map(F::thaw)
+);
+container!(
+    [L, F: Frozen<L>] Box<L> as Box<F>,
+    |live| (F::fits(live), Box::new(F::freeze(live))),
+    |stored| Box::new(F::thaw(*stored))
+);
+container!(
+    [L, F: Frozen<L>] Arc<L> as Box<F>,
+    |live| (F::fits(live), Box::new(F::freeze(live))),
+    |stored| Arc::new(F::thaw(*stored))
+);
 container!(
     [L, F: Frozen<L>, const N: usize] [L; N] as [F; N],
-    |live| live.each_ref().map(F::freeze),
+    |live| (live.iter().all(F::fits), live.each_ref().map(F::freeze)),
     |stored| stored.map(F::thaw)
 );
 container!(
     [A, B, FA: Frozen<A>, FB: Frozen<B>] (A, B) as (FA, FB),
-    |live| (FA::freeze(&live.0), FB::freeze(&live.1)),
+    |live| (FA::fits(&live.0) && FB::fits(&live.1), (FA::freeze(&live.0), FB::freeze(&live.1))),
     |stored| (stored.0.thaw(), stored.1.thaw())
 );
 container!(
     [L, F: Frozen<L>] Vec<L> as Vec<F>,
-    |live| live.iter().map(F::freeze).collect(),
+    |live| (live.iter().all(F::fits), live.iter().map(F::freeze).collect()),
+    |stored| stored.into_iter().map(F::thaw).collect()
+);
+container!(
+    [L, F: Frozen<L>] VecDeque<L> as Vec<F>,
+    |live| (live.iter().all(F::fits), live.iter().map(F::freeze).collect()),
     |stored| stored.into_iter().map(F::thaw).collect()
 );
 container!(
     [L: Ord, F: Frozen<L>] BTreeSet<L> as Vec<F>,
-    |live| live.iter().map(F::freeze).collect(),
+    |live| (live.iter().all(F::fits), live.iter().map(F::freeze).collect()),
     |stored| stored.into_iter().map(F::thaw).collect()
 );
 container!(
     [K: Ord, V, FK: Frozen<K>, FV: Frozen<V>] BTreeMap<K, V> as Vec<(FK, FV)>,
-    |live| live.iter().map(|(key, value)| (FK::freeze(key), FV::freeze(value))).collect(),
+    |live| (
+        live.iter().all(|(key, value)| FK::fits(key) && FV::fits(value)),
+        live.iter().map(|(key, value)| (FK::freeze(key), FV::freeze(value))).collect()
+    ),
     |stored| stored.into_iter().map(|(key, value)| (key.thaw(), value.thaw())).collect()
 );
 

@@ -1,7 +1,7 @@
 //! Format version 1, released with Antfarm 0.1.0. Never add, remove or reorder a field or variant here.
 //!
-//! When an in-memory type gains a field, keep the stored type and write its conversion by hand: reading fills in the value
-//! that preserves the old behavior.
+//! When an in-memory type gains a field, keep the stored type and list the field after `except`. Its default value must
+//! preserve the old behavior.
 
 pub(super) mod entry;
 pub(super) mod graph;

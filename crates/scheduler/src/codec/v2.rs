@@ -1,18 +1,18 @@
-//! Format version 2: the commands and snapshot records that feature level 2 adds. New variants go at the end.
+//! Format version 2: the commands and snapshot records that feature level 2 adds. It is released and never changes.
 
-mod access;
-mod backlog;
-mod drill;
-mod lease;
-mod limits;
-mod restore;
-mod schedule;
+pub(super) mod access;
+pub(super) mod backlog;
+pub(super) mod drill;
+pub(super) mod lease;
+pub(super) mod limits;
+pub(super) mod restore;
+pub(super) mod schedule;
 pub(super) mod workflow;
 
 use antfarm_model::{FeatureLevel, Limits, Name, Order, Placement};
 use serde::{Deserialize, Serialize};
 
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Frozen, frozen, stored_enum};
 use super::v1::entry::CommandV1;
 use super::v1::graph::{OnDeadlineV1, OnFailureV1};
 use super::v1::snapshot::GraphStateV1;
@@ -58,6 +58,13 @@ type MoreSettingsV2 = (u32, limits::OrderV2, limits::PlacementV2);
 const IMPLIED: (u32, Order, Placement) = (16 << 20, Order::Deadline, Placement::RegistryOrder);
 
 impl SettingsV2 {
+    fn fits(Settings { policy, limits, poison_limit: _, args_bytes: _, order, placement }: &Settings) -> bool {
+        PolicyV2::fits(policy)
+            && LimitsV2::fits(limits)
+            && limits::OrderV2::fits(order)
+            && limits::PlacementV2::fits(placement)
+    }
+
     fn freeze(settings: &Settings) -> (Self, Option<MoreSettingsV2>) {
         let Settings { policy, limits, poison_limit, args_bytes, order, placement } = *settings;
         let more = ((args_bytes, order, placement) != IMPLIED)
@@ -73,27 +80,73 @@ impl SettingsV2 {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-enum CommandV2 {
-    V1(CommandV1),
-    RaiseFeatureLevel { level: u16 },
-    RemoveForager { forager: u32 },
-    Configure(Box<SettingsV2>),
-    SetWorkBudget { units: u32 },
-    Lease(lease::LeaseCommandV2),
-    SetClusterUid([u64; 2]),
-    RewindWall,
-    Drill(drill::DrillCommandV2),
-    Access(access::AccessCommandV2),
-    Activate(restore::ActivationV2),
-    RetryGraph(workflow::RetryV2),
-    ConfigureWithMore(Box<SettingsV2>, MoreSettingsV2),
-    Schedule(schedule::ScheduleCommandV2),
-    PutLimitedTool(Box<limits::LimitedToolV2>),
+stored_enum! {
+    CommandV2 {
+        V1(CommandV1),
+        RaiseFeatureLevel { level: u16 },
+        RemoveForager { forager: u32 },
+        Configure(Box<SettingsV2>),
+        SetWorkBudget { units: u32 },
+        Lease(lease::LeaseCommandV2),
+        SetClusterUid([u64; 2]),
+        RewindWall,
+        Drill(drill::DrillCommandV2),
+        Access(access::AccessCommandV2),
+        Activate(restore::ActivationV2),
+        RetryGraph(workflow::RetryV2),
+        ConfigureWithMore(Box<SettingsV2>, MoreSettingsV2),
+        Schedule(schedule::ScheduleCommandV2),
+        PutLimitedTool(Box<limits::LimitedToolV2>),
+    }
+}
+
+/// The commands that version 2 did not add: those of version 1, then the newer ones.
+macro_rules! other_commands {
+    () => {
+        Command::PutTool(_)
+            | Command::DeleteTool { .. }
+            | Command::Upload { .. }
+            | Command::Submit(_)
+            | Command::CancelGraph { .. }
+            | Command::PauseGraph { .. }
+            | Command::ResumeGraph { .. }
+            | Command::RemoveGraph { .. }
+            | Command::Decide(_)
+            | Command::Register(_)
+            | Command::Drain { .. }
+            | Command::Undrain { .. }
+            | Command::Suspect { .. }
+            | Command::Trust { .. }
+            | Command::Lose { .. }
+            | Command::Assign { .. }
+            | Command::Started { .. }
+            | Command::Reject { .. }
+            | Command::Return { .. }
+            | Command::End { .. }
+            | Command::Request(_)
+    };
 }
 
 impl Frozen<Command> for CommandV2 {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the conversion to version 1 lists every command")]
+    fn fits(command: &Command) -> bool {
+        match command {
+            Command::RaiseFeatureLevel { .. }
+            | Command::RemoveForager { .. }
+            | Command::SetWorkBudget { .. }
+            | Command::SetClusterUid(_)
+            | Command::RewindWall => true,
+            Command::Configure(settings) => SettingsV2::fits(settings),
+            Command::PutLimitedTool(tool) => <Box<limits::LimitedToolV2>>::fits(tool),
+            Command::Lease(command) => lease::LeaseCommandV2::fits(command),
+            Command::Activate(activation) => restore::ActivationV2::fits(activation),
+            Command::Drill(command) => drill::DrillCommandV2::fits(command),
+            Command::Schedule(command) => schedule::ScheduleCommandV2::fits(command),
+            Command::Access(command) => access::AccessCommandV2::fits(command),
+            Command::RetryGraph(retry) => workflow::RetryV2::fits(retry),
+            other_commands!() => CommandV1::fits(command),
+        }
+    }
+
     fn freeze(command: &Command) -> Self {
         match command {
             Command::RaiseFeatureLevel { level } => Self::RaiseFeatureLevel { level: level.0 },
@@ -112,7 +165,7 @@ impl Frozen<Command> for CommandV2 {
             Command::Schedule(command) => Self::Schedule(Frozen::freeze(command)),
             Command::Access(command) => Self::Access(Frozen::freeze(command)),
             Command::RetryGraph(retry) => Self::RetryGraph(Frozen::freeze(retry)),
-            older => Self::V1(CommandV1::freeze(older)),
+            other_commands!() => Self::V1(CommandV1::freeze(command)),
         }
     }
 
@@ -137,28 +190,64 @@ impl Frozen<Command> for CommandV2 {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-pub(super) enum RecordV2 {
-    FeatureLevel(u16),
-    Settings { settings: SettingsV2, lease_horizon: u64 },
-    Backlog(backlog::BacklogRecordV2),
-    Lease(lease::LeaseRecordV2),
-    ClusterUid(ClusterUidV2),
-    RemovedGraph { name: Name, until: u64, summary: Box<GraphSummaryV2> },
-    Drill(drill::DrillV2),
-    Access(access::AccessRecordV2),
-    Restore(restore::RestoreV2),
-    Workflow(workflow::WorkflowRecordV2),
-    SettingsWithMore { settings: SettingsV2, lease_horizon: u64, more: MoreSettingsV2 },
-    Schedules(schedule::SchedulesRecordV2),
-    Limiter(u32, Box<limits::LimiterV2>),
+stored_enum! {
+    RecordV2 {
+        FeatureLevel(u16),
+        Settings { settings: SettingsV2, lease_horizon: u64 },
+        Backlog(backlog::BacklogRecordV2),
+        Lease(lease::LeaseRecordV2),
+        ClusterUid(ClusterUidV2),
+        RemovedGraph { name: Name, until: u64, summary: Box<GraphSummaryV2> },
+        Drill(drill::DrillV2),
+        Access(access::AccessRecordV2),
+        Restore(restore::RestoreV2),
+        Workflow(workflow::WorkflowRecordV2),
+        SettingsWithMore { settings: SettingsV2, lease_horizon: u64, more: MoreSettingsV2 },
+        Schedules(schedule::SchedulesRecordV2),
+        Limiter(u32, Box<limits::LimiterV2>),
+    }
 }
 
-impl RecordV2 {
-    /// Returns `None` for a record that version 1 can express.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the conversion to version 1 lists every record")]
-    pub(super) fn freeze(record: &Record) -> Option<Self> {
-        Some(match record {
+/// The records that version 2 did not add: those of version 1, then the newer ones.
+macro_rules! other_records {
+    () => {
+        Record::Header { .. }
+            | Record::Tool { .. }
+            | Record::Forager(_)
+            | Record::Upload { .. }
+            | Record::Tombstone { .. }
+            | Record::Graph(_)
+            | Record::Nodes(_)
+            | Record::Progress(_)
+            | Record::Instances(_)
+            | Record::GraphEnd
+            | Record::End
+            | Record::RemovedMembers(_)
+            | Record::Requests(_)
+    };
+}
+
+impl Frozen<Record> for RecordV2 {
+    fn fits(record: &Record) -> bool {
+        match record {
+            Record::FeatureLevel(_) => true,
+            Record::Lease(record) => lease::LeaseRecordV2::fits(record),
+            Record::Settings { settings, lease_horizon: _ } => SettingsV2::fits(settings),
+            Record::Limiter(_, limiter) => limits::LimiterV2::fits(limiter),
+            Record::Backlog(record) => backlog::BacklogRecordV2::fits(record),
+            Record::Restore(restore) => restore::RestoreV2::fits(restore),
+            Record::ClusterUid(uid) => ClusterUidV2::fits(uid),
+            Record::RemovedGraph { name: _, until: _, summary } => GraphSummaryV2::fits(summary),
+            Record::Drill(drill) => drill::DrillV2::fits(drill),
+            Record::Schedules(record) => schedule::SchedulesRecordV2::fits(record),
+            Record::Access(record) => access::AccessRecordV2::fits(record),
+            Record::Workflow(record) => workflow::WorkflowRecordV2::fits(record),
+            other_records!() => false,
+        }
+    }
+
+    fn freeze(record: &Record) -> Self {
+        match record {
             Record::Lease(record) => Self::Lease(Frozen::freeze(record)),
             Record::FeatureLevel(level) => Self::FeatureLevel(level.0),
             Record::Settings { settings, lease_horizon } => match SettingsV2::freeze(settings) {
@@ -176,11 +265,11 @@ impl RecordV2 {
             Record::Schedules(record) => Self::Schedules(Frozen::freeze(record)),
             Record::Access(record) => Self::Access(Frozen::freeze(record)),
             Record::Workflow(record) => Self::Workflow(Frozen::freeze(record)),
-            _ => return None,
-        })
+            other_records!() => unreachable!("{record:?} is not a record of format version 2"),
+        }
     }
 
-    pub(super) fn thaw(self) -> Record {
+    fn thaw(self) -> Record {
         match self {
             Self::Drill(drill) => Record::Drill(drill.thaw()),
             Self::Schedules(record) => Record::Schedules(record.thaw()),

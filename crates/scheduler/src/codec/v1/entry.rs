@@ -42,6 +42,7 @@ frozen! {
         | Command::SetWorkBudget { .. }
         | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)
         | Command::Access(_) | Command::RetryGraph(_)
+        | Command::Request(_)
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }

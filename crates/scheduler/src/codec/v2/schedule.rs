@@ -1,6 +1,5 @@
 //! The stored forms of schedule commands and records.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use antfarm_model::{CatchUp, Name, Overlap, Schedule, Timing};
@@ -120,15 +119,5 @@ impl Frozen<Self> for Result<Arc<[u8]>, Arc<str>> {
 
     fn thaw(self) -> Self {
         self
-    }
-}
-
-impl<L, F: Frozen<L>> Frozen<VecDeque<L>> for Vec<F> {
-    fn freeze(live: &VecDeque<L>) -> Self {
-        live.iter().map(F::freeze).collect()
-    }
-
-    fn thaw(self) -> VecDeque<L> {
-        self.into_iter().map(F::thaw).collect()
     }
 }

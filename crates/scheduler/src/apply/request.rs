@@ -1,0 +1,75 @@
+//! `Request`: lets each request of a client take effect at most once.
+
+use antfarm_planted::{Bug, planted};
+
+use super::Answer;
+use super::step::Step;
+use crate::outcome::{Refusal, Reply};
+use crate::request::{Request, RequestAnswer, RequestCommand};
+
+/// The commands of the entry that still belong to a [`RequestCommand::Guard`].
+pub(super) struct Guarded {
+    request: Result<Request, Refusal>,
+    commands: u8,
+}
+
+impl Step<'_> {
+    pub(super) fn request(&mut self, command: &RequestCommand) -> Answer {
+        match command {
+            RequestCommand::Guard { request, commands } => {
+                let request = match self.has_started(request) {
+                    Ok(false) => Ok(*request),
+                    Ok(true) => Err(Refusal::RequestRepeated),
+                    Err(refusal) => Err(refusal),
+                };
+                self.guarded = (*commands > 0).then(|| Guarded { request: request.clone(), commands: *commands });
+                request?;
+            }
+            RequestCommand::Start(request) => {
+                if !self.has_started(request)? {
+                    self.remember_request(
+                        *request,
+                        RequestAnswer::Started(self.state.epoch(self.state.applied().term)),
+                    );
+                } else if !self.state.core.requests.is_last_started(request.id) {
+                    return Err(Refusal::RequestExpired);
+                }
+            }
+            RequestCommand::Finish { request, error } => {
+                self.has_started(request)?;
+                let answer = error.clone().map_or(RequestAnswer::Succeeded(Reply::Done), RequestAnswer::Failed);
+                self.remember_request(*request, answer);
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Applies one command, unless it belongs to a request that must take no effect.
+    pub(super) fn at_most_once(&mut self, apply: impl FnOnce(&mut Self) -> Answer) -> Answer {
+        let Some(Guarded { request, commands }) = self.guarded.take() else { return apply(self) };
+        let answer = request.clone().and_then(|_| apply(self));
+        if commands > 1 {
+            self.guarded = Some(Guarded { request, commands: commands - 1 });
+        } else if let (Ok(request), Ok(reply)) = (request, &answer)
+            && !planted(Bug::RequestsNotRemembered)
+        {
+            self.remember_request(request, RequestAnswer::Succeeded(reply.clone()));
+        }
+        answer
+    }
+
+    /// Fails unless the request has started, or is new and can be remembered.
+    fn has_started(&self, request: &Request) -> Result<bool, Refusal> {
+        match self.state.request(request)? {
+            None if self.state.core.requests.has_room_for(request.id) => Ok(false),
+            None => Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)),
+            Some(RequestAnswer::Started(_)) => Ok(true),
+            Some(RequestAnswer::Succeeded(_) | RequestAnswer::Failed(_)) => Err(Refusal::RequestRepeated),
+        }
+    }
+
+    fn remember_request(&mut self, request: Request, answer: RequestAnswer) {
+        let now = self.elapsed();
+        self.state.core.requests.remember(request, answer, now);
+    }
+}

@@ -1,0 +1,58 @@
+//! Format version 3: the commands and snapshot records that feature level 3 adds. It may change until it is released.
+
+mod request;
+
+use serde::{Deserialize, Serialize};
+
+use super::frozen::{Frozen, frozen};
+use super::v2::CommandV2;
+use crate::command::Command;
+use crate::entry::Entry;
+use crate::snapshot::Record;
+
+frozen! { struct EntryV3 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV3> } }
+
+#[derive(Serialize, Deserialize)]
+enum CommandV3 {
+    V2(CommandV2),
+    Request(Box<request::RequestCommandV3>),
+}
+
+impl Frozen<Command> for CommandV3 {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "version 2 lists the commands that it cannot express")]
+    fn freeze(command: &Command) -> Self {
+        match command {
+            Command::Request(command) => Self::Request(Frozen::freeze(command)),
+            older => Self::V2(CommandV2::freeze(older)),
+        }
+    }
+
+    fn thaw(self) -> Command {
+        match self {
+            Self::V2(older) => older.thaw(),
+            Self::Request(command) => Command::Request(command.thaw()),
+        }
+    }
+}
+
+/// The records that no older version can express.
+#[derive(Serialize, Deserialize)]
+pub(super) enum RecordV3 {
+    Requests(request::RequestsRecordV3),
+}
+
+impl Frozen<Record> for RecordV3 {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "older versions list the records that they cannot express")]
+    fn freeze(record: &Record) -> Self {
+        match record {
+            Record::Requests(record) => Self::Requests(Frozen::freeze(record)),
+            older => unreachable!("{older:?} is not a record of format version 3"),
+        }
+    }
+
+    fn thaw(self) -> Record {
+        match self {
+            Self::Requests(record) => Record::Requests(record.thaw()),
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! Remembers clients' requests with their answers, so that a repeated or late copy takes no effect.
+//!
+//! | Id | Kept | A copy that arrives after that |
+//! | --- | --- | --- |
+//! | With a position | [`Request::POSITIONED_FOR`], or until [`Request::MAX_POSITIONED`] newer ones arrive | Is refused |
+//! | A caller's key | [`Request::KEYED_FOR`]; new keys are refused while there is no room | Is a new request |
+
+use std::sync::Arc;
+
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, Span};
+use serde::{Deserialize, Serialize};
+
+use crate::memory;
+use crate::outcome::{Refusal, Reply};
+use crate::shared_map::SharedMap;
+use crate::state::State;
+
+/// The most requests of each kind that one entry forgets because of their age.
+const EXPIRED_PER_ENTRY: usize = 256;
+
+/// Identifies a request and all its copies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct RequestId {
+    /// The [`State::request_position`] that the sender obtained first. `None` for a key of the caller's choice.
+    pub position: Option<u64>,
+    /// A hash of the key and of the name of the sender's token.
+    pub key: [u8; 16],
+}
+
+/// A client's request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// Its id.
+    pub id: RequestId,
+    /// A hash of its content, which detects an id that is used for a different request.
+    pub fingerprint: [u8; 16],
+}
+
+impl Request {
+    /// How long a request with a position is remembered at most.
+    pub const POSITIONED_FOR: Span = Span::from_secs(3_600);
+
+    /// The most requests with a position that are remembered.
+    pub const MAX_POSITIONED: usize = 65_536;
+
+    /// How long a request with a caller's key is remembered.
+    pub const KEYED_FOR: Span = Span::from_secs(24 * 3_600);
+
+    /// The most requests with a caller's key that are remembered.
+    pub const MAX_KEYED: usize = 100_000;
+}
+
+/// Records a request. Each is refused with [`Refusal::RequestRepeated`] if the request has its final answer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RequestCommand {
+    /// Applies the following commands of the entry only if the request is new, and remembers the last one's reply.
+    /// If that command is refused, nothing is remembered.
+    Guard {
+        /// The request.
+        request: Request,
+        /// The number of commands that belong to it.
+        commands: u8,
+    },
+    /// Starts a request that takes effect outside the state, such as a membership change. A copy may start again until
+    /// another request has started, because only then could it undo something.
+    Start(Request),
+    /// Remembers the answer of a request that applied no command.
+    Finish {
+        /// The request.
+        request: Request,
+        /// `None` if it succeeded.
+        error: Option<Arc<RequestError>>,
+    },
+}
+
+/// Why a request failed, in the words of the leader that handled it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestError {
+    /// The API's identifier for this type of error.
+    pub kind: Arc<str>,
+    /// The message, of at most [`RequestError::MAX_DETAIL_BYTES`].
+    pub detail: Arc<str>,
+}
+
+impl RequestError {
+    /// The longest message that a proposer may store.
+    pub const MAX_DETAIL_BYTES: usize = 512;
+}
+
+/// What is remembered of a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RequestAnswer {
+    /// It started in this epoch, and may have taken effect.
+    Started(Epoch),
+    /// It succeeded.
+    Succeeded(Reply),
+    /// It failed and changed nothing.
+    Failed(Arc<RequestError>),
+}
+
+/// The numbers of remembered requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct RequestCounts {
+    /// Those with a position.
+    pub positioned: usize,
+    /// Those with a caller's key.
+    pub keyed: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Remembered {
+    pub(crate) fingerprint: [u8; 16],
+    pub(crate) until: Elapsed,
+    pub(crate) answer: RequestAnswer,
+}
+
+/// The remembered requests.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Requests {
+    /// Requests with a lower position may have been forgotten.
+    floor: u64,
+    last_started: Option<RequestId>,
+    positioned: SharedMap<RequestId, Remembered>,
+    keyed: SharedMap<RequestId, Remembered>,
+    /// The keys of `keyed` in the order in which they expire.
+    expiry: SharedMap<(Elapsed, RequestId), ()>,
+}
+
+/// The snapshot records of [`Requests`].
+#[derive(Debug)]
+pub(crate) enum RequestsRecord {
+    Header { floor: u64, last_started: Option<RequestId> },
+    Remembered(Vec<(RequestId, Remembered)>),
+}
+
+impl Requests {
+    fn get(&self, id: &RequestId) -> Option<&Remembered> {
+        if id.position.is_some() { self.positioned.get(id) } else { self.keyed.get(id) }
+    }
+
+    pub(crate) fn is_last_started(&self, id: RequestId) -> bool {
+        self.last_started == Some(id)
+    }
+
+    pub(crate) fn has_room_for(&self, id: RequestId) -> bool {
+        id.position.is_some() || self.keyed.len() < Request::MAX_KEYED
+    }
+
+    pub(crate) fn remember(&mut self, request: Request, answer: RequestAnswer, now: Elapsed) {
+        let Request { id, fingerprint } = request;
+        if matches!(answer, RequestAnswer::Started(_)) {
+            self.last_started = Some(id);
+        }
+        let kept_for = if id.position.is_some() { Request::POSITIONED_FOR } else { Request::KEYED_FOR };
+        let until = self.get(&id).map_or(now.plus(kept_for), |started| started.until);
+        self.insert(id, Remembered { fingerprint, until, answer });
+        if self.positioned.len() > Request::MAX_POSITIONED {
+            self.forget_lowest_position();
+        }
+    }
+
+    fn insert(&mut self, id: RequestId, remembered: Remembered) {
+        if id.position.is_some() {
+            self.positioned.insert(id, remembered);
+        } else {
+            self.expiry.insert((remembered.until, id), ());
+            self.keyed.insert(id, remembered);
+        }
+    }
+
+    pub(crate) fn expire(&mut self, now: Elapsed) {
+        for _ in 0..EXPIRED_PER_ENTRY {
+            if self.positioned.iter().next().is_none_or(|(_, lowest)| now < lowest.until) {
+                break;
+            }
+            self.forget_lowest_position();
+        }
+        for _ in 0..EXPIRED_PER_ENTRY {
+            let Some((&(until, id), ())) = self.expiry.iter().next().filter(|((until, _), ())| *until <= now) else {
+                break;
+            };
+            self.expiry.remove(&(until, id));
+            self.keyed.remove(&id);
+        }
+    }
+
+    fn forget_lowest_position(&mut self) {
+        let Some((&id, _)) = self.positioned.iter().next() else { return };
+        self.floor = self.floor.max(id.position.unwrap_or_default().saturating_add(1));
+        self.positioned.remove(&id);
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&RequestId, &Remembered)> + Send {
+        self.keyed.iter().chain(self.positioned.iter())
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = RequestsRecord> + Send + '_ {
+        const PER_RECORD: usize = 256;
+        let Self { floor, last_started, .. } = *self;
+        let header = (floor > 0 || last_started.is_some()).then_some(RequestsRecord::Header { floor, last_started });
+        let mut all = self.all().map(|(id, remembered)| (*id, remembered.clone()));
+        let batches = std::iter::from_fn(move || {
+            let batch: Vec<_> = all.by_ref().take(PER_RECORD).collect();
+            (!batch.is_empty()).then_some(RequestsRecord::Remembered(batch))
+        });
+        header.into_iter().chain(batches)
+    }
+
+    pub(crate) fn load(&mut self, record: RequestsRecord) {
+        match record {
+            RequestsRecord::Header { floor, last_started } => (self.floor, self.last_started) = (floor, last_started),
+            RequestsRecord::Remembered(batch) => {
+                batch.into_iter().for_each(|(id, remembered)| self.insert(id, remembered));
+            }
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        let errors = self.all().map(|(_, remembered)| match &remembered.answer {
+            RequestAnswer::Failed(error) => {
+                memory::of_shared::<RequestError>() + memory::of_text(&error.kind) + memory::of_text(&error.detail)
+            }
+            RequestAnswer::Started(_) | RequestAnswer::Succeeded(_) => 0,
+        });
+        self.positioned.bytes() + self.keyed.bytes() + self.expiry.bytes() + errors.sum::<usize>()
+    }
+}
+
+impl State {
+    /// The position for a new [`RequestId`], from feature level 3. It never decreases, even across a restore.
+    pub fn request_position(&self) -> Option<u64> {
+        (self.feature_level() >= FeatureLevel::V3).then(|| self.fence(self.applied().index).0)
+    }
+
+    /// What is remembered of a request; `None` if it is new.
+    ///
+    /// # Errors
+    /// The id belongs to a different request, or the state cannot tell whether the request is new.
+    pub fn request(&self, request: &Request) -> Result<Option<&RequestAnswer>, Refusal> {
+        let requests = &self.core.requests;
+        if let Some(known) = requests.get(&request.id) {
+            let is_copy = known.fingerprint == request.fingerprint;
+            return if is_copy { Ok(Some(&known.answer)) } else { Err(Refusal::RequestIdReused) };
+        }
+        // The cluster before a restore may have applied it after the backup. A position that lies ahead would pass
+        // this check again once it was forgotten.
+        let floor = requests.floor.max(self.restore_base().unwrap_or(0));
+        let is_in_window = |position| self.request_position().is_some_and(|now| (floor..=now).contains(&position));
+        if request.id.position.is_none_or(is_in_window) { Ok(None) } else { Err(Refusal::RequestExpired) }
+    }
+
+    /// How many requests are remembered.
+    pub fn request_counts(&self) -> RequestCounts {
+        RequestCounts { positioned: self.core.requests.positioned.len(), keyed: self.core.requests.keyed.len() }
+    }
+
+    pub(crate) fn check_requests(&self) {
+        let (requests, counts) = (&self.core.requests, self.request_counts());
+        assert!(self.feature_level() >= FeatureLevel::V3 || *requests == Requests::default(), "requests need level 3");
+        assert!(counts.positioned <= Request::MAX_POSITIONED, "too many requests with a position");
+        assert!(counts.keyed <= Request::MAX_KEYED, "too many requests with a caller's key");
+        assert_eq!(counts.keyed, requests.expiry.len(), "every caller's key expires");
+    }
+}

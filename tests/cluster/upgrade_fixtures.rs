@@ -49,13 +49,13 @@ fn released_data_opens_whole_on_both_engines() {
     assert_eq!(get(QUEENS[0].1, "/v1/cluster")["feature_level"], 1, "new binaries alone do not raise the level");
     let refused = antfarm(&["forager", "remove", "forager-1"]).exits(4);
     assert!(refused.stderr.contains("`antfarm cluster upgrade`"), "{}", refused.stderr);
-    assert_eq!(antfarm(&["cluster", "upgrade", "--json"]).exits(0).json()["feature_level"], 2);
+    assert_eq!(antfarm(&["cluster", "upgrade", "--json"]).exits(0).json()["feature_level"], 3);
     drop(queens);
     let _queens = QUEENS.map(|(engine, _)| start(&scratch, "queen", engine));
     assert_responses(&expected);
     for (_, address) in QUEENS {
-        wait_until("level 2 after a restart", SOON, || {
-            ensure!(get(address, "/v1/cluster")["feature_level"] == 2);
+        wait_until("level 3 after a restart", SOON, || {
+            ensure!(get(address, "/v1/cluster")["feature_level"] == 3);
             Ok(())
         });
     }

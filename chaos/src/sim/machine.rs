@@ -3,7 +3,7 @@
 mod data_copy;
 mod offline;
 
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -66,8 +66,8 @@ pub(super) struct Machine {
     status: Arc<Mutex<Option<watch::Receiver<Status>>>>,
     /// It may end by itself.
     dismissed: AtomicBool,
-    /// The next start of a queen uses a build of feature level 1.
-    old_build: AtomicBool,
+    /// The highest feature level of the build that a queen starts with next.
+    next_level: AtomicU16,
     /// A forager that starts runs shell commands.
     pub(super) allow_shell: AtomicBool,
 }
@@ -164,14 +164,14 @@ impl Machine {
             handle,
             status: Arc::default(),
             dismissed,
-            old_build: AtomicBool::new(false),
+            next_level: AtomicU16::new(FeatureLevel::LATEST.0),
             allow_shell: AtomicBool::new(false),
         }
     }
 
-    /// Makes the queen's next start, and only that one, use a build of feature level 1.
-    pub(super) fn install_old_build(&self) {
-        self.old_build.store(true, Ordering::Relaxed);
+    /// Makes the queen's next start, and only that one, use a build that supports up to `level`.
+    pub(super) fn install_old_build(&self, level: FeatureLevel) {
+        self.next_level.store(level.0, Ordering::Relaxed);
     }
 
     /// How often the daemon was started.
@@ -343,7 +343,7 @@ impl Machine {
         if let (Some(limited), Daemon::Queen(_, varied)) = (self.limited, &self.daemon) {
             limited.configure_queen(&mut config.1, *varied, life_number);
         }
-        let level = if self.old_build.swap(false, Ordering::Relaxed) { FeatureLevel::V1 } else { FeatureLevel::LATEST };
+        let level = FeatureLevel(self.next_level.swap(FeatureLevel::LATEST.0, Ordering::Relaxed));
         life.spawn(Box::pin(async move {
             let queen =
                 Queen::start_with_options::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config, level)

@@ -1,6 +1,6 @@
 //! An operator who keeps trying to raise the feature level and to use it, while faults restart queens into the new build.
 //!
-//! A queen on the old build stops at the first level 2 entry or snapshot, so P0 catches anything written too early.
+//! A queen on an old build stops at the first entry or snapshot above its level, so P0 catches anything written too early.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -17,10 +17,19 @@ use crate::random::Random;
 /// The longest pause between two rounds of requests, in milliseconds.
 const MAX_PAUSE_MS: u64 = 3_000;
 
+/// The level at which the plan's cluster starts: that of either release if it has old queens.
+pub(super) fn initial_level(plan: &Plan) -> FeatureLevel {
+    match plan.old_queens {
+        0 => FeatureLevel::LATEST,
+        _ if Random::new(plan.seed ^ 0x5eed_01d1).percent(50) => FeatureLevel::V1,
+        _ => FeatureLevel::V2,
+    }
+}
+
 pub(super) fn install_old_builds(field: &Field, plan: &Plan) {
     let first = field.any_queen(&mut Random::new(plan.seed));
     for id in field.queens_from(first).take(usize::from(plan.old_queens)) {
-        field.queens()[usize::from(id) - 1].install_old_build();
+        field.queens()[usize::from(id) - 1].install_old_build(initial_level(plan));
     }
 }
 
@@ -32,9 +41,8 @@ pub(super) struct Operator {
 impl Operator {
     /// Checks the level of the new cluster and starts sending requests.
     pub(super) fn start(field: &Field, plan: &Plan) -> anyhow::Result<Self> {
-        let expected = if plan.old_queens == 0 { FeatureLevel::LATEST } else { FeatureLevel::V1 };
         let level = applied_level(field);
-        ensure!(level == expected, "a new cluster with {} old queens is at level {level}", plan.old_queens);
+        ensure!(level == initial_level(plan), "a new cluster with {} old queens is at level {level}", plan.old_queens);
         let acknowledged = Arc::new(AtomicU16::new(level.0));
         if plan.old_queens > 0 {
             field.clients.spawn(Box::pin(operate(field.clone(), acknowledged.clone(), Random::new(plan.seed))));

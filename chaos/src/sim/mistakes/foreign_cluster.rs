@@ -29,7 +29,7 @@ const EXPOSURE: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
     let mut random = Random::new(plan.seed);
-    let level = if random.percent(50) { FeatureLevel::V1 } else { FeatureLevel::LATEST };
+    let level = [FeatureLevel::V1, FeatureLevel::V2, FeatureLevel::LATEST][random.pick(3).unwrap_or(0)];
     let life = Life::new("foreign", 1, random);
     let foreign = start(field, &life, level).await;
     let (id, client) = (u64::from(HOST.0), field.client(&field.queen_ids(), 4 * PATIENCE));

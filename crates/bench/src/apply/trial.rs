@@ -49,7 +49,10 @@ impl Trial {
         let batch = MAX_RESULTS.min(nodes / 4) as usize;
         let mut trial = Self { state: State::new(0), now: Now::default(), batch, measured: Measured::default() };
         if let Some(units) = budget {
-            trial.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
+            trial.apply(vec![
+                Command::RaiseFeatureLevel { level: FeatureLevel::LATEST },
+                Command::SetWorkBudget { units },
+            ]);
         }
         trial.apply(vec![Command::Register(Registration {
             name: name("forager"),

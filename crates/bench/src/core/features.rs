@@ -62,7 +62,7 @@ pub(super) fn compare(features: Features, runs: u32) -> Comparison {
 
 fn build(Features { tools, limited, schedules }: Features) -> Farm {
     let mut farm = Farm::empty();
-    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]);
     add_schedules(&mut farm, schedules);
     let blocked_count = tools / 2;
     let tools: Vec<String> = (0..tools).map(|tool| format!("tool-{tool}")).collect();

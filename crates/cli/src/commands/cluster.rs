@@ -185,9 +185,13 @@ fn missing(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
 }
 
 fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &ClusterStatus) -> String {
-    match versions.iter().map(|member| member.max_feature_level).min() {
-        Some(common) if common > *feature_level && versions.len() == cluster.members.len() => {
-            format!("{feature_level} (`antfarm cluster upgrade` raises it to {common})")
+    // The upgrade is refused unless every member supports the highest level among them.
+    let all_support = |level| versions.iter().all(|member| member.max_feature_level == level);
+    match versions.iter().map(|member| member.max_feature_level).max() {
+        Some(highest)
+            if highest > *feature_level && versions.len() == cluster.members.len() && all_support(highest) =>
+        {
+            format!("{feature_level} (`antfarm cluster upgrade` raises it to {highest})")
         }
         Some(_) | None => feature_level.to_string(),
     }
@@ -264,5 +268,21 @@ mod tests {
         };
         assert_eq!(missing_at(40), ["queen 1 is behind", "queen 2 is behind"]);
         assert_eq!(missing_at(63), [""; 0]);
+    }
+
+    #[test]
+    fn an_upgrade_is_suggested_only_if_all_queens_support_the_same_level() {
+        let line = |levels: [u16; 2]| {
+            let member = json!({"id": 1, "http": "", "raft": "", "role": "", "voter": true, "reachable": true});
+            let status = json!({
+                "cluster_id": "c", "leader": 1, "term": 2, "members": [member, member], "commit_index": 1,
+                "applied_index": 1, "state_digest": "", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0,
+                "feature_level": 1,
+                "versions": levels.map(|level| json!({"id": 1, "version": "", "max_feature_level": level})),
+            });
+            feature_level(&serde_json::from_value(status).expect("it is a cluster status"))
+        };
+        assert_eq!(line([3, 3]), "1 (`antfarm cluster upgrade` raises it to 3)");
+        assert_eq!([line([2, 3]), line([1, 1])], ["1", "1"]);
     }
 }

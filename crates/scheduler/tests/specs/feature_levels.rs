@@ -58,14 +58,21 @@ fn version_2_entries_keep_their_bytes() {
 }
 
 #[test]
+fn a_build_of_level_2_cannot_read_the_entry_that_raises_the_level_to_3() {
+    let raise = entry(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    assert_eq!(raise.encode()[..3], [1, 3, 0]);
+    assert_eq!(raise.check_supported(FeatureLevel::V2), Err(CodecError::UnknownVersion { found: 3, known: 2 }));
+}
+
+#[test]
 fn an_unknown_version_is_an_error_wherever_it_appears() {
-    let unknown = CodecError::UnknownVersion { found: 3, known: 2 };
-    assert_eq!(Entry::decode(&[1, 3, 0]), Err(unknown.clone()));
-    let loaded = State::load([Ok::<_, LoadError>(vec![2, 3, 0])]);
+    let unknown = CodecError::UnknownVersion { found: 4, known: 3 };
+    assert_eq!(Entry::decode(&[1, 4, 0]), Err(unknown.clone()));
+    let loaded = State::load([Ok::<_, LoadError>(vec![2, 4, 0])]);
     assert_eq!(loaded.err(), Some(LoadError::BadRecord { number: 0, error: unknown.clone() }));
     let check = |command| entry(vec![command]).check_supported(FeatureLevel::LATEST);
-    assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(3) }), Err(unknown));
-    for version in [3, 4] {
+    assert_eq!(check(Command::RaiseFeatureLevel { level: FeatureLevel(4) }), Err(unknown));
+    for version in [4, 5] {
         let bytes: Arc<[u8]> = [3, version, 0, 9].into();
         let upload = |part| Command::Upload { upload: 1, part, bytes: bytes.clone(), parts: 2 };
         for command in [Command::Submit(GraphSource::Inline(bytes.clone())), upload(0)] {

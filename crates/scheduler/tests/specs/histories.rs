@@ -40,8 +40,9 @@ enum Happening {
     Pass(u16),
     Elect,
     Restart,
+    /// Raises the feature level by one.
     Upgrade,
-    /// Upgrades, and sets a work budget that even these graphs exceed.
+    /// Upgrades to level 2, and sets a work budget that even these graphs exceed.
     Budget(u32),
     Rewind(u16),
     RemoveForager(u8),
@@ -198,7 +199,10 @@ impl History {
                 self.apply(vec![Command::RewindWall]);
             }
             Happening::Restart => self.restart(),
-            Happening::Upgrade => self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]),
+            Happening::Upgrade => {
+                let level = FeatureLevel(self.farm.state.feature_level().0 + 1).min(FeatureLevel::LATEST);
+                self.apply(vec![Command::RaiseFeatureLevel { level }]);
+            }
             Happening::RemoveForager(who) => {
                 let Some((forager, _)) = self.forager(*who) else { return };
                 self.apply(vec![Command::RemoveForager { forager }]);
@@ -233,7 +237,7 @@ impl History {
     }
 
     fn lower_budget(&mut self, units: u32) {
-        self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }, Command::SetWorkBudget { units }]);
+        self.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
     }
 
     fn resume_and_decide(&mut self) {

@@ -20,6 +20,7 @@ mod diary;
 mod disk;
 mod drills;
 mod engine;
+mod features;
 mod field;
 mod hang;
 mod inside;
@@ -128,10 +129,13 @@ pub(crate) fn check_slow(seed: u64) -> anyhow::Result<Vec<Violation>> {
     Ok(check_evidence(&run::run(&Plan::slow(seed))?.evidence))
 }
 
-/// What a seed leaves.
+/// The history of a seed with workflows if it is even, and with schedules and limits if it is odd.
 #[cfg(test)]
 pub(crate) fn history(seed: u64) -> Evidence {
-    run::run(&Plan::of(seed)).expect("it runs").evidence
+    use features::{Feature, Features};
+    let features: &[_] =
+        if seed.is_multiple_of(2) { &[Feature::Workflows] } else { &[Feature::Schedules, Feature::Limits] };
+    run::run(&Plan::with_features(seed, Features::default().with(features.iter().copied()))).expect("it runs").evidence
 }
 
 /// The history of a run in which a follower is down for so long that it needs a snapshot.
@@ -156,9 +160,11 @@ fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
         eprintln!("seed {} violates something; looking for fewer faults that do", violated.plan.seed);
         return Err(say(shrink(violated))?);
     }
-    println!("{report}; {:.0} times real time", report.ratio(took));
+    println!("{report}; {:.0} times real time\n{}", report.ratio(took), report.pairs);
     let missing = report.missing(nemesis::KINDS);
     ensure!(seeds.all_slow || missing.is_empty(), "coverage missing: these faults never took effect: {missing:?}");
+    let missing = report.missing_pairs();
+    ensure!(seeds.all_slow || missing.is_empty(), "coverage missing: these features never met: {missing:?}");
     Ok(())
 }
 
@@ -187,9 +193,10 @@ fn say(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
     let faults: Vec<String> = plan.faults.iter().map(|fault| format!("  {fault}")).collect();
     let numbers: Vec<String> = plan.faults.iter().map(|fault| fault.number.to_string()).collect();
     Ok(anyhow::anyhow!(
-        "seed {}: {}\nwith these faults, {} queens, and a minority that is {:?}:\n{}\ntrace: {}\nreplay: cargo run --release -p chaos -- sim --from {} {}",
+        "seed {}: {}\nwith {:?}, {} queens, a minority that is {:?}, and these faults:\n{}\ntrace: {}\nreplay: cargo run --release -p chaos -- sim --from {} {}",
         plan.seed,
         what.join("\n  "),
+        plan.features.iter().collect::<Vec<_>>(),
         plan.queens,
         plan.minority,
         faults.join("\n"),

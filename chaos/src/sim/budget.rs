@@ -5,6 +5,7 @@ use std::time::Duration;
 use antfarm_scheduler::State;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::features::Feature;
 use super::field::{Field, PATIENCE};
 use super::plan::Plan;
 
@@ -15,7 +16,10 @@ pub(super) fn lower(field: &Field, plan: &Plan) {
     let (Some(units), Some(last)) = (plan.work_budget, plan.faults.last()) else { return };
     let (own, until) = (field.clone(), Instant::now() + last.at);
     field.clients.spawn(Box::pin(async move {
-        let _ = tokio::time::timeout_at(until, set(&own, units)).await; // the cluster may stay at level 1
+        // The cluster may stay at level 1.
+        if tokio::time::timeout_at(until, set(&own, units)).await.is_ok() {
+            own.mark_used(Feature::SmallBudget);
+        }
         tokio::time::sleep_until(until).await;
         set(&own, State::DEFAULT_WORK_BUDGET).await;
     }));
@@ -36,6 +40,7 @@ async fn set(field: &Field, units: u32) {
 
 #[cfg(test)]
 mod tests {
+    use super::super::features::Features;
     use super::super::plan::{Fault, Trouble, Who};
     use super::super::run::run;
     use super::super::verdict::{Verdict, judge};
@@ -52,10 +57,8 @@ mod tests {
         };
         let plan = Plan {
             work_budget: Some(1),
-            old_queens: 0,
-            hangs: false,
             faults: (1..=3).map(crash).collect(),
-            ..Plan::with_fixed_settings(1)
+            ..Plan::with_features(1, Features::default())
         };
         if let Verdict::Violated(violated) = judge(&plan) {
             panic!("{:?}", violated.what);

@@ -12,12 +12,10 @@ use antfarm_model::{CostClass, DrillId, Manifest, Name};
 use anyhow::{bail, ensure};
 use tokio::time::sleep;
 
+use super::features::Feature;
 use super::field::{Field, PATIENCE};
 use super::plan::Plan;
 use crate::random::Random;
-
-/// One seed in this many has drills.
-const EVERY: u64 = 4;
 
 const MAX_PAUSE_MS: u64 = 2_000;
 
@@ -29,7 +27,7 @@ pub(super) struct Operator(Option<Arc<OnceLock<String>>>);
 
 impl Operator {
     pub(super) fn start(field: &Field, plan: &Plan) -> Self {
-        Self((plan.seed % EVERY == EVERY - 1).then(|| {
+        Self(plan.has(Feature::Drills).then(|| {
             let violation = Arc::new(OnceLock::new());
             field.clients.spawn(Box::pin(operate(field.clone(), violation.clone(), Random::new(plan.seed))));
             violation
@@ -57,6 +55,7 @@ async fn operate(field: Field, violation: Arc<OnceLock<String>>, mut random: Ran
     let mut current = None;
     for id in (1..).map(DrillId).take_while(|_| field.has_work()) {
         if client.start_drill(id, "simulated").await.is_ok() {
+            field.mark_used(Feature::Drills);
             if let Some(previous) = current.replace(id)
                 && client.renew_drill(previous).await.is_ok()
             {

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::chronicle::{Chronicle, Pen};
 use super::clock::Time;
+use super::features::{Feature, Features};
 use super::life::Life;
 use super::machine::Machine;
 use super::network::{Fabric, Host};
@@ -54,6 +55,8 @@ pub(super) struct Parts {
     /// Clients begin nothing new any more.
     rests: AtomicBool,
     known: Mutex<Known>,
+    /// The features that took effect and leave no record of it.
+    used: Mutex<Features>,
     /// Its receivers are the clients that work.
     working: watch::Sender<()>,
 }
@@ -112,6 +115,7 @@ impl Field {
             phase,
             rests: AtomicBool::new(false),
             known,
+            used: Mutex::default(),
             working,
         }))
     }
@@ -150,6 +154,16 @@ impl Field {
     /// What was submitted.
     pub(super) fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes that a feature took effect.
+    pub(super) fn mark_used(&self, feature: Feature) {
+        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        *used = used.with([feature]);
+    }
+
+    pub(super) fn used(&self) -> Features {
+        *self.used.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn queens(&self) -> &[Arc<Machine>] {

@@ -14,9 +14,6 @@ use super::settings::Varied;
 use crate::random::Random;
 use crate::work::{LIMITED_PROGRAMS, limits};
 
-/// One seed in this many has limits.
-const EVERY: u64 = 4;
-
 /// The longest pause between two submissions. On average, they ask for about half of what the limits allow.
 const MAX_PAUSE_MS: u64 = 4_000;
 
@@ -34,13 +31,11 @@ const POLICIES: [(Order, Placement); 6] = [
 pub(super) struct Limited {
     /// The position in [`POLICIES`] of the queens' first start.
     policies: usize,
-    prefetch: u32,
 }
 
 impl Limited {
-    pub(super) fn of(seed: u64) -> Option<Self> {
-        let policies = usize::try_from(seed / EVERY).unwrap_or(0) % POLICIES.len();
-        (seed % EVERY == 1).then(|| Self { policies, prefetch: if Random::new(seed).percent(50) { 3 } else { 0 } })
+    pub(super) fn draw(random: &mut Random) -> Self {
+        Self { policies: random.pick(POLICIES.len()).unwrap_or(0) }
     }
 
     /// Sets the policies for a queen's start number `life`. If settings vary, each restart brings the next ones.
@@ -49,9 +44,8 @@ impl Limited {
         (options.order, options.placement) = POLICIES[(self.policies + revision) % POLICIES.len()];
     }
 
-    pub(super) fn configure_forager(self, config: &mut ForagerConfig) {
+    pub(super) fn configure_forager(config: &mut ForagerConfig) {
         let name = |text| Name::new(text).expect("a name");
-        config.prefetch = self.prefetch;
         config.labels.insert(name("zone"), limits::zone_of(config.name.as_str()).to_owned());
         for program in &LIMITED_PROGRAMS {
             config.tools.insert(name(program.name), ToolProgram { command: vec![program.name.to_owned()] });
@@ -60,7 +54,7 @@ impl Limited {
 }
 
 pub(super) fn start(field: &Field, plan: &Plan) {
-    if plan.limited.is_some() && plan.slow.is_none() {
+    if plan.limited.is_some() {
         field.clients.spawn(Box::pin(work(field.clone(), Random::new(plan.seed ^ 0x11_3175))));
     }
 }

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::features::{Feature, Features};
 use super::limits::Limited;
-use super::mistakes::Mistake;
 use super::settings::{self, Varied};
 use super::slow::{Conditions, ENTRIES_KEPT};
 use crate::history::FaultKind;
@@ -17,16 +17,20 @@ pub(super) const CALM: Duration = Duration::from_millis(1_500);
 const LONG_STALL_PERCENT: u64 = 25;
 const LONG_STALL: Duration = Duration::from_secs(6);
 
-/// In so many of a hundred runs the disk of a leader hangs while all else is well.
-const HANG_PERCENT: u64 = 25;
-
 /// In a series, one of this many seeds runs on slow links and disks.
 const SLOW_EVERY: u64 = 20;
+
+const RECONFIGURING: [Feature; 4] =
+    [Feature::Limits, Feature::Prefetch, Feature::AutoPrefetch, Feature::VariedSettings];
+
+/// L10 is stated for a fixed load and no other fault.
+const NOT_SLOW: [Feature; 3] = [Feature::Workflows, Feature::Schedules, Feature::HangingDisk];
 
 /// A run of a seed.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
     pub(super) seed: u64,
+    pub(super) features: Features,
     pub(super) queens: u16,
     pub(super) foragers: u16,
     pub(super) clients: usize,
@@ -48,18 +52,13 @@ pub(super) struct Plan {
     pub(super) slow: Option<Conditions>,
     /// What becomes of the other queens when a majority must go on without faults.
     pub(super) minority: Minority,
-    /// Whether the disk of the leader hangs afterwards, while all else is well.
-    pub(super) hangs: bool,
-    /// This many queens run a build of feature level 1 until their first restart.
+    /// This many queens run an older build until their first restart.
     pub(super) old_queens: u16,
     pub(super) settings: Varied,
     /// Set if it has limited tools, labels and other scheduling policies.
     pub(super) limited: Option<Limited>,
-    /// Whether it has automatic prefetch and bursts of short work.
-    pub(super) bursts: bool,
     /// The scheduler's work budget during the faults, if it is not the default.
     pub(super) work_budget: Option<u32>,
-    pub(super) mistake: Mistake,
 }
 
 /// Something goes wrong.
@@ -150,9 +149,6 @@ impl Minority {
 /// How many queens there are: mostly three.
 const QUEENS: [u16; 6] = [3, 3, 3, 3, 4, 5];
 
-/// Half of all runs include a rolling upgrade.
-const OLD_QUEENS: [u16; 6] = [0, 0, 0, 1, 2, 3];
-
 /// Everything that can go wrong, with how often it is drawn.
 const TROUBLES: &[(u64, Trouble)] = &[
     (6, Trouble::Kill(Who::Leader)),
@@ -203,14 +199,16 @@ const TROUBLES: &[(u64, Trouble)] = &[
 impl Plan {
     /// What a seed decides.
     pub(super) fn of(seed: u64) -> Self {
-        settings::add_to(Self {
-            limited: Limited::of(seed),
-            bursts: super::bursts::are_in(seed),
-            ..Self::with_fixed_settings(seed)
-        })
+        Self::with_features(seed, Features::draw(seed))
     }
 
+    /// The seed's plan without the features that change a daemon's configuration.
     pub(super) fn with_fixed_settings(seed: u64) -> Self {
+        Self::with_features(seed, Features::draw(seed).without(RECONFIGURING))
+    }
+
+    /// The seed's cluster and faults, with exactly these features.
+    pub(super) fn with_features(seed: u64, features: Features) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_c1a5_7e12_0001);
         let faults_for = Duration::from_millis(8_000 + random.below(17_000));
         // A part of all troubles, so that seeds differ in kind and not only in order.
@@ -226,8 +224,9 @@ impl Plan {
             faults.push(fault(faults.len() as u64, (at, faults_for), &drawn, &mut random));
             at += Duration::from_millis(1 + random.below(2 * rest));
         }
-        Self {
+        settings::add_to(Self {
             seed,
+            features,
             queens: QUEENS[random.pick(QUEENS.len()).unwrap_or(0)],
             foragers: 2 + u16::try_from(random.below(3)).unwrap_or(0),
             clients: 2 + usize::try_from(random.below(3)).unwrap_or(0),
@@ -241,20 +240,26 @@ impl Plan {
             faults,
             slow: None,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
-            hangs: random.percent(HANG_PERCENT),
-            work_budget: (seed % 3 == 2).then(|| 1 << (seed % 8)),
+            work_budget: Some(1 << random.below(8)).filter(|_| features.has(Feature::SmallBudget)),
             settings: Varied::Nothing,
-            limited: None,
-            bursts: false,
-            mistake: Mistake::of(seed),
-            old_queens: OLD_QUEENS[random.pick(OLD_QUEENS.len()).unwrap_or(0)],
-        }
+            limited: Some(Limited::draw(&mut random)).filter(|_| features.has(Feature::Limits)),
+            old_queens: if features.has(Feature::Upgrade) {
+                1 + u16::try_from(random.below(3)).unwrap_or(0)
+            } else {
+                0
+            },
+        })
     }
 
     /// The seed's cluster on slow links and disks. It keeps few entries, so that a follower soon needs a snapshot.
     pub(super) fn slow(seed: u64) -> Self {
         let slow = Some(Conditions::draw(&mut Random::new(seed ^ 0x5eed_510e)));
-        Self { slow, faults: Vec::new(), hangs: false, entries_kept: ENTRIES_KEPT, ..Self::with_fixed_settings(seed) }
+        let features = Features::draw(seed).without(RECONFIGURING).without(NOT_SLOW);
+        Self { slow, faults: Vec::new(), entries_kept: ENTRIES_KEPT, ..Self::with_features(seed, features) }
+    }
+
+    pub(super) fn has(&self, feature: Feature) -> bool {
+        self.features.has(feature)
     }
 
     /// The plan that `chaos sim` runs for a seed.

@@ -4,11 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use super::features::{Feature, Features, Pairs};
 use super::run::Finished;
-use crate::history::{Evidence, FaultKind, Line, Mark, Tool, What, When};
+use super::world::{MODEL_SLOTS, PREFETCH};
+use crate::history::{Evidence, FaultKind, ForagerSeen, Goal, Line, Mark, Tool, What, When};
 
 /// Under so many seeds, chance alone may have left out a kind of fault.
 const ENOUGH_SEEDS: u64 = 50;
+
+/// The same for a pair of features. The rarest ones meet in about one seed of a hundred.
+const ENOUGH_SEEDS_FOR_PAIRS: u64 = 1_000;
 
 const FEATURES: [&str; 9] = [
     "expansions",
@@ -20,6 +25,15 @@ const FEATURES: [&str; 9] = [
     "with from",
     "confirmed",
     "after a cancel",
+];
+
+/// The features that end in a timed goal.
+const GOALS: [(Goal, Feature); 5] = [
+    (Goal::ServesAgain, Feature::HangingDisk),
+    (Goal::LogRepaired, Feature::OldCopy),
+    (Goal::ForeignRefused, Feature::ForeignCluster),
+    (Goal::ClusterTime, Feature::WrongClocks),
+    (Goal::Resubmission, Feature::LateResubmission),
 ];
 
 /// What runs contained.
@@ -45,6 +59,7 @@ pub(super) struct Report {
     bytes: u64,
     /// How often workflows used each of [`FEATURES`].
     pub(super) features: [usize; FEATURES.len()],
+    pub(super) pairs: Pairs,
 }
 
 impl Report {
@@ -58,9 +73,9 @@ impl Report {
             connections: finished.network.connections,
             bytes: finished.network.bytes,
             features: features(evidence),
+            pairs: Pairs::of(used(finished)),
             ..Self::default()
         };
-        let is_automatic = evidence.plan().is_some_and(|plan| plan.auto_prefetch);
         let mut epochs = BTreeSet::new();
         for record in &evidence.records {
             if let What::Leads { epoch, .. } = &record.what {
@@ -70,7 +85,7 @@ impl Report {
             } else if let What::Ok { status: 201, .. } = &record.what {
                 report.submissions += 1;
             } else if let What::Foragers { foragers, .. } = &record.what {
-                report.prefetching += u64::from(is_automatic && foragers.iter().any(|one| one.prefetch > 0));
+                report.prefetching += u64::from(foragers.iter().any(has_automatic_prefetch));
             }
         }
         report.elections = epochs.len() as u64;
@@ -110,12 +125,18 @@ impl Report {
         self.connections += other.connections;
         self.bytes += other.bytes;
         self.features.iter_mut().zip(other.features).for_each(|(sum, count)| *sum += count);
+        self.pairs.add(&other.pairs);
     }
 
     /// The kinds of fault that were asked for, or should have been among so many seeds, and never happened.
     pub(super) fn missing(&self, kinds: &[FaultKind]) -> Vec<FaultKind> {
         let fired = |kind: &FaultKind| self.faults.get(kind).is_some_and(|(_, fired)| *fired > 0);
         kinds.iter().copied().filter(|kind| self.seeds >= ENOUGH_SEEDS && !fired(kind)).collect()
+    }
+
+    /// The pairs of features that should have met among so many seeds, and never did.
+    pub(super) fn missing_pairs(&self) -> Vec<(Feature, Feature)> {
+        if self.seeds >= ENOUGH_SEEDS_FOR_PAIRS { self.pairs.missing() } else { Vec::new() }
     }
 
     /// How much faster than the clock on the wall it was.
@@ -148,6 +169,37 @@ impl fmt::Display for Report {
             features.collect::<Vec<_>>().join(", "),
         )
     }
+}
+
+/// The features that took effect in a run. One that was drawn may not, as when the cluster stays at level 1.
+pub(super) fn used(finished: &Finished) -> Features {
+    let evidence = &finished.evidence;
+    let schedules = evidence.schedules();
+    let mut used = finished.marked;
+    for record in &evidence.records {
+        if let What::Reached { goal, .. } = &record.what {
+            used = used.with(GOALS.iter().filter(|(reached, _)| reached == goal).map(|(_, feature)| *feature));
+        } else if let What::Foragers { foragers, .. } = &record.what {
+            used = used.with(foragers.iter().any(has_automatic_prefetch).then_some(Feature::AutoPrefetch));
+            used = used.with(foragers.iter().any(has_prefetched).then_some(Feature::Prefetch));
+        }
+    }
+    for change in evidence.log.changes().filter(|change| change.state == "assigned") {
+        let is_limited = matches!(evidence.tool(change.graph, change.node), Some(Tool::Capped | Tool::Paced));
+        used = used.with(is_limited.then_some(Feature::Limits));
+        used = used.with(evidence.workflows.contains_key(change.graph).then_some(Feature::Workflows));
+        used = used.with(schedules.iter().any(|one| one.owns(change.graph)).then_some(Feature::Schedules));
+    }
+    used
+}
+
+fn has_automatic_prefetch(forager: &ForagerSeen) -> bool {
+    forager.prefetch > 0 && forager.prefetch != PREFETCH
+}
+
+/// Whether a forager with a fixed prefetch holds more attempts than it can run.
+fn has_prefetched(forager: &ForagerSeen) -> bool {
+    forager.prefetch == PREFETCH && (forager.open > forager.slots || forager.open_model > MODEL_SLOTS)
 }
 
 /// Counts the finished runs in which each of [`FEATURES`] occurred.

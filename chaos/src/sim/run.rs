@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_client::views::ToolDefinition;
+use antfarm_model::FeatureLevel;
+use antfarm_scheduler::State;
 use anyhow::{Context, ensure};
 use serde_json::Value;
 use tokio::runtime::Builder;
@@ -13,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::chronicle::{Chronicle, Pen};
 use super::client::Habits;
 use super::clock::Time;
+use super::features::{Feature, Features};
 use super::field::{Field, PATIENCE};
 use super::life::Runtime;
 use super::logs::Listener;
@@ -48,6 +51,8 @@ pub(super) struct Finished {
     pub(super) simulated: Duration,
     pub(super) network: Counts,
     pub(super) snapshots: u64,
+    /// The features that took effect and leave no record of it.
+    pub(super) marked: Features,
 }
 
 /// Runs a plan, from nothing and to the end.
@@ -83,7 +88,7 @@ pub(super) fn run_script(
         played?;
         let trace = format!("{}{network:?} {snapshots} snapshots, {simulated:?}\n", chronicle.text());
         let evidence = Evidence::new(chronicle.records(), field.sink.lines());
-        Ok(Finished { evidence, trace, simulated, network, snapshots })
+        Ok(Finished { evidence, trace, simulated, network, snapshots, marked: field.used() })
     }))
 }
 
@@ -127,7 +132,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
         nemesis::dismiss_all(field).await?;
     }
     core(field, plan, &mut pen, &mut random).await;
-    if plan.hangs {
+    if plan.has(Feature::HangingDisk) {
         heal(field).await?;
         hang::hang(field, &mut pen).await;
     }
@@ -135,6 +140,7 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     heal(field).await?;
     let serves = closing::serves(field, &mut pen, &field.queen_ids(), "fresh").await;
     sleep(LOAD_FOR).await;
+    mark_changes(field, plan);
     field.rest();
     if serves {
         field.work_is_over().await;
@@ -150,6 +156,17 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     warden.abort();
     looker.abort();
     Ok(())
+}
+
+/// An upgrade or a change of settings counts only if it happened while clients worked.
+fn mark_changes(field: &Field, plan: &Plan) {
+    let level = |queen: &Arc<Machine>| queen.look(|handle, _| handle.read(State::feature_level));
+    if plan.old_queens > 0 && field.queens().iter().any(|queen| level(queen) == Some(FeatureLevel::LATEST)) {
+        field.mark_used(Feature::Upgrade);
+    }
+    if plan.has(Feature::VariedSettings) && field.queens().iter().any(|queen| queen.lives() > 1) {
+        field.mark_used(Feature::VariedSettings);
+    }
 }
 
 /// Clients that work, and who looks on.
@@ -307,7 +324,7 @@ fn planned(plan: &Plan) -> Planned {
         foragers: plan.foragers,
         slots: SLOTS,
         model_slots: MODEL_SLOTS,
-        auto_prefetch: plan.bursts,
+        auto_prefetch: plan.has(Feature::AutoPrefetch),
         faults: plan.kinds(),
     }
 }

@@ -10,13 +10,11 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::chronicle::Pen;
+use super::features::Feature;
 use super::field::{Field, PATIENCE};
 use super::plan::Plan;
 use crate::history::{ScheduleEnd, ScheduleEvent, Skip, What};
 use crate::random::Random;
-
-/// One seed in this many has schedules.
-const EVERY: u64 = 2;
 
 const MAX_PAUSE_MS: u64 = 3_000;
 const MAX_RUN_MS: u64 = 2_000;
@@ -29,7 +27,7 @@ const CLOSING_TRIES: usize = 20;
 /// Starts one operator for each overlap policy.
 pub(super) fn start(field: &Field, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xc207);
-    for (overlap, _) in Overlap::NAMED.into_iter().filter(|_| plan.seed % EVERY == 1 && plan.slow.is_none()) {
+    for (overlap, _) in Overlap::NAMED.into_iter().filter(|_| plan.has(Feature::Schedules)) {
         let operator = Operator {
             field: field.clone(),
             client: field.client(&field.queen_ids(), PATIENCE),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use antfarm_model::Span;
 use antfarm_queen::{QueenConfig, Size};
 
+use super::features::Feature;
 use super::plan::{Fault, Plan, Trouble, Who};
 use crate::random::Random;
 
@@ -26,11 +27,11 @@ pub(super) enum Varied {
     Everything,
 }
 
-/// Lets the settings vary in a third of the plans. Half of those that vary leases begin with the worst case: the queens
+/// Lets the settings vary if the plan has that feature. Half of the plans that vary leases begin with the worst case: the queens
 /// restart with a shorter lease while a forager is stopped.
 pub(super) fn add_to(mut plan: Plan) -> Plan {
     let mut random = Random::new(plan.seed ^ 0x5e77_1465);
-    if random.percent(33) {
+    if plan.has(Feature::VariedSettings) {
         plan.settings = if plan.old_queens == 0 { Varied::Everything } else { Varied::Limits };
     }
     if plan.settings == Varied::Everything && random.percent(50) {

@@ -13,6 +13,7 @@ use super::clock::{Clocks, Time, env};
 use super::diary::Diary;
 use super::disk::{Health, Illness};
 use super::engine::{Pace, SimulatedEngine};
+use super::features::{Feature, Features};
 use super::life::Life;
 use super::network::{Fabric, Host, net};
 use super::panics;
@@ -23,7 +24,15 @@ use crate::random::Random;
 
 /// A plan with the faults of its first seconds.
 fn short(seed: u64) -> Plan {
-    let mut plan = Plan::of(seed);
+    shorten(Plan::of(seed))
+}
+
+/// The same with exactly these features.
+fn short_with<const N: usize>(seed: u64, features: [Feature; N]) -> Plan {
+    shorten(Plan::with_features(seed, Features::default().with(features)))
+}
+
+fn shorten(mut plan: Plan) -> Plan {
     plan.faults.retain(|fault| fault.at < Duration::from_secs(4));
     for fault in &mut plan.faults {
         fault.lasts = fault.lasts.min(Duration::from_secs(1));
@@ -57,8 +66,8 @@ fn a_cluster_works_on_slow_links_and_disks() {
 #[test]
 fn the_workload_uses_every_workflow_feature() {
     let mut total = super::report::Report::default();
-    let complete = (0..40).step_by(2).any(|seed| {
-        match judge(&Plan { old_queens: 0, ..short(seed) }) {
+    let complete = (0..20).any(|seed| {
+        match judge(&short_with(seed, [Feature::Workflows])) {
             Verdict::Sound(report) => total.add(&report),
             Verdict::Violated(violated) => panic!("seed {seed}: {:?}", violated.what),
         }
@@ -69,11 +78,11 @@ fn the_workload_uses_every_workflow_feature() {
 
 #[test]
 fn bursts_make_foragers_prefetch_and_return_what_gets_stuck() {
-    let is_returned = (7..80).step_by(8).any(|seed| {
-        let plan = Plan { old_queens: 0, bursts: true, ..short(seed) };
+    let is_returned = (0..10).any(|seed| {
+        let plan = short_with(seed, [Feature::AutoPrefetch]);
         assert_sound(&plan, &format!("seed {seed} has bursts"));
         // Without a fault, only a return makes the leader assign an instance twice.
-        let calm = Plan { faults: Vec::new(), hangs: false, ..plan };
+        let calm = Plan { faults: Vec::new(), ..plan };
         let evidence = run(&calm).expect("it runs").evidence;
         let of_bursts = || evidence.log.changes().filter(|change| change.graph.starts_with("burst-"));
         let mut assigned = std::collections::BTreeSet::new();
@@ -85,7 +94,7 @@ fn bursts_make_foragers_prefetch_and_return_what_gets_stuck() {
 
 #[test]
 fn another_seed_gives_other_bytes() {
-    let mut plan = short(1);
+    let mut plan = short_with(1, []);
     plan.faults.truncate(1);
     let first = run(&plan).expect("it runs").trace;
     plan.seed = 2;
@@ -94,7 +103,7 @@ fn another_seed_gives_other_bytes() {
 
 #[test]
 fn a_disk_that_says_that_it_has_synced_and_has_not_is_found_out() {
-    let mut plan = short(1);
+    let mut plan = short_with(1, []);
     let dark = |number: u64| Fault {
         number,
         at: Duration::from_millis(900 * number),
@@ -113,7 +122,7 @@ fn a_disk_that_says_that_it_has_synced_and_has_not_is_found_out() {
 #[test]
 fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
     let an_hour_ms = 3_600_000;
-    let mut plan = short(1);
+    let mut plan = short_with(1, []);
     let (at, lasts) = (Duration::from_millis(500), Duration::from_secs(6));
     plan.faults = vec![Fault { number: 1, at, lasts, trouble: Trouble::Kill(Who::AllForagers), pick: 0 }];
     plan.skew_ms = 20;
@@ -157,10 +166,7 @@ const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
 #[test]
 fn what_violated_something_once_does_no_more() {
     for (seed, faults) in ONCE_VIOLATED {
-        assert_sound(
-            &Plan { limited: None, bursts: false, ..Plan::of(seed).only(faults) },
-            &format!("seed {seed} is mended"),
-        );
+        assert_sound(&Plan::with_fixed_settings(seed).only(faults), &format!("seed {seed} is mended"));
     }
 }
 

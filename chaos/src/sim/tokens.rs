@@ -12,12 +12,10 @@ use antfarm_queen::QueenOptions;
 use anyhow::ensure;
 use tokio::time::sleep;
 
+use super::features::Feature;
 use super::field::{Field, PATIENCE};
 use super::plan::Plan;
 use crate::random::Random;
-
-/// One seed in this many requires tokens.
-const EVERY: u64 = 4;
 
 const MAX_PAUSE_MS: u64 = 1_000;
 
@@ -25,7 +23,7 @@ const BOOTSTRAP: &str = "aft_simulated";
 
 /// The secret that the clients of a run present, if its queens require one.
 pub(super) fn secret(plan: &Plan) -> Option<&'static str> {
-    (plan.seed % EVERY == 1).then_some(BOOTSTRAP)
+    plan.has(Feature::Tokens).then_some(BOOTSTRAP)
 }
 
 pub(super) fn options(secret: Option<&str>) -> QueenOptions {
@@ -96,6 +94,7 @@ async fn operate(field: Field, acknowledged: Arc<Mutex<Acknowledged>>, mut rando
                 }
             }
             _ if client.create_token(&name, TokenRole::Read, hash, None).await.is_ok() => {
+                field.mark_used(Feature::Tokens);
                 lock(&acknowledged).valid.push(name);
             }
             _ => {}

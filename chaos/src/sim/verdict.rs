@@ -13,7 +13,7 @@ const SHRINK_FOR: Duration = Duration::from_mins(2);
 
 /// What is to be said of a plan.
 pub(super) enum Verdict {
-    Sound(Report),
+    Sound(Box<Report>),
     Violated(Box<Violated>),
 }
 
@@ -48,7 +48,11 @@ pub(super) fn judge(plan: &Plan) -> Verdict {
         Ok(finished) => {
             let panics = panics.into_iter().map(|panic| format!("P0 no crash is violated: a task panicked: {panic}"));
             let what: Vec<String> = panics.chain(wrong(&finished)).collect();
-            if what.is_empty() { Verdict::Sound(Report::of(&finished)) } else { violated(what, finished.trace) }
+            if what.is_empty() {
+                Verdict::Sound(Box::new(Report::of(&finished)))
+            } else {
+                violated(what, finished.trace)
+            }
         }
     }
 }

@@ -12,14 +12,12 @@ use tokio::time::sleep;
 
 use super::chronicle::Pen;
 use super::client::decide_all_in;
+use super::features::Feature;
 use super::field::{Field, PATIENCE};
 use super::plan::Plan;
 use crate::history::{InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
 use crate::random::Random;
 use crate::work::workflow;
-
-/// One seed in this many has workflows.
-const EVERY: u64 = 2;
 
 const OPERATORS: u64 = 3;
 const MAX_RUNS: u32 = 4;
@@ -28,7 +26,7 @@ const MAX_CANCEL_DELAY_MS: u64 = 900;
 
 pub(super) fn start(field: &Field, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xf10e);
-    for number in (1..=OPERATORS).filter(|_| plan.seed.is_multiple_of(EVERY) && plan.slow.is_none()) {
+    for number in (1..=OPERATORS).filter(|_| plan.has(Feature::Workflows)) {
         let operator = Operator {
             field: field.clone(),
             client: field.client(&field.queen_ids(), PATIENCE),

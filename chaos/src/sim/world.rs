@@ -11,10 +11,12 @@ use super::chronicle::Chronicle;
 use super::clock::{Clocks, Time, env};
 use super::diary::Diary;
 use super::engine::Pace;
+use super::features::Feature;
 use super::field::{Field, Ground, HTTP_PORT, RAFT_PORT, http};
 use super::life::Life;
+use super::limits::Limited;
 use super::machine::{Daemon, Exit, Machine, Place};
-use super::mistakes::{FOREIGN_HOST, Mistake};
+use super::mistakes::FOREIGN_HOST;
 use super::network::{Fabric, Host, net};
 use super::plan::Plan;
 use super::sink::Sink;
@@ -25,6 +27,9 @@ pub(super) const SLOTS: u32 = 6;
 
 /// And of the class `model`.
 pub(super) const MODEL_SLOTS: u32 = 2;
+
+/// The prefetch of foragers that do not size their own.
+pub(super) const PREFETCH: u32 = 3;
 
 /// Short, so that foragers are lost within a run.
 const LEASE_TTL: &str = "3s";
@@ -62,7 +67,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
             exits: exits.clone(),
             secret: super::tokens::secret(plan),
             limited: plan.limited,
-            auto_prefetch: plan.bursts,
+            auto_prefetch: plan.has(Feature::AutoPrefetch),
             random: Random::new(random.next()),
         };
         machines.push(Arc::new(Machine::new(place, daemon)));
@@ -121,9 +126,14 @@ fn queen(id: u16, plan: &Plan) -> QueenConfig {
     QueenConfig::parse(&text, &[]).expect("it is valid")
 }
 
+/// A fixed prefetch overrides the automatic one, so a run with both gives it only to the first forager.
+fn has_fixed_prefetch(forager: &str, plan: &Plan) -> bool {
+    plan.has(Feature::Prefetch) && (forager == "forager-1" || !plan.has(Feature::AutoPrefetch))
+}
+
 fn forager(name: &str, plan: &Plan) -> ForagerConfig {
     // Without a unique id, a forager cannot tell clusters of one name apart.
-    let foreign = (plan.mistake == Mistake::ForeignCluster && plan.old_queens == 0).then_some(FOREIGN_HOST.0);
+    let foreign = (plan.has(Feature::ForeignCluster) && plan.old_queens == 0).then_some(FOREIGN_HOST.0);
     let queens = (1..=plan.queens)
         .chain(foreign)
         .map(|id| Host(id).address(HTTP_PORT).parse::<QueenAddress>().expect("an address"));
@@ -135,8 +145,11 @@ fn forager(name: &str, plan: &Plan) -> ForagerConfig {
         let name = Name::new(program.name).expect("a name");
         config.tools.insert(name, ToolProgram { command: vec![program.name.to_owned()] });
     }
-    if let Some(limited) = plan.limited {
-        limited.configure_forager(&mut config);
+    if plan.limited.is_some() {
+        Limited::configure_forager(&mut config);
+    }
+    if has_fixed_prefetch(name, plan) {
+        config.prefetch = PREFETCH;
     }
     config
 }

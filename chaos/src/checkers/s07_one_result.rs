@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use antfarm_model::GraphNo;
-use antfarm_scheduler::{Ending, InstanceState, State};
+use antfarm_scheduler::{InstanceState, State};
 
 use super::Violation;
 use crate::history::Evidence;
@@ -39,7 +39,7 @@ pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
         for (node, spec) in graph.shape().nodes() {
             for index in 0..graph.instance_count(node) {
                 let Some(instance) = graph.instance(node, index) else { continue };
-                let succeeded = instance.closed.iter().filter(|closed| closed.ending == Ending::Succeeded).count();
+                let succeeded = instance.closed.iter().filter(|closed| closed.ending.is_success()).count();
                 let overlaps = graph.shape().tool(node).effects.may_overlap();
                 let accepted = instance.state == InstanceState::Succeeded;
                 let runs = graph.run() as usize;

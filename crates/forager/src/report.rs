@@ -11,27 +11,42 @@ pub(crate) struct Report {
     attempt: AttemptRef,
     /// Apart, since a journal has many smaller records, too.
     message: Box<ForagerMessage>,
+    /// Whether it is a success whose result was changed by masking.
+    masked: bool,
 }
 
 impl Report {
     /// It ran, and this is what came of it.
     pub(crate) fn result(attempt: AttemptRef, outcome: Outcome) -> Self {
-        Self { attempt, message: Box::new(TaskResult { attempt, outcome }.into()) }
+        Self { attempt, masked: false, message: Box::new(TaskResult { attempt, outcome }.into()) }
     }
 
     /// It was cancelled.
     pub(crate) fn cancelled(attempt: AttemptRef, started: bool) -> Self {
-        Self { attempt, message: Box::new(Cancelled { attempt, started }.into()) }
+        Self { attempt, masked: false, message: Box::new(Cancelled { attempt, started }.into()) }
     }
 
     /// It was not taken.
     pub(crate) fn rejected(attempt: AttemptRef, reason: RejectReason) -> Self {
-        Self { attempt, message: Box::new(Reject { attempt, reason }.into()) }
+        Self { attempt, masked: false, message: Box::new(Reject { attempt, reason }.into()) }
     }
 
     /// It is handed back, never started.
     pub(crate) fn returned(attempt: AttemptRef) -> Self {
-        Self { attempt, message: Box::new(Returned { attempts: vec![attempt] }.into()) }
+        Self { attempt, masked: false, message: Box::new(Returned { attempts: vec![attempt] }.into()) }
+    }
+
+    /// Records whether masking changed the result. Only a success has one.
+    pub(crate) fn with_masked(self, masked: bool) -> Self {
+        Self { masked: masked && self.is_success(), ..self }
+    }
+
+    pub(crate) fn is_success(&self) -> bool {
+        matches!(*self.message, ForagerMessage::Result(TaskResult { outcome: Outcome::Succeeded { .. }, .. }))
+    }
+
+    pub(crate) fn is_masked(&self) -> bool {
+        self.masked
     }
 
     /// Which attempt has ended.
@@ -87,6 +102,6 @@ impl Report {
             | ForagerMessage::Accept(_)
             | ForagerMessage::Log(_) => return None,
         };
-        Some(Self { attempt, message: Box::new(message) })
+        Some(Self { attempt, masked: false, message: Box::new(message) })
     }
 }

@@ -8,7 +8,7 @@ mod reachability;
 mod socket;
 mod watchdog;
 
-use antfarm_protocol::{Extension, ForagerMessage, MAX_MESSAGES, QueenMessage};
+use antfarm_protocol::{Extension, ForagerMessage, MAX_MESSAGES, MaskedResult, Outcome, QueenMessage, TaskResult};
 use tokio::sync::mpsc;
 
 use crate::cluster_identity::ClusterIdentity;
@@ -28,9 +28,28 @@ const OUTGOING_EXTENSIONS: usize = 64;
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     /// Messages that are queued together become one frame.
-    pub(crate) messages: mpsc::Sender<ForagerMessage>,
+    pub(crate) messages: mpsc::Sender<Queued>,
     /// Sent while no message waits.
     pub(crate) extensions: mpsc::Sender<Extension>,
+}
+
+/// A message that waits to be sent.
+#[derive(Debug)]
+pub(crate) struct Queued {
+    pub(crate) message: ForagerMessage,
+    /// Whether it is a result that masking changed.
+    pub(crate) masked: bool,
+}
+
+impl Queued {
+    /// The extension that replaces the message in a session whose level allows it.
+    fn as_extension(&self) -> Option<Extension> {
+        let ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Succeeded { result } }) = &self.message
+        else {
+            return None;
+        };
+        self.masked.then(|| Extension::MaskedResult(MaskedResult { attempt: *attempt, result: result.clone() }))
+    }
 }
 
 /// One connection; never used twice.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::attempt::AttemptRef;
 use crate::bounds::{LARGEST_ARGS_BYTES, LARGEST_LOG_BYTES, MAX_ATTEMPTS, MAX_NAMES};
 use crate::json::Typed;
+use crate::json_text::JsonText;
 
 /// The level of a session, given the peer's [`LEVEL`](crate::headers::LEVEL) header. A missing or invalid header means level 1.
 pub fn negotiate_level(own: FeatureLevel, header: Option<&str>) -> FeatureLevel {
@@ -45,6 +46,18 @@ pub enum Extension {
     /// From a forager.
     #[serde(rename = "forager.prefetch")]
     Prefetch(Prefetch),
+    /// From a forager.
+    #[serde(rename = "task.masked_result")]
+    MaskedResult(MaskedResult),
+}
+
+/// Replaces the `task.result` of an attempt that succeeded, if masking changed its result.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaskedResult {
+    /// The attempt.
+    pub attempt: AttemptRef,
+    /// The result, after masking.
+    pub result: JsonText,
 }
 
 /// The cluster's limits. Precedes a leader's first assignment.
@@ -158,6 +171,7 @@ impl Extension {
             | Self::UseArgs(_)
             | Self::LogRead(_)
             | Self::LogChunk(_) => FeatureLevel::V2,
+            Self::MaskedResult(_) => FeatureLevel::V3,
         }
     }
 
@@ -191,6 +205,7 @@ impl Extension {
                 let part: Option<ArgsPart> = serde_json::from_slice(frame).ok();
                 Self::ArgsPart(part.filter(|part| part.total <= LARGEST_ARGS_BYTES)?)
             }
+            "task.masked_result" => Self::MaskedResult(serde_json::from_slice(frame).ok()?),
             "task.args" => Self::UseArgs(serde_json::from_slice(frame).ok()?),
             "task.log_read" => Self::LogRead(serde_json::from_slice(frame).ok()?),
             "task.log_chunk" => {
@@ -207,7 +222,8 @@ impl Extension {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) const GOLDEN: [&str; 9] = [
+    pub(crate) const GOLDEN: [&str; 10] = [
+        r#"{"type":"task.masked_result","attempt":{"graph":1,"node":2,"index":0,"fence":77},"result":{"key":"***"}}"#,
         r#"{"type":"forager.prefetch","depth":64,"tools":["echo"]}"#,
         r#"{"type":"forager.labels","labels":{"gpu":"a100"}}"#,
         r#"{"type":"queen.limits","epoch":7,"result_bytes":65536}"#,
@@ -223,8 +239,9 @@ pub(crate) mod tests {
     fn extensions_keep_their_documented_bytes_and_need_their_level() {
         for text in GOLDEN {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
-            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V2).expect(text).encode(), text);
-            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V1), None);
+            let level = if text.contains("masked_result") { 3 } else { 2 };
+            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level)).expect(text).encode(), text);
+            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level - 1)), None);
         }
     }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use antfarm_model::{FeatureLevel, ForagerNo, Labels};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{Extension, ForagerMessage, Goodbye, LogChunk, QueenMessage};
+use antfarm_protocol::{Extension, ForagerMessage, Goodbye, LogChunk, MaskedResult, QueenMessage};
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -55,6 +55,8 @@ pub(crate) enum SessionEvent {
     Goodbye(SessionId, Goodbye),
     /// Messages arrived. The permit holds their share of the size limit until they are handled.
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
+    /// A result arrived that masking changed.
+    MaskedResult(SessionId, MaskedResult, OwnedSemaphorePermit),
     /// The connection is gone.
     Closed(SessionId),
     /// A client requested an attempt's log from this offset on.

@@ -25,6 +25,7 @@ use v1::graph::GraphV1;
 use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
 use v2::workflow::{GateV2, WorkflowV2};
 use v2::{CommandV2, EntryV2, RecordV2};
+use v3::instance::InstanceV3;
 use v3::{EntryV3, RecordV3};
 
 /// What a blob is. Variants are appended, never renumbered.
@@ -156,7 +157,11 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
 
 /// The bytes that the state digest covers for a chunk of instances.
 pub(crate) fn instance_bytes(instances: &[Instance]) -> Vec<u8> {
-    antfarm_binary::encode(&FrozenSlice::<_, InstanceV1>::new(instances))
+    if instances.iter().all(InstanceV1::fits) {
+        antfarm_binary::encode(&FrozenSlice::<_, InstanceV1>::new(instances))
+    } else {
+        encode(Kind::SnapshotRecord, 3, &FrozenSlice::<_, InstanceV3>::new(instances))
+    }
 }
 
 /// The bytes that the state digest covers for a chunk of node progress.

@@ -373,6 +373,21 @@ pub enum AttemptOutcome {
     },
     /// With its forager's process, lease or machine: it runs no more, but nobody knows how far it came.
     Interrupted,
+    /// Like `Succeeded`, but masking replaced a secret in the result. Needs feature level 3.
+    SucceededMasked {
+        /// The result, after masking.
+        result: Arc<str>,
+    },
+}
+
+impl AttemptOutcome {
+    /// The result, if the attempt succeeded.
+    pub const fn result(&self) -> Option<&Arc<str>> {
+        match self {
+            Self::Succeeded { result } | Self::SucceededMasked { result } => Some(result),
+            Self::Failed { .. } | Self::Cancelled { .. } | Self::Interrupted => None,
+        }
+    }
 }
 
 /// In which way an attempt failed by itself.

@@ -184,6 +184,11 @@ impl GraphRecord {
         counts
     }
 
+    /// The number of instances whose result was changed by masking a secret. O(1).
+    pub fn masked_results(&self) -> usize {
+        self.results.masked
+    }
+
     /// An instance; `None` if there is no such index.
     pub fn instance(&self, node: NodeNo, index: u32) -> Option<&Instance> {
         match self.expanded.get(&node) {

@@ -123,9 +123,16 @@ pub enum Ending {
     Rejected(RejectReason),
     /// The forager handed it back.
     Returned,
+    /// With a result in which masking replaced a secret.
+    SucceededMasked,
 }
 
 impl Ending {
+    /// Whether the attempt returned a result.
+    pub const fn is_success(self) -> bool {
+        matches!(self, Self::Succeeded | Self::SucceededMasked)
+    }
+
     /// Whether the attempt may have taken effect although nothing came back.
     pub const fn fate_unknown(self) -> bool {
         matches!(self, Self::Interrupted | Self::Lost | Self::TimedOut | Self::Cancelled)
@@ -199,6 +206,9 @@ pub struct Instance {
     /// Where it is. A stopped or paused graph shows some states as others: see [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
     pub(crate) story: Option<Arc<Story>>,
+    /// Whether masking changed its result. The closed attempts cannot show this: several of them may have succeeded.
+    #[serde(default)]
+    pub(crate) masked: bool,
 }
 
 /// What has happened to an instance.
@@ -245,7 +255,7 @@ impl Deref for Instance {
 impl Instance {
     /// One in this state, of which nothing is to be told.
     pub(crate) const fn new(state: InstanceState) -> Self {
-        Self { state, story: None }
+        Self { state, story: None, masked: false }
     }
 
     /// Closed attempts that are kept.
@@ -254,6 +264,11 @@ impl Instance {
     /// The result as JSON, if it succeeded.
     pub fn result(&self) -> Option<&Arc<str>> {
         if self.state == InstanceState::Succeeded { self.text.as_ref() } else { None }
+    }
+
+    /// Whether it has a result in which masking replaced a secret.
+    pub const fn has_masked_result(&self) -> bool {
+        self.masked
     }
 
     /// Its story, to be continued. From then on it has one: a change to nothing is better not made.

@@ -23,6 +23,8 @@ pub(crate) struct ResultIndex {
     /// The result indexed last. One `End` can give it to thousands of instances, which then share the index.
     last: Option<(Arc<str>, Option<Arc<PointerIndex>>)>,
     pointer_bytes: usize,
+    /// The number of results that masking changed.
+    pub(crate) masked: usize,
 }
 
 impl ResultIndex {
@@ -36,6 +38,8 @@ impl ResultIndex {
                 }
             }
         }
+        let expanded = graph.expanded.iter().flat_map(|(_, instances)| instances.iter());
+        index.masked = graph.instances.iter().chain(expanded).filter(|instance| instance.masked).count();
         index
     }
 
@@ -79,6 +83,6 @@ impl ResultIndex {
 /// Ignores which indexes share memory, which depends on the order of the results.
 impl PartialEq for ResultIndex {
     fn eq(&self, other: &Self) -> bool {
-        self.pointers == other.pointers && self.lists == other.lists
+        self.pointers == other.pointers && self.lists == other.lists && self.masked == other.masked
     }
 }

@@ -22,8 +22,7 @@ impl Foreman {
                 return Ok(());
             }
             Known::Ended(report) => {
-                let message = report.message().clone();
-                self.parts.sessions.tell_leader(message);
+                self.parts.sessions.report_to_leader(report);
                 return Ok(());
             }
             Known::Confirmed => return Ok(()),

@@ -29,8 +29,7 @@ impl Foreman {
                 self.close(Report::cancelled(attempt, false), EffectClass::Pure)
             }
             Known::Ended(report) => {
-                let message = report.message().clone();
-                self.parts.sessions.tell_leader(message);
+                self.parts.sessions.report_to_leader(report);
                 Ok(())
             }
             Known::Confirmed => Ok(()),

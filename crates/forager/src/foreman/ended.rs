@@ -51,7 +51,7 @@ impl Foreman {
         } else {
             self.parts.journal.note_end_durably(report.clone())?;
         }
-        self.parts.sessions.tell_leader(report.message().clone());
+        self.parts.sessions.report_to_leader(&report);
         self.parts.graces.remove(&report.attempt());
         self.parts.holdings.end(report);
         Ok(())

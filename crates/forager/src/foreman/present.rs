@@ -20,7 +20,7 @@ impl Foreman {
         self.offered = None;
         self.parts.sessions.presented(session, self.parts.epoch.seen());
         for report in self.parts.holdings.ended() {
-            self.parts.sessions.tell(session, report.message().clone());
+            self.parts.sessions.report(session, report);
         }
     }
 

@@ -11,7 +11,8 @@ use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
 use crate::config::QueenAddress;
-use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, SessionNo};
+use crate::report::Report;
+use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
 
 pub(crate) use lines::Lines;
 
@@ -31,7 +32,7 @@ pub(crate) struct Sessions {
 struct Session {
     address: QueenAddress,
     outgoing: Outgoing,
-    outbox: Vec<ForagerMessage>,
+    outbox: Vec<Queued>,
     /// Who it is with, once she has said so.
     member: Option<MemberId>,
     /// When the oldest hello was said that no leader has answered, on the boot-time clock.
@@ -189,7 +190,14 @@ impl Sessions {
     /// Says something at the end of the turn.
     pub(super) fn tell(&mut self, session: SessionNo, message: ForagerMessage) {
         if let Some(session) = self.open.get_mut(&session) {
-            session.outbox.push(message);
+            session.outbox.push(Queued { message, masked: false });
+        }
+    }
+
+    /// Sends the end of an attempt at the end of the turn.
+    pub(super) fn report(&mut self, session: SessionNo, report: &Report) {
+        if let Some(session) = self.open.get_mut(&session) {
+            session.outbox.push(Queued { message: report.message().clone(), masked: report.is_masked() });
         }
     }
 
@@ -206,17 +214,17 @@ impl Sessions {
         leader.is_some_and(|leader| leader.outgoing.extensions.try_send(extension).is_ok())
     }
 
-    /// Says something to the leader. Without one it is said when there is one, by presenting.
-    pub(super) fn tell_leader(&mut self, message: ForagerMessage) {
+    /// Sends the end of an attempt to the leader. Without one, it is sent after the hello to the next.
+    pub(super) fn report_to_leader(&mut self, report: &Report) {
         if let Some(leader) = self.leader {
-            self.tell(leader, message);
+            self.report(leader, report);
         }
     }
 
     /// Says something to the leader before everything else of this turn that is not said yet.
     pub(super) fn tell_leader_first(&mut self, message: ForagerMessage) {
         if let Some(leader) = self.leader.and_then(|leader| self.open.get_mut(&leader)) {
-            leader.outbox.insert(0, message);
+            leader.outbox.insert(0, Queued { message, masked: false });
         }
     }
 

@@ -32,6 +32,10 @@ pub(crate) enum Record {
     Forgotten(Vec<AttemptRef>),
 }
 
+/// Directly before an `Ended` in its batch, marks those results as masked. Versions up to 0.1.1 never write this record and
+/// read it as a no-op, whereas a new variant would keep them from starting after a rollback.
+const MASKED: Record = Record::Forgotten(Vec::new());
+
 /// graph, node, index, fence
 type AttemptV1 = (u64, u32, u32, u64);
 
@@ -74,8 +78,13 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
     }
     let frozen = match record {
         Record::Ended(reports) => {
-            for report in Report::encode(reports) {
-                batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Ended { report }));
+            for alike in reports.chunk_by(|one, next| one.is_masked() == next.is_masked()) {
+                for report in Report::encode(alike) {
+                    if alike[0].is_masked() {
+                        encode(&MASKED, batch);
+                    }
+                    batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Ended { report }));
+                }
             }
             return;
         }
@@ -106,7 +115,7 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
     while !rest.is_empty() {
         let (frozen, consumed) = antfarm_binary::decode_first::<RecordV1>(rest)?;
         rest = &rest[consumed..];
-        records.push(match frozen {
+        let record = match frozen {
             RecordV1::Registered { incarnation, boot_id } => {
                 Record::Registered { incarnation: Incarnation(incarnation), boot_id }
             }
@@ -122,10 +131,12 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                 if ends > MAX_ENDS {
                     return None;
                 }
-                Record::Ended(reports)
+                let masked = records.pop_if(|last| *last == MASKED && reports.iter().all(Report::is_success)).is_some();
+                Record::Ended(reports.into_iter().map(|report| report.with_masked(masked)).collect())
             }
             RecordV1::Forgotten { attempts } => Record::Forgotten(attempts.into_iter().map(thaw).collect()),
-        });
+        };
+        records.push(record);
     }
     Some(records)
 }

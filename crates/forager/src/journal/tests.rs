@@ -118,3 +118,29 @@ fn records_keep_their_golden_bytes() {
 }
 
 const GOLDEN: &str = "0100000504626f6f7401010203010902030201020301fb2c01fc7011010001010203020a0203030a010100040102030201020309010100030102030300040101020303";
+
+#[test]
+fn masked_results_keep_their_flag_through_restarts_and_compaction() {
+    let success = Outcome::Succeeded { result: JsonText::null() };
+    let flags = [false, true, true, false, true];
+    let report = |(fence, masked)| Report::result(attempt(fence), success.clone()).with_masked(masked);
+    let reports: Vec<Report> = (1..).zip(flags).map(report).collect();
+    let disk = disk();
+    let (mut journal, _) = open(&disk);
+    reports.iter().try_for_each(|report| journal.note_end(report.clone())).expect("memory takes everything");
+    journal.commit().expect("memory takes everything");
+    let (mut journal, remembered) = open(&disk);
+    assert!(remembered.reports.values().map(Report::is_masked).eq(flags));
+    journal.compact(remembered.reports.into_values().map(|report| Record::Ended(vec![report]))).expect("it fits");
+    assert!(open(&disk).1.reports.into_values().eq(reports));
+}
+
+#[test]
+fn a_masked_result_is_stored_as_records_that_0_1_1_reads() {
+    let report = Report::result(attempt(1), Outcome::Succeeded { result: JsonText::null() });
+    let (mut masked, mut released) = (Vec::new(), Vec::new());
+    encode(&Record::Ended(vec![report.clone().with_masked(true)]), &mut masked);
+    encode(&Record::Forgotten(Vec::new()), &mut released);
+    encode(&Record::Ended(vec![report]), &mut released);
+    assert_eq!(masked, released);
+}

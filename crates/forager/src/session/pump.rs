@@ -12,7 +12,7 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use crate::session::large_arguments::{LargeArguments, TransferError};
 use crate::session::socket::Socket;
 use crate::session::watchdog::Watchdog;
-use crate::session::{Event, SessionNo, Surroundings};
+use crate::session::{Event, Queued, SessionNo, Surroundings};
 
 /// A queen answers every heartbeat; one that is silent for this long is not there.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -62,7 +62,7 @@ pub(super) struct Pump<'a> {
 pub(super) async fn pump(
     socket: Socket,
     pump: Pump<'_>,
-    mut queue: mpsc::Receiver<ForagerMessage>,
+    mut queue: mpsc::Receiver<Queued>,
     mut extensions: mpsc::Receiver<Extension>,
 ) -> Ended {
     let (mut sink, mut stream) = socket.split();
@@ -126,11 +126,11 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
 
 async fn send(
     sink: &mut SplitSink<Socket, Message>,
-    queue: &mut mpsc::Receiver<ForagerMessage>,
+    queue: &mut mpsc::Receiver<Queued>,
     extensions: &mut mpsc::Receiver<Extension>,
     Pump { level, watchdog, around, .. }: Pump<'_>,
 ) -> Ended {
-    let mut messages = Vec::new();
+    let (mut queued, mut messages) = (Vec::new(), Vec::new());
     if let Some(labels) = around.labels.as_ref().filter(|labels| labels.level() <= level)
         && let Err(error) = sink.send(Message::text(labels.encode())).await
     {
@@ -139,9 +139,9 @@ async fn send(
     loop {
         let encoded = tokio::select! {
             biased;
-            count = queue.recv_many(&mut messages, MAX_MESSAGES) => match count {
+            count = queue.recv_many(&mut queued, MAX_MESSAGES) => match count {
                 0 => break,
-                _ => Codec::Binary.encode_small(&messages, around.frame_bytes),
+                _ => encode(&mut queued, &mut messages, level, around.frame_bytes),
             },
             Some(extension) = extensions.recv() => {
                 if extension.level() > level {
@@ -178,4 +178,24 @@ async fn send(
         tokio::time::sleep(CLOSE_WITHIN).await;
     }
     Ended::ByForeman
+}
+
+/// Moves `queued` to `messages`, and returns their frames in the same order.
+fn encode(
+    queued: &mut Vec<Queued>,
+    messages: &mut Vec<ForagerMessage>,
+    level: FeatureLevel,
+    frame_bytes: usize,
+) -> Result<Vec<Frame>, EncodeError> {
+    let (mut frames, mut encoded) = (Vec::new(), messages.len());
+    for next in queued.drain(..) {
+        if let Some(extension) = next.as_extension().filter(|extension| extension.level() <= level) {
+            frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
+            frames.push(Frame::Text(extension.encode()));
+            encoded = messages.len() + 1;
+        }
+        messages.push(next.message);
+    }
+    frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
+    Ok(frames)
 }

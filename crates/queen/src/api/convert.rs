@@ -13,13 +13,13 @@ pub(crate) trait ToApi {
 
 /// Maps variants by name. The match is exhaustive, so a new internal variant does not compile until the API has it.
 macro_rules! to_api {
-    ($($from:ty => $to:ident { $($variant:ident),+ })+) => {$(
+    ($($from:ty => $to:ident { $($variant:ident $(| $also:ident)?),+ })+) => {$(
         impl ToApi for $from {
             type Api = antfarm_api::$to;
 
             fn to_api(&self) -> Self::Api {
                 match self {
-                    $(Self::$variant { .. } => antfarm_api::$to::$variant,)+
+                    $(Self::$variant { .. } $(| Self::$also { .. })? => antfarm_api::$to::$variant,)+
                 }
             }
         }
@@ -32,7 +32,7 @@ to_api! {
         Waiting, Ready, Assigned, Running, Succeeded, Failed, Expired, Cancelled, Skipped, NeedsDecision
     }
     antfarm_scheduler::Ending => AttemptState {
-        Succeeded, Failed, Cancelled, TimedOut, Interrupted, Lost, Rejected, Returned
+        Succeeded | SucceededMasked, Failed, Cancelled, TimedOut, Interrupted, Lost, Rejected, Returned
     }
     antfarm_scheduler::ForagerState => ForagerState { Ready, Draining, Suspect, Lost, Quarantined, Stopped }
     antfarm_scheduler::DrillOutcome => DrillState { Passed, Failed, Aborted, Expired }

@@ -24,7 +24,7 @@ use super::outages::Outages;
 use super::outbox::Outbox;
 use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
-use super::results::{Confirm, ResultTracker, enforce_size_limit, note_feature_level};
+use super::results::{Confirm, Report, ResultTracker, enforce_size_limit, mark_masked, note_feature_level};
 use super::sessions::{ActiveSessions, Session};
 use super::{convert, welcome};
 use crate::config::Size;
@@ -241,15 +241,15 @@ impl Foragers {
     }
 
     /// Handles a message about attempts.
-    pub(super) fn on_report(&mut self, id: SessionId, report: ForagerMessage, proposals: &mut Proposals) {
+    pub(super) fn on_report(&mut self, id: SessionId, report: Report, proposals: &mut Proposals) {
         if let Some(pending) = self.registrations.pending(id) {
             return pending.buffer(report);
         }
         let Some(session @ Session { forager, .. }) = self.sessions.by_id(id) else {
-            return self.context.shared.metrics.stale_message(report.type_name());
+            return self.context.shared.metrics.stale_message(report.message.type_name());
         };
         self.liveness.seen(forager, self.now());
-        match report {
+        match report.message {
             ForagerMessage::Accept(Accept { attempts }) => {
                 for attempt in attempts.into_iter().map(convert::attempt_id) {
                     self.dispatcher.acknowledged(forager, attempt);
@@ -271,6 +271,7 @@ impl Foragers {
                 let limit = Size(self.context.settings.limits.result_bytes.into());
                 let outcome = enforce_size_limit(convert::outcome(outcome), limit);
                 let outcome = note_feature_level(&self.context, outcome);
+                let outcome = if report.masked { mark_masked(outcome) } else { outcome };
                 self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
             }
             ForagerMessage::Cancelled(Cancelled { attempt, started }) => {

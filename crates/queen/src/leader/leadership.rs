@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
-use antfarm_protocol::{ForagerMessage, Goodbye, Heartbeat, Hello, Refused};
+use antfarm_protocol::{ForagerMessage, Goodbye, Heartbeat, Hello, MaskedResult, Refused, TaskResult};
 use antfarm_replication::{NotLeading, ProposeError};
 use antfarm_scheduler::{AccessCommand, Command, Entry, Outcome, Refusal, Settings};
 
@@ -14,6 +14,7 @@ use super::foragers::Foragers;
 use super::planner::Planner;
 use super::proposals::{Item, Origin, Proposals, Settled, fail_all};
 use super::quorum_check::QuorumCheck;
+use super::results::Report;
 use super::schedules::Schedules;
 use crate::proposal_queue::{ProposeFailure, Request};
 use crate::sessions::SessionId;
@@ -156,8 +157,19 @@ impl Leadership {
             | ForagerMessage::Result(_)
             | ForagerMessage::Cancelled(_)
             | ForagerMessage::Returned(_)
-            | ForagerMessage::Log(_)) => self.foragers.on_report(connection.id(), report, &mut self.proposals),
+            | ForagerMessage::Log(_)) => {
+                self.foragers.on_report(
+                    connection.id(),
+                    Report { message: report, masked: false },
+                    &mut self.proposals,
+                );
+            }
         }
+    }
+
+    pub(super) fn on_masked_result(&mut self, id: SessionId, MaskedResult { attempt, result }: MaskedResult) {
+        let message = TaskResult { attempt, outcome: antfarm_protocol::Outcome::Succeeded { result } }.into();
+        self.foragers.on_report(id, Report { message, masked: true }, &mut self.proposals);
     }
 
     /// One broken forager must not depose a leader, so a quorum read decides whether the higher epoch is real.

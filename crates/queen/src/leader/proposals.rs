@@ -168,7 +168,10 @@ impl Proposals {
 
 fn size_of_command(command: &Command) -> usize {
     let text = match command {
-        Command::End { outcome: AttemptOutcome::Succeeded { result }, .. } => result.len(),
+        Command::End {
+            outcome: AttemptOutcome::Succeeded { result } | AttemptOutcome::SucceededMasked { result },
+            ..
+        } => result.len(),
         Command::End { outcome: AttemptOutcome::Failed { message, .. }, .. } => message.len(),
         Command::Upload { bytes, .. } | Command::Submit(GraphSource::Inline(bytes)) => bytes.len(),
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use antfarm_model::Incarnation;
-use antfarm_protocol::{ForagerMessage, Hello, Refused};
+use antfarm_protocol::{Hello, Refused};
 use antfarm_scheduler::{AttemptId, Command, Ending, Refusal, Registration};
 
 use super::context::Context;
 use super::convert;
 use super::proposals::{Item, Origin, Proposals};
+use super::results::Report;
 use super::sessions::{ActiveSessions, Session};
 use crate::sessions::SessionId;
 
@@ -53,7 +54,7 @@ pub(super) struct Registrations(BTreeMap<SessionId, PendingRegistration>);
 
 pub(super) struct PendingRegistration {
     hello: Hello,
-    early_reports: Vec<ForagerMessage>,
+    early_reports: Vec<Report>,
 }
 
 impl Registrations {
@@ -72,14 +73,14 @@ impl Registrations {
     }
 
     /// Returns the session's latest hello and its buffered reports.
-    pub(super) fn remove(&mut self, id: SessionId) -> Option<(Hello, Vec<ForagerMessage>)> {
+    pub(super) fn remove(&mut self, id: SessionId) -> Option<(Hello, Vec<Report>)> {
         self.0.remove(&id).map(|pending| (pending.hello, pending.early_reports))
     }
 }
 
 impl PendingRegistration {
     /// Keeps a report until the registration is applied.
-    pub(super) fn buffer(&mut self, report: ForagerMessage) {
+    pub(super) fn buffer(&mut self, report: Report) {
         if self.early_reports.len() < MAX_EARLY_REPORTS {
             self.early_reports.push(report);
         }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antfarm_model::{FeatureLevel, ForagerNo};
-use antfarm_protocol::AttemptRef;
+use antfarm_protocol::{AttemptRef, ForagerMessage};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind};
 
 use super::clock::Clock;
@@ -20,6 +20,13 @@ use crate::sessions::SessionId;
 /// How long a start waits for its result, which makes it redundant, or for another entry to join. An entry with only
 /// starts would delay the results behind it by one sync.
 const START_DELAY: Duration = Duration::from_millis(2);
+
+/// A forager's message about attempts.
+pub(super) struct Report {
+    pub(super) message: ForagerMessage,
+    /// Whether it is a result that masking changed.
+    pub(super) masked: bool,
+}
 
 #[derive(Default)]
 pub(super) struct ResultTracker {
@@ -85,7 +92,7 @@ impl ResultTracker {
             return Confirm::Now;
         }
         if self.uncommitted.insert((forager, id), session.id).is_none() {
-            proposals.queue_result(forager, attempt, command);
+            proposals.queue_result(forager, attempt, account_for_masking(context, attempt, command));
         }
         Confirm::AfterCommit
     }
@@ -116,6 +123,27 @@ pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> Attemp
         return AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message: message.into() };
     }
     outcome
+}
+
+/// Marks a success as changed by masking.
+pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
+    if let AttemptOutcome::Succeeded { result } = outcome {
+        AttemptOutcome::SucceededMasked { result }
+    } else {
+        outcome
+    }
+}
+
+/// Counts a masked result. Below feature level 3, which cannot record the flag, logs it and drops it.
+fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Command) -> Command {
+    if let Command::End { outcome, .. } = &mut command
+        && let AttemptOutcome::SucceededMasked { result } = outcome
+        && context.read(|state| state.feature_level() < FeatureLevel::V3)
+    {
+        tracing::warn!(%attempt, "masking changed a result; run `antfarm cluster upgrade` to record that");
+        *outcome = AttemptOutcome::Succeeded { result: result.clone() };
+    }
+    command
 }
 
 /// Explains why a permanent failure is still retried at feature level 1.

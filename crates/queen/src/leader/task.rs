@@ -324,6 +324,10 @@ impl Task {
                     self.on_message(id, message);
                 }
             }
+            SessionEvent::MaskedResult(id, result, _permit) => match &mut self.leadership {
+                Some(leadership) => leadership.on_masked_result(id, result),
+                None => self.shared.metrics.stale_message("task.result"),
+            },
             SessionEvent::LogRequested(forager, attempt, offset, answer) => {
                 let id = self.leadership.as_ref().and_then(|leadership| leadership.session_of(forager));
                 if let Some(connection) = id.and_then(|id| self.connections.get_mut(id)) {

@@ -5,7 +5,7 @@ use antfarm_scheduler::{Ending, FailureKind, RejectReason};
 /// How an attempt ended, in one word.
 pub(crate) const fn ending(ending: Ending) -> &'static str {
     match ending {
-        Ending::Succeeded => "succeeded",
+        Ending::Succeeded | Ending::SucceededMasked => "succeeded",
         Ending::Failed(_) => "failed",
         Ending::Cancelled => "cancelled",
         Ending::TimedOut => "timed_out",
@@ -21,6 +21,7 @@ pub(crate) const fn manner(ending: Ending) -> Option<&'static str> {
     match ending {
         Ending::Failed(kind) => Some(failure(kind)),
         Ending::Rejected(reason) => Some(reject(reason)),
+        Ending::SucceededMasked => Some("masked"),
         Ending::Succeeded
         | Ending::Cancelled
         | Ending::TimedOut

@@ -135,6 +135,10 @@ async fn receive(
                     let share = shared.sessions.reserve(frame.len()).await;
                     let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, share)).await; // the leader task may have ended
                 }
+                Some(Extension::MaskedResult(result)) => {
+                    let share = shared.sessions.reserve(frame.len()).await;
+                    let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, share)).await; // as above
+                }
                 Some(Extension::Labels(sent)) => {
                     let _ = shared.sessions.events.send(SessionEvent::Labels(id, sent.labels)).await; // as above
                 }

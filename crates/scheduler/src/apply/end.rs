@@ -18,7 +18,7 @@ impl Step<'_> {
         let shape = self.shape_with(&attempts.instances)?;
         let outcome = &bounded(outcome);
         let irrevocable = shape.is_irrevocable(attempts.instances.node);
-        let succeeded = matches!(outcome, AttemptOutcome::Succeeded { .. });
+        let succeeded = outcome.result().is_some();
         let is_awaited_singly = shape.has_successors_of_one(attempts.instances.node);
         let deadline = shape.pin_and_deadline(attempts.instances.node).1;
         let overdue = self.is_budgeted() && deadline.is_some_and(|deadline| deadline <= self.wall());
@@ -62,12 +62,24 @@ impl Step<'_> {
         self.judge_end(id.instance, forager, outcome, &attempt);
         if self.instance(id.instance).is_some_and(|instance| instance.state.is_final()) {
             self.finish_graph(id.instance.graph);
-        } else if let AttemptOutcome::Succeeded { result } = outcome {
-            self.succeed(&attempts.instances, result, Some((forager, id.fence)));
+        } else if outcome.result().is_some() {
+            self.take_result(&attempts, forager, outcome);
         } else {
             self.follow(id, outcome, &attempt, irrevocable);
         }
         true
+    }
+
+    /// Makes the result of a successful outcome that of the attempts' instances, which are alike and not final.
+    fn take_result(&mut self, attempts: &Attempts, forager: ForagerNo, outcome: &AttemptOutcome) {
+        let (Attempts { instances, fence }, Some(result)) = (attempts, outcome.result()) else { return };
+        if matches!(outcome, AttemptOutcome::SucceededMasked { .. })
+            && let Some(graph) = self.graph_mut(instances.graph)
+        {
+            graph.change_alike(instances, |instance| instance.masked = true);
+            graph.results.masked += instances.len as usize;
+        }
+        self.succeed(instances, result, Some((forager, *fence)));
     }
 
     /// An attempt whose forager knows that it began counts as begun, even if nobody said so before.
@@ -117,7 +129,8 @@ impl Step<'_> {
                     self.requeue(instance);
                 }
             }
-            AttemptOutcome::Succeeded { .. } | AttemptOutcome::Interrupted => {}
+            AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } | AttemptOutcome::Interrupted => {
+            }
         }
     }
 
@@ -143,9 +156,9 @@ impl Step<'_> {
         let awaited = |last: &&mut ClosedAttempt| undecided && last.fence == id.fence && last.forager == forager;
         let Some(last) = instance.story_mut().closed.last_mut().filter(awaited) else { return false };
         match outcome {
-            AttemptOutcome::Succeeded { result } => {
-                last.ending = Ending::Succeeded;
-                self.succeed(&Instances::one(id.instance), result, Some((forager, id.fence)));
+            AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } => {
+                last.ending = ending_of(outcome, None).0;
+                self.take_result(&id.into(), forager, outcome);
             }
             AttemptOutcome::Failed { kind: FailureKind::Signal, .. } | AttemptOutcome::Interrupted => {
                 last.ending = Ending::Interrupted; // it runs no more, and that is all that is known
@@ -167,14 +180,13 @@ impl Step<'_> {
 
     /// Only a success of the previous cluster's attempt is conclusive: after any other end, that cluster may have retried.
     fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
-        let AttemptOutcome::Succeeded { result } = outcome else { return false };
-        if !self.state.accepts_late_result(&id) {
+        if outcome.result().is_none() || !self.state.accepts_late_result(&id) {
             return false;
         }
         if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.story_mut().closed.last_mut()) {
-            (last.fence, last.forager, last.ending) = (id.fence, forager, Ending::Succeeded);
+            (last.fence, last.forager, last.ending) = (id.fence, forager, ending_of(outcome, None).0);
         }
-        self.succeed(&Instances::one(id.instance), result, Some((forager, id.fence)));
+        self.take_result(&id.into(), forager, outcome);
         true
     }
 }
@@ -190,10 +202,14 @@ impl AttemptOutcome {
 /// The outcome without texts that are longer than any may be: a forager that keeps the contract sends none.
 fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
     match outcome {
-        AttemptOutcome::Succeeded { result } if result.len() > Command::MAX_RESULT_BYTES => AttemptOutcome::Failed {
-            kind: FailureKind::ResultTooLarge,
-            message: format!("a result of {} bytes, more than any may have", result.len()).into(),
-        },
+        AttemptOutcome::Succeeded { result } | AttemptOutcome::SucceededMasked { result }
+            if result.len() > Command::MAX_RESULT_BYTES =>
+        {
+            AttemptOutcome::Failed {
+                kind: FailureKind::ResultTooLarge,
+                message: format!("a result of {} bytes, more than any may have", result.len()).into(),
+            }
+        }
         AttemptOutcome::Failed { kind, message } if message.len() > Command::MAX_MESSAGE_BYTES => {
             AttemptOutcome::Failed {
                 kind: *kind,
@@ -201,6 +217,7 @@ fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
             }
         }
         kept @ (AttemptOutcome::Succeeded { .. }
+        | AttemptOutcome::SucceededMasked { .. }
         | AttemptOutcome::Failed { .. }
         | AttemptOutcome::Cancelled { .. }
         | AttemptOutcome::Interrupted) => kept.clone(),
@@ -210,6 +227,7 @@ fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
 fn ending_of(outcome: &AttemptOutcome, cancel: Option<CancelReason>) -> (Ending, Option<Arc<str>>) {
     match outcome {
         AttemptOutcome::Succeeded { .. } => (Ending::Succeeded, None),
+        AttemptOutcome::SucceededMasked { .. } => (Ending::SucceededMasked, None),
         AttemptOutcome::Failed { kind, message } => (Ending::Failed(*kind), Some(Arc::clone(message))),
         AttemptOutcome::Cancelled { .. } if cancel == Some(CancelReason::Timeout) => (Ending::TimedOut, None),
         AttemptOutcome::Cancelled { .. } => (Ending::Cancelled, None),

@@ -160,7 +160,11 @@ impl Step<'_> {
             Ending::Lost => "its forager was lost while it may have run",
             Ending::TimedOut => "it was cancelled because it ran too long",
             Ending::Cancelled => "it was cancelled after it may have taken effect",
-            Ending::Succeeded | Ending::Failed(_) | Ending::Rejected(_) | Ending::Returned => "its end is known",
+            Ending::Succeeded
+            | Ending::SucceededMasked
+            | Ending::Failed(_)
+            | Ending::Rejected(_)
+            | Ending::Returned => "its end is known",
         }
     }
 }

@@ -112,7 +112,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         }
         record.counts.shift(first.state, InstanceState::Waiting, run.len);
         record.change_alike(&run, |instance| {
-            instance.state = InstanceState::Waiting;
+            (instance.state, instance.masked) = (InstanceState::Waiting, false);
             if instance.story.is_some() {
                 let story = instance.story_mut();
                 (story.failures, story.losses, story.held_until, story.text) = (0, 0, None, None);

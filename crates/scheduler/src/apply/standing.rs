@@ -37,7 +37,7 @@ impl Step<'_> {
         // A permanent failure would happen on any forager.
         let is_permanent = self.is_permanent(outcome);
         let suspicious = self.change_forager(forager, |record| match outcome {
-            AttemptOutcome::Succeeded { .. } => {
+            AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } => {
                 record.standing.note_success();
                 false
             }
@@ -50,7 +50,7 @@ impl Step<'_> {
                 false
             }
         });
-        if matches!(outcome, AttemptOutcome::Succeeded { .. }) {
+        if outcome.result().is_some() {
             self.forgive_tool(forager, tool);
         }
         if suspicious == Some(true) && self.may_go_well_elsewhere(tool, forager) {

@@ -1,14 +1,18 @@
 //! Format version 3: the commands and snapshot records that feature level 3 adds. It may change until it is released.
 
+pub(super) mod instance;
 mod request;
+
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::frozen::{Frozen, frozen};
+use super::v1::entry::AttemptsV1;
 use super::v2::CommandV2;
-use crate::command::Command;
+use crate::command::{AttemptOutcome, Command};
 use crate::entry::Entry;
-use crate::snapshot::Record;
+use crate::snapshot::{Record, WorkflowRecord};
 
 frozen! { struct EntryV3 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV3> } }
 
@@ -16,6 +20,7 @@ frozen! { struct EntryV3 for Entry { epoch: u64, wall: u64, elapsed: u64, comman
 enum CommandV3 {
     V2(CommandV2),
     Request(Box<request::RequestCommandV3>),
+    EndMasked { forager: u32, attempts: AttemptsV1, result: Arc<str> },
 }
 
 impl Frozen<Command> for CommandV3 {
@@ -23,6 +28,9 @@ impl Frozen<Command> for CommandV3 {
     fn freeze(command: &Command) -> Self {
         match command {
             Command::Request(command) => Self::Request(Frozen::freeze(command)),
+            Command::End { forager, attempts, outcome: AttemptOutcome::SucceededMasked { result } } => {
+                Self::EndMasked { forager: forager.0, attempts: Frozen::freeze(attempts), result: Arc::clone(result) }
+            }
             older => Self::V2(CommandV2::freeze(older)),
         }
     }
@@ -31,6 +39,11 @@ impl Frozen<Command> for CommandV3 {
         match self {
             Self::V2(older) => older.thaw(),
             Self::Request(command) => Command::Request(command.thaw()),
+            Self::EndMasked { forager, attempts, result } => Command::End {
+                forager: forager.thaw(),
+                attempts: attempts.thaw(),
+                outcome: AttemptOutcome::SucceededMasked { result },
+            },
         }
     }
 }
@@ -39,6 +52,8 @@ impl Frozen<Command> for CommandV3 {
 #[derive(Serialize, Deserialize)]
 pub(super) enum RecordV3 {
     Requests(request::RequestsRecordV3),
+    Instances(Vec<instance::InstanceV3>),
+    Expanded { node: u32, instances: Vec<instance::InstanceV3> },
 }
 
 impl Frozen<Record> for RecordV3 {
@@ -46,6 +61,10 @@ impl Frozen<Record> for RecordV3 {
     fn freeze(record: &Record) -> Self {
         match record {
             Record::Requests(record) => Self::Requests(Frozen::freeze(record)),
+            Record::Instances(instances) => Self::Instances(Frozen::freeze(instances)),
+            Record::Workflow(WorkflowRecord::Expanded { node, instances }) => {
+                Self::Expanded { node: node.0, instances: Frozen::freeze(instances) }
+            }
             older => unreachable!("{older:?} is not a record of format version 3"),
         }
     }
@@ -53,6 +72,10 @@ impl Frozen<Record> for RecordV3 {
     fn thaw(self) -> Record {
         match self {
             Self::Requests(record) => Record::Requests(record.thaw()),
+            Self::Instances(instances) => Record::Instances(instances.thaw()),
+            Self::Expanded { node, instances } => {
+                Record::Workflow(WorkflowRecord::Expanded { node: node.thaw(), instances: instances.thaw() })
+            }
         }
     }
 }

@@ -11,7 +11,7 @@ use antfarm_model::{CostClass, GraphNo, Name, NodeNo};
 use super::assign::Runs;
 use super::placer::{Place, Placer};
 use super::{Liveness, Now};
-use crate::command::{AttemptOutcome, Command, GraphSource};
+use crate::command::{Command, GraphSource};
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::in_flight::InFlight;
 use crate::index::{Head, Lane};
@@ -129,9 +129,8 @@ fn released(state: &State, commands: &[&Command]) -> Vec<Becoming> {
 /// The instances whose success apply will take and for which others wait, with their graphs.
 fn succeeded<'a>(state: &'a State, commands: &'a [&Command]) -> impl Iterator<Item = (&'a GraphRecord, InstanceId)> {
     let ends = commands.iter().filter_map(|command| {
-        let Command::End { forager, attempts, outcome: AttemptOutcome::Succeeded { .. } } = command else {
-            return None;
-        };
+        let Command::End { forager, attempts, outcome } = command else { return None };
+        outcome.result()?;
         let graph = state.graph(attempts.instances.graph)?;
         let matters = graph.phase == GraphPhase::Running && graph.shape().has_successors(attempts.instances.node);
         let is_behind = state.core.backlog.tasks.contains_key(&graph.no);

@@ -33,6 +33,7 @@ mod identity;
 mod leases;
 mod limit_histories;
 mod limits;
+mod masking;
 mod members;
 mod memory;
 mod not_before;

@@ -82,4 +82,5 @@ frozen! {
         Cancelled { started: bool },
         Interrupted,
     }
+    except AttemptOutcome::SucceededMasked { .. }
 }

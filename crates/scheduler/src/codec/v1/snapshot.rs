@@ -145,7 +145,7 @@ frozen! {
 }
 
 frozen! { struct NodeProgressV1 for NodeProgress { unresolved: u32, unsettled: u32, skipped: bool } }
-frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, story: Option<Box<StoryV1>> } }
+frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, story: Option<Box<StoryV1>> } except masked }
 
 frozen! {
     enum InstanceStateV1 for InstanceState {
@@ -202,6 +202,7 @@ frozen! {
         Rejected(reason: RejectReasonV1),
         Returned,
     }
+    except Ending::SucceededMasked
 }
 
 frozen! { struct DecidedV1 for Decided { verdict: VerdictKindV1, by: Arc<str>, why: Arc<str>, at: u64 } }

@@ -21,6 +21,8 @@ pub(crate) enum Kind {
     SnapshotHead = 6,
     /// The first frame of a backup file.
     BackupHeader = 7,
+    /// The feature level agreed at bootstrap.
+    InitialLevel = 8,
     /// First frame of a connection, from the one who connects.
     Hello = 16,
     /// Its answer.

@@ -1,37 +1,45 @@
 //! Finds out which feature levels the members support, and agrees on the level of a new cluster.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::Arc;
 
 use antfarm_model::{FeatureLevel, MemberId};
+use antfarm_storage::{Fact, LogEngine, StorageError};
 use futures_util::future::join_all;
 
+use crate::codec::{self, Kind};
+use crate::log_store::durable;
 use crate::member::Member;
 use crate::transport::{Context, Request, request_level};
 
 /// The highest level that each member supports; `None` for a member that did not respond.
 pub type SupportedLevels = BTreeMap<MemberId, Option<FeatureLevel>>;
 
-/// What this process knows about levels outside the replicated state.
+/// Where the level agreed at bootstrap is stored. Released versions refuse a new kind of fact, and a cluster below level 3
+/// may be rolled back to one, so this is the slot of a member id that no configuration file can express.
+const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
+
+/// What this replica knows about levels outside the replicated state.
 pub(crate) struct Levels {
     pub(crate) supported: FeatureLevel,
-    /// Kept in memory only: after a restart, other members may run other binaries than at bootstrap.
-    initial: AtomicU16,
+    engine: Arc<dyn LogEngine>,
 }
 
 impl Levels {
-    pub(crate) fn new(supported: FeatureLevel) -> Self {
-        let supported = supported.clamp(FeatureLevel::V1, FeatureLevel::LATEST);
-        Self { supported, initial: AtomicU16::new(FeatureLevel::V1.0) }
+    pub(crate) fn new(supported: FeatureLevel, engine: Arc<dyn LogEngine>) -> Self {
+        Self { supported: supported.clamp(FeatureLevel::V1, FeatureLevel::LATEST), engine }
     }
 
-    /// The level agreed at bootstrap, or level 1 if this process took no part in it.
+    /// The level agreed at bootstrap, or level 1 if this replica took no part in it or ran an older version then.
     pub(crate) fn initial(&self) -> FeatureLevel {
-        FeatureLevel(self.initial.load(Ordering::Acquire))
+        let stored = self.engine.fact(INITIAL_LEVEL).and_then(|bytes| codec::decode(Kind::InitialLevel, &bytes).ok());
+        stored.map_or(FeatureLevel::V1, FeatureLevel).min(self.supported)
     }
 
-    pub(crate) fn set_initial(&self, level: FeatureLevel) {
-        self.initial.store(level.min(self.supported).0, Ordering::Release);
+    /// Stores the level durably, because all members may be killed before the first leader has committed it.
+    pub(crate) async fn set_initial(&self, level: FeatureLevel) -> Result<(), StorageError> {
+        let bytes = codec::encode(Kind::InitialLevel, &level.min(self.supported).0);
+        durable(|on_durable| self.engine.save_fact(INITIAL_LEVEL, bytes, on_durable)).await
     }
 }
 
@@ -40,11 +48,11 @@ pub(crate) async fn supported_by(context: &Context, members: &BTreeMap<MemberId,
 }
 
 /// Picks the highest level that all initial members support and sends it to them, because any of them may become the first
-/// leader. Returns `None` if one does not respond.
+/// leader. Returns `None` if one does not respond or cannot store it.
 pub(crate) async fn agree_on_initial(context: &Context, members: &BTreeMap<MemberId, Member>) -> Option<FeatureLevel> {
     let common = |levels: SupportedLevels| levels.into_values().min().flatten(); // `None` sorts first
     let level = common(supported_by(context, members).await)?;
-    context.levels.set_initial(level);
+    context.levels.set_initial(level).await.ok()?; // a failed write stops the replica
     common(send_to_all(context, members, &Request::InitialLevel(level.0)).await).filter(|again| *again == level)
 }
 

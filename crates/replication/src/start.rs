@@ -84,7 +84,7 @@ async fn assemble(
         heard: Heard::new(env.clone()),
         links: Links::new(),
         timing: Timing::new(env.clone(), &config),
-        levels: Levels::new(max_level),
+        levels: Levels::new(max_level, engine.clone()),
         lineage: Lineage::default(),
         regressions: Regressions::default(),
     });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_model::Epoch;
+use antfarm_model::{Epoch, FeatureLevel};
 use antfarm_replication::ProposeError;
 use antfarm_scheduler::{Activation, Command, Entry, Settings, State};
 
@@ -52,7 +52,7 @@ impl Context {
             return Err(EstablishError::Activated);
         }
         let (level, before) = replica.read(|state| (state.feature_level(), shared.settings.refresh(state)));
-        let initial_level = replica.pending_initial_level();
+        let initial_level = initial_level(shared, level).await;
         let raise = initial_level.map(|level| shared.commands_to_raise(level));
         let configure = shared.settings.pending(initial_level.unwrap_or(level)).map(Box::new).map(Command::Configure);
         let commands: Vec<Command> = raise.into_iter().flatten().chain(configure).collect();
@@ -77,6 +77,14 @@ impl Context {
     pub(super) fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
         self.shared.replica.read(f)
     }
+}
+
+/// The level that a new cluster has yet to commit. If it was restarted since its members agreed on one, some may run an
+/// older version now. An unreachable member is taken to support what it agreed to.
+async fn initial_level(shared: &Shared, current: FeatureLevel) -> Option<FeatureLevel> {
+    let agreed = shared.replica.pending_initial_level().filter(|_| current == FeatureLevel::V1)?;
+    let supported = shared.replica.supported_levels().await.into_values().flatten();
+    Some(supported.fold(agreed, FeatureLevel::min)).filter(|level| *level > current)
 }
 
 /// Commits the first entry of a restored cluster. The next quorum read returns the epoch to lead in.

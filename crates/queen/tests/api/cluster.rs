@@ -68,6 +68,14 @@ impl Cluster {
     }
 
     async fn build(levels: &[FeatureLevel], overrides: &[(&str, &str)], token: Option<&str>) -> Self {
+        let cluster = Self::starting(levels, overrides, token).await;
+        let manifest = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
+        cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("a leader is elected");
+        cluster
+    }
+
+    /// Starts the queens of a new cluster without waiting for a leader.
+    pub(crate) async fn starting(levels: &[FeatureLevel], overrides: &[(&str, &str)], token: Option<&str>) -> Self {
         let number = levels.len();
         let network = MemoryNetwork::default();
         let clocks = Clocks::new();
@@ -89,8 +97,6 @@ impl Cluster {
             cluster.set_bootstrap_token(id, token);
             cluster.start_with_level(id, levels[id - 1]).await;
         }
-        let manifest = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
-        cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("a leader is elected");
         cluster
     }
 
@@ -226,6 +232,11 @@ impl Cluster {
 
     /// Cuts the power of all queens at once, and starts them again with what was synced.
     pub(crate) async fn cut_power(&mut self) {
+        self.cut_power_and_start(&vec![FeatureLevel::LATEST; self.queens.len()]).await;
+    }
+
+    /// Like [`Cluster::cut_power`], and each queen then supports levels up to its entry in `levels`.
+    pub(crate) async fn cut_power_and_start(&mut self, levels: &[FeatureLevel]) {
         // What is written from here on is lost: only what is durable at this moment comes back.
         self.engines = self.engines.iter().map(|engine| Arc::new(engine.restart())).collect();
         let all = 1..=self.queens.len();
@@ -234,7 +245,7 @@ impl Cluster {
         }
         self.disks.iter().for_each(|disk| disk.crash());
         for id in all {
-            self.start(id).await;
+            self.start_with_level(id, levels[id - 1]).await;
         }
     }
 

@@ -1,8 +1,12 @@
 //! The power of all queens and of a forager goes at once.
 
+use std::time::Duration;
+
 use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, EffectClass, Manifest, Name};
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, Name};
 use antfarm_protocol::{Assign, Hello, QueenMessage};
+use antfarm_scheduler::State;
+use antfarm_storage::LogEngine;
 use tokio::time::Instant;
 
 use crate::cluster::{Cluster, PATIENCE, tick};
@@ -73,4 +77,50 @@ async fn a_forager_that_kept_its_journal_says_itself_what_never_started() {
     before.sort_unstable();
     again.sort_unstable();
     assert_eq!(before, again, "the same attempts are sent once more");
+}
+
+/// The level of a new cluster that loses power `steps` task switches after its log has begun, and whether a queen had
+/// applied a level by then.
+async fn level_after_first_start(
+    before: &[FeatureLevel],
+    steps: usize,
+    after: &[FeatureLevel],
+) -> (FeatureLevel, bool) {
+    let mut cluster = Cluster::starting(before, &[], None).await;
+    let step = || tokio::time::advance(Duration::from_micros(100));
+    while cluster.engine(1).bounds().last.is_none() {
+        step().await;
+    }
+    for _ in 0..steps {
+        step().await;
+    }
+    let was_raised = (1..=before.len()).any(|id| cluster.queen(id).read(State::feature_level) > FeatureLevel::V1);
+    cluster.cut_power_and_start(after).await;
+    cluster.submit("first").await;
+    (cluster.queen(cluster.leader().await).read(State::feature_level), was_raised)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_killed_during_its_first_start_gets_its_level() {
+    for levels in [&[FeatureLevel::LATEST][..], &[FeatureLevel::LATEST; 3]] {
+        for steps in [0].into_iter().chain((0..).map(|power| 1 << power)) {
+            let (level, was_raised) = level_after_first_start(levels, steps, levels).await;
+            assert_eq!(level, FeatureLevel::LATEST, "{} queens, after {steps} steps", levels.len());
+            if was_raised {
+                assert!(steps > 0, "no power cut came early enough");
+                break;
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_start_with_an_older_member_keeps_the_level_that_it_supports() {
+    let newest = [FeatureLevel::LATEST; 3];
+    for old in [FeatureLevel::V1, FeatureLevel::V2] {
+        let mixed = [FeatureLevel::LATEST, FeatureLevel::LATEST, old];
+        assert_eq!(level_after_first_start(&mixed, 0, &newest).await, (old, false), "upgraded after the cut");
+        assert_eq!(level_after_first_start(&[old; 3], 0, &newest).await, (old, false), "all were upgraded");
+        assert_eq!(level_after_first_start(&newest, 0, &mixed).await, (old, false), "rolled back after the cut");
+    }
 }

@@ -318,7 +318,7 @@ mod tests {
         let config = crate::ReplicaConfig::new(cluster.clone(), MemberId(member), String::new(), [].into());
         Arc::new(Context {
             timing: Timing::new(env.clone(), &config),
-            levels: crate::levels::Levels::new(antfarm_model::FeatureLevel::LATEST),
+            levels: crate::levels::Levels::new(antfarm_model::FeatureLevel::LATEST, Arc::new(MemoryEngine::new())),
             net,
             identity: Identity { cluster, member: MemberId(member), disk: member },
             disks: PeerDisks::new(Arc::new(MemoryEngine::new()), removed.clone()),

@@ -284,7 +284,7 @@ impl Handler {
             Request::SupportedLevel => Response::SupportedLevel(self.context.levels.supported.0),
             Request::InitialLevel(level) => {
                 if !self.status().await?.initialised {
-                    self.context.levels.set_initial(FeatureLevel(level));
+                    self.context.levels.set_initial(FeatureLevel(level)).await.map_err(io::Error::other)?;
                 }
                 Response::SupportedLevel(self.context.levels.supported.0)
             }

@@ -28,6 +28,7 @@ impl Operation {
             | Self::ShowCluster
             | Self::ShowOverview
             | Self::ShowHistory
+            | Self::ShowPosition
             | Self::ListGraphs
             | Self::ShowGraph
             | Self::ShowStructure

@@ -11,6 +11,8 @@ pub mod headers;
 mod openapi;
 mod operation;
 mod problem;
+mod repetition;
+mod request_key;
 pub mod requests;
 mod states;
 mod string_enum;
@@ -22,6 +24,7 @@ pub use access::Access;
 pub use event::{Change, Event};
 pub use operation::Operation;
 pub use problem::{Fault, Problem, ProblemType};
+pub use request_key::{InvalidRequestKey, RequestKey};
 pub use states::*;
 
 /// The generated OpenAPI 3.1 document.

@@ -14,8 +14,8 @@ use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, 
 
 const JSON: &str = "application/json";
 
-const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. Requests are safe to repeat, \
-    except a trigger without request_id and a graph retry without run. \
+const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. A change takes effect \
+    at most once if all its copies have the same Idempotency-Key. \
     The Antfarm-Index response header is a log index that the response reflects. Forwarded responses carry the \
     leader's address in Antfarm-Leader. Clients must tolerate unknown fields, enum values and event types.";
 
@@ -74,6 +74,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::ShowOverview => op.json::<views::Overview>(),
         O::ShowHistory => op.json::<views::History>(),
+        O::ShowPosition => op.json::<views::PositionView>(),
         O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
         O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
         O::MoveMember => op.body::<crate::requests::MoveMemberRequest>().json::<views::ChangedMember>(),

@@ -57,6 +57,8 @@ operations! {
     ShowOverview: GET "/v1/cluster/overview",
     /// Returns recent leaders, drills and throughput.
     ShowHistory: GET "/v1/cluster/history",
+    /// Returns the position for a new `Idempotency-Key`.
+    ShowPosition: GET "/v1/cluster/position",
     /// Adds a learner or promotes one to voter.
     PutMember: POST "/v1/cluster/members",
     /// Removes a member permanently.
@@ -121,7 +123,7 @@ operations! {
     PauseSchedule: POST "/v1/schedules/{id}/pause",
     /// Resumes a paused schedule at its next time.
     ResumeSchedule: POST "/v1/schedules/{id}/resume",
-    /// Runs a schedule's graph now; a retry needs the same `request_id`.
+    /// Runs a schedule's graph now.
     TriggerSchedule: POST "/v1/schedules/{id}/trigger",
     /// Queues the past times in a range that have no graph.
     BackfillSchedule: POST "/v1/schedules/{id}/backfill",

@@ -100,6 +100,13 @@ impl ProblemType {
         self.row().1
     }
 
+    /// Whether this is the answer to every copy of a request with an `Idempotency-Key`. Any other problem only means that
+    /// one copy did not succeed.
+    pub const fn is_conclusive(self) -> bool {
+        let depends_on_the_copy = matches!(self, Self::Unauthorized | Self::Forbidden | Self::RequestExpired);
+        self.status() < 500 && !self.is_retryable() && !depends_on_the_copy
+    }
+
     /// The `title` of the document.
     pub const fn title(self) -> &'static str {
         self.row().2

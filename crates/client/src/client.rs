@@ -11,18 +11,19 @@ use antfarm_env::{Env, Net};
 use antfarm_model::document::ManifestDocument;
 use antfarm_tls::Trust;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use hyper::{Method, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::address::{path, server, with_query};
 use crate::answer::Answer;
 use crate::error::ClientError;
 use crate::events::EventStream;
 use crate::search::Search;
-use crate::transport::{Ask, Transport};
+use crate::transport::{Ask, Copies, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerDetails,
     ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView, NodeDetails,
@@ -106,13 +107,43 @@ impl Client {
         self.transport.has_answered()
     }
 
-    /// Asks until a queen gives an answer that is no «try again».
+    /// Sends a request until a queen gives a final answer. A write takes effect at most once.
+    ///
+    /// To repeat a write across calls, put your own `Idempotency-Key` into its headers.
     pub async fn ask(&self, ask: &Ask) -> Result<Answer, ClientError> {
-        let search = Search::new(&self.transport, &self.servers, ask, self.timeout);
-        let (answer, server) = search.run(self.preferred()).await?;
-        let leader = answer.leader.as_ref().and_then(|leader| self.servers.iter().position(|one| one == leader));
-        self.preferred.store(leader.unwrap_or(server), Ordering::Relaxed);
-        Ok(answer)
+        if ask.is_read() {
+            self.search(ask, Copies::Harmless, self.preferred(), Instant::now() + self.timeout).await
+        } else {
+            self.write(ask).await
+        }
+    }
+
+    /// Like [`find`](Self::find), with a problem as an error.
+    pub(crate) async fn search(
+        &self,
+        ask: &Ask,
+        copies: Copies,
+        first: usize,
+        deadline: Instant,
+    ) -> Result<Answer, ClientError> {
+        let (answer, _) = self.find(ask, copies, first, deadline).await?;
+        answer.problem().map_or(Ok(answer), |problem| Err(ClientError::Refused(problem)))
+    }
+
+    /// The final answer, and the position of the queen that gave it.
+    pub(crate) fn find<'a>(
+        &'a self,
+        ask: &'a Ask,
+        copies: Copies,
+        first: usize,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<(Answer, usize), ClientError>> {
+        Box::pin(async move {
+            let (answer, server) = Search::new(self, ask, copies, deadline).run(first).await?;
+            let leader = answer.leader.as_ref().and_then(|leader| self.servers.iter().position(|one| one == leader));
+            self.preferred.store(leader.unwrap_or(server), Ordering::Relaxed);
+            Ok((answer, server))
+        })
     }
 
     pub(crate) fn preferred(&self) -> usize {
@@ -353,8 +384,11 @@ impl Client {
     /// The cluster, as each queen sees it, in the order of [`Client::servers`]; nothing from those that do not answer.
     pub async fn cluster_of_each(&self) -> Vec<Option<ClusterView>> {
         let asked = self.servers.iter().map(async |server| {
-            let answer =
-                timeout(self.timeout, self.transport.ask(server, &Ask::read(Operation::ShowCluster.path()))).await;
+            let answer = timeout(
+                self.timeout,
+                self.transport.ask(server, &Ask::read(Operation::ShowCluster.path()), Copies::Harmless),
+            )
+            .await;
             answer.ok()?.ok()?.json().ok()
         });
         futures_util::future::join_all(asked).await

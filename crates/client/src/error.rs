@@ -15,7 +15,7 @@ pub enum ClientError {
     #[error("no leader responded, and nothing was changed; a retry is safe. {0}")]
     NoLeader(String),
     /// No answer came in time, but the request may have arrived.
-    #[error("the outcome is unknown: it may or may not take effect; a retry is safe. {0}")]
+    #[error("the outcome is unknown: it may or may not take effect. {0}")]
     OutcomeUnknown(String),
     /// A queen said no.
     #[error("{0}")]
@@ -31,12 +31,12 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// Explains the HTTP status with which a 0.1.0 queen rejects a route that it does not have.
+    /// Explains the HTTP status with which an older queen rejects a route that it does not have.
     pub(crate) fn or_old_queen(self, status: u16) -> Self {
         if !matches!(&self, Self::Refused(problem) if problem.status == status) {
             return self;
         }
-        let detail = "the queen that responded supports only feature level 1: start the new version on every queen, then \
+        let detail = "the queen that responded runs an older version: start the new version on every queen, then \
                       run `antfarm cluster upgrade`";
         Self::Refused(Problem::new(antfarm_api::ProblemType::FeatureLevelTooLow, detail.to_owned()))
     }

@@ -1,7 +1,7 @@
 //! The client: finds a queen that answers, retries, and watches.
 //!
-//! Every request may be sent more than once and to several queens: a retry is always safe. [`Client`] is what the
-//! command line and tests hold.
+//! A request may be sent more than once and to several queens, but each call of a [`Client`] method takes effect at most
+//! once.
 
 mod address;
 mod answer;
@@ -13,6 +13,7 @@ mod events;
 #[cfg(test)]
 mod fuzz;
 mod graph_watch;
+mod once;
 mod schedules;
 #[cfg(test)]
 mod scripted;

@@ -32,6 +32,7 @@ pub(crate) struct Script(Arc<Mutex<Parts>>);
 struct Parts {
     lines: BTreeMap<String, VecDeque<Line>>,
     asked: Vec<String>,
+    keys: Vec<String>,
 }
 
 impl Line {
@@ -78,6 +79,11 @@ impl Script {
         self.with(|parts| parts.asked.clone())
     }
 
+    /// The `Idempotency-Key` of each request that had one.
+    pub(crate) fn keys(&self) -> Vec<String> {
+        self.with(|parts| parts.keys.clone())
+    }
+
     fn with<T>(&self, f: impl FnOnce(&mut Parts) -> T) -> T {
         f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -95,7 +101,8 @@ impl Script {
         if let Some((_, rest)) = head.split_once("last-event-id: ") {
             let _ = write!(asked, " {}", rest.split_whitespace().next().unwrap_or_default()); // a String takes all
         }
-        self.with(|parts| parts.asked.push(asked));
+        let key = head.lines().find_map(|line| line.strip_prefix("idempotency-key: "));
+        self.with(|parts| (parts.asked.push(asked), parts.keys.extend(key.map(str::to_owned))));
         let _ = far.write_all(line.text.as_bytes()).await; // the client may have gone
         if !line.then_closes {
             let _ = tokio::io::copy(&mut far, &mut tokio::io::sink()).await; // until the client goes

@@ -8,8 +8,9 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::answer::Answer;
+use crate::client::Client;
 use crate::error::ClientError;
-use crate::transport::{Ask, NoAnswer, Transport};
+use crate::transport::{Ask, Copies, NoAnswer, Transport};
 
 /// After how long without an answer the next queen is asked, too.
 const NEXT_AFTER: Duration = Duration::from_millis(300);
@@ -36,6 +37,7 @@ pub(crate) struct Search<'a> {
     transport: &'a Transport,
     servers: &'a [String],
     ask: &'a Ask,
+    copies: Copies,
     within: Duration,
     deadline: Instant,
     /// Whether a large request has outlasted the deadline and restarted it.
@@ -44,6 +46,8 @@ pub(crate) struct Search<'a> {
     no_quorum_until: Option<Instant>,
     first_no_quorum: Option<Instant>,
     may_have_arrived: bool,
+    /// A refusal of one copy. It is the answer only if no other copy can take effect.
+    refusal: Option<(Answer, usize)>,
     /// What the queens said last.
     last: Option<String>,
     /// The latest failure of a TLS handshake.
@@ -51,14 +55,15 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(transport: &'a Transport, servers: &'a [String], ask: &'a Ask, within: Duration) -> Self {
-        let deadline = Instant::now() + within;
+    pub(crate) fn new(client: &'a Client, ask: &'a Ask, copies: Copies, deadline: Instant) -> Self {
         Self {
-            transport,
-            servers,
+            transport: &client.transport,
+            servers: &client.servers,
             ask,
-            within,
+            copies,
+            within: client.timeout,
             deadline,
+            refusal: None,
             was_extended: false,
             no_quorum_until: None,
             first_no_quorum: None,
@@ -68,7 +73,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The answer, and the position of the queen that gave it; `first` is asked first.
+    /// The answer, which may be a problem, and the position of the queen that gave it; `first` is asked first.
     pub(crate) async fn run(mut self, first: usize) -> Result<(Answer, usize), ClientError> {
         if self.servers.is_empty() {
             return Err(ClientError::NoServer);
@@ -79,11 +84,11 @@ impl<'a> Search<'a> {
             } else {
                 self.round(first).await
             };
-            if let Some((answer, server)) = found {
-                return match answer.problem() {
-                    None => Ok((answer, server)),
-                    Some(problem) => Err(ClientError::Refused(problem)),
-                };
+            if let Some(found) = found.or_else(|| self.refusal.take_if(|_| !self.may_have_arrived)) {
+                return Ok(found);
+            }
+            if !self.may_send() {
+                return Err(self.give_up());
             }
             if let Some(cause) =
                 self.untrusted.take().filter(|_| !self.transport.has_answered() && !self.may_have_arrived)
@@ -106,11 +111,15 @@ impl<'a> Search<'a> {
         let other = if repeats { self.ask.under_another_id() } else { None };
         let (transport, servers, ask) = (self.transport, self.servers, other.as_ref().unwrap_or(self.ask));
         let mut waiting = (0..servers.len()).map(|step| (first + step) % servers.len());
-        let asked = |server: usize| async move { (server, Instant::now(), transport.ask(&servers[server], ask).await) };
+        let copies = self.copies;
+        let asked =
+            |server: usize| async move { (server, Instant::now(), transport.ask(&servers[server], ask, copies).await) };
         let mut under_way = FuturesUnordered::new();
         let mut ask_next_at = Instant::now();
         loop {
-            if ask_next_at <= Instant::now()
+            let may_send = self.may_send() && (copies != Copies::One || under_way.is_empty());
+            if may_send
+                && ask_next_at <= Instant::now()
                 && let Some(next) = waiting.next()
             {
                 under_way.push(asked(next));
@@ -119,7 +128,8 @@ impl<'a> Search<'a> {
             if under_way.is_empty() {
                 return None;
             }
-            let until = if waiting.len() > 0 { ask_next_at.min(self.end()) } else { self.end() };
+            let has_next = waiting.len() > 0 && self.may_send() && copies != Copies::One;
+            let until = if has_next { ask_next_at.min(self.end()) } else { self.end() };
             match timeout_at(until, under_way.next()).await {
                 Ok(Some((server, sent_at, result))) => match self.settle(server, sent_at, result) {
                     Some(answer) => return Some((answer, server)),
@@ -142,7 +152,7 @@ impl<'a> Search<'a> {
             let (server, sent_at) = ((first + step) % self.servers.len(), Instant::now());
             let result = tokio::select! {
                 biased;
-                result = self.transport.ask(&self.servers[server], self.ask) => result,
+                result = self.transport.ask(&self.servers[server], self.ask, self.copies) => result,
                 _ = timeout(limit, self.until_silent(server)) => {
                     Err(NoAnswer::sent(&"no response"))
                 }
@@ -156,7 +166,7 @@ impl<'a> Search<'a> {
             {
                 self.deadline = Instant::now() + self.within;
             }
-            if Instant::now() >= self.end() {
+            if Instant::now() >= self.end() || !self.may_send() {
                 break;
             }
         }
@@ -167,10 +177,17 @@ impl<'a> Search<'a> {
         let (probe, within) = (Ask::read("/healthz"), PROBE_TIMEOUT.min(self.within));
         loop {
             sleep(PROBE_INTERVAL).await;
-            if !matches!(timeout(within, self.transport.ask(&self.servers[server], &probe)).await, Ok(Ok(_))) {
+            if !matches!(
+                timeout(within, self.transport.ask(&self.servers[server], &probe, Copies::Harmless)).await,
+                Ok(Ok(_))
+            ) {
                 return;
             }
         }
+    }
+
+    fn may_send(&self) -> bool {
+        self.refusal.is_none() && !(self.copies == Copies::One && self.may_have_arrived)
     }
 
     fn body_bytes(&self) -> usize {
@@ -180,7 +197,14 @@ impl<'a> Search<'a> {
     /// Returns the answer if it is final, and otherwise records why it is not.
     fn settle(&mut self, server: usize, sent_at: Instant, result: Result<Answer, NoAnswer>) -> Option<Answer> {
         match result {
-            Ok(answer) => matches!(self.note(&answer, sent_at.elapsed()), Verdict::Final).then_some(answer),
+            Ok(answer) => match self.note(&answer, sent_at.elapsed()) {
+                Verdict::Final => Some(answer),
+                Verdict::AskAgain => None,
+                Verdict::ThisCopyRefused => {
+                    self.refusal = Some((answer, server));
+                    None
+                }
+            },
             Err(NoAnswer { may_have_arrived, is_untrusted, why }) => {
                 if is_untrusted {
                     self.untrusted = Some(format!("{}: {why}", self.servers[server]));
@@ -208,6 +232,7 @@ impl<'a> Search<'a> {
                     kind == ProblemType::OutcomeUnknown || problem.detail.contains(Problem::MAY_TAKE_EFFECT);
             }
             ProblemType::NoLeader | ProblemType::NotReady => {}
+            kind if !self.ask.is_read() && !self.copies.share_answer(kind) => return Verdict::ThisCopyRefused,
             _ => return Verdict::Final,
         }
         let Problem { detail, .. } = problem;
@@ -220,7 +245,8 @@ impl<'a> Search<'a> {
     }
 
     fn give_up(self) -> ClientError {
-        let last = self.last.unwrap_or_else(|| format!("No response from {}", self.servers.join(", ")));
+        let refusal = self.refusal.and_then(|(answer, _)| Some(format!("{}: {}", answer.server, answer.problem()?)));
+        let last = refusal.or(self.last).unwrap_or_else(|| format!("No response from {}", self.servers.join(", ")));
         if self.may_have_arrived && !self.ask.is_read() {
             ClientError::OutcomeUnknown(last)
         } else {
@@ -232,12 +258,18 @@ impl<'a> Search<'a> {
 enum Verdict {
     Final,
     AskAgain,
+    ThisCopyRefused,
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::scripted::{Line, Script};
+
+    /// A cluster whose first queen has reported a position.
+    fn at_level_3() -> Script {
+        Script::default().say("a:1", Line::answer(200, "", r#"{"position": "7"}"#))
+    }
 
     #[tokio::test(start_paused = true)]
     async fn the_next_server_is_tried_after_a_gateway_error() {
@@ -250,7 +282,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_write_has_an_unknown_outcome_after_a_gateway_error() {
-        let client = Script::default().say("a:1", Line::answer(504, "", "")).client();
+        let client = at_level_3().say("a:1", Line::answer(504, "", "")).client();
         let result = client.ask(&Ask::change(hyper::Method::POST, "/")).await;
         assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
     }
@@ -259,7 +291,7 @@ mod tests {
     async fn a_write_has_an_unknown_outcome_if_a_queen_forwarded_it_before_it_lost_its_quorum() {
         let ask = async |detail: &str| {
             let body = serde_json::to_string(&Problem::new(ProblemType::NoQuorum, detail.to_owned())).expect("JSON");
-            let client = Script::default().say("a:1", Line::answer(503, "", &body)).client();
+            let client = at_level_3().say("a:1", Line::answer(503, "", &body)).client();
             client.ask(&Ask::change(hyper::Method::POST, "/")).await
         };
         // The wording of 0.1.0.
@@ -272,11 +304,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_large_body_goes_to_the_next_queen_only_when_the_first_stops_responding() {
         let ok = || Line::answer(200, "", "");
-        let script = Script::default().say("a:1", Line::silence()).say("b:1", ok().then_silence());
+        let script = at_level_3().say("a:1", Line::silence()).say("b:1", ok().then_silence());
         let script = (0..30).fold(script, |script, _| script.say("a:1", ok()));
         let answer = script.client().ask(&Ask::post("/", vec![0; 1 << 20], "text/plain")).await;
         assert_eq!(answer.expect("the client outlasts its timeout of 10 s").server, "b:1");
-        assert_eq!(script.asked(), [vec!["a:1 POST /"], vec!["a:1 GET /healthz"; 30], vec!["b:1 POST /"]].concat());
+        assert_eq!(
+            script.asked()[1..],
+            [vec!["a:1 POST /"], vec!["a:1 GET /healthz"; 30], vec!["b:1 POST /"]].concat()
+        );
     }
 
     #[tokio::test(start_paused = true)]

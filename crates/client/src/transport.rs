@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
-use antfarm_api::headers;
+use antfarm_api::{ProblemType, headers};
 use antfarm_env::{Env, Net};
 use antfarm_model::TokenSecret;
 use bytes::Bytes;
@@ -14,11 +15,33 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::{Method, Request, Response, header};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::answer::Answer;
 
 /// The longest answer.
 const MAX_ANSWER_BYTES: usize = 256 << 20;
+
+/// How long a position serves for new keys. An older one would leave a busy cluster's window sooner.
+const POSITION_FOR: Duration = Duration::from_secs(2);
+
+/// Whether a request may be sent again after a copy that may have arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Copies {
+    /// Yes: a late copy does no harm.
+    Harmless,
+    /// Yes: the cluster remembers its key.
+    Keyed,
+    /// No.
+    One,
+}
+
+impl Copies {
+    /// Whether this problem ends the request for all its copies, so that none takes effect from then on.
+    pub(crate) fn share_answer(self, problem: ProblemType) -> bool {
+        self == Self::Keyed && (problem.is_conclusive() || problem == ProblemType::RequestExpired)
+    }
+}
 
 /// What is asked.
 #[derive(Debug, Clone)]
@@ -93,8 +116,10 @@ impl NoAnswer {
 /// Idle connections kept to each queen, so that concurrent requests need no new handshakes.
 const MAX_IDLE: usize = 64;
 
+type Sender = SendRequest<Full<Bytes>>;
+
 /// By address, the most recently used last.
-type IdleConnections = BTreeMap<String, Vec<SendRequest<Full<Bytes>>>>;
+type IdleConnections = BTreeMap<String, Vec<Sender>>;
 
 /// How queens are reached.
 #[derive(Debug, Clone)]
@@ -105,18 +130,21 @@ pub(crate) struct Transport {
     idle: Arc<Mutex<IdleConnections>>,
     /// Whether any queen has answered anything.
     answered: Arc<AtomicBool>,
+    /// The cluster's latest position for request keys, and when it was requested.
+    position: Arc<Mutex<Option<(Option<u64>, Instant)>>>,
 }
 
 impl Transport {
     pub(crate) fn new(env: Env, net: Net, token: Option<String>) -> Self {
         // A token that was read from a file may end with a line break.
         let token = token.map(|token| token.trim().to_owned().into());
-        Self { env, net, token, idle: Arc::default(), answered: Arc::default() }
+        Self { env, net, token, idle: Arc::default(), answered: Arc::default(), position: Arc::default() }
     }
 
     /// Asks, and takes the whole answer. The caller bounds the wait.
-    pub(crate) async fn ask(&self, server: &str, ask: &Ask) -> Result<Answer, NoAnswer> {
-        let (response, sender) = self.send(server, ask).await?;
+    pub(crate) async fn ask(&self, server: &str, ask: &Ask, copies: Copies) -> Result<Answer, NoAnswer> {
+        let sent_at = Instant::now();
+        let (response, sender, was_resent) = self.send(server, ask, copies).await?;
         let (parts, body) = response.into_parts();
         let body =
             Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|error| NoAnswer::sent(&error))?.to_bytes();
@@ -124,14 +152,45 @@ impl Transport {
         let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
         let index = header(headers::INDEX).and_then(|index| index.parse().ok());
         let leader = header(headers::LEADER).map(ToOwned::to_owned);
+        if let Some(position) = header(headers::POSITION).filter(|_| parts.status.is_success()) {
+            self.note_position(position.parse().ok(), sent_at);
+        }
         let answer = Answer { server: server.to_owned(), status: parts.status, index, leader, body };
+        if was_resent
+            && !ask.is_read()
+            && let Some(problem) = answer.problem().filter(|problem| !copies.share_answer(problem.problem_type()))
+        {
+            return Err(NoAnswer::sent(&problem));
+        }
         // The proxy may have forwarded the request before it failed.
         answer.gateway_error().map_or(Ok(answer), |why| Err(NoAnswer::sent(&why)))
     }
 
     /// Asks, and leaves the body to be read as it comes.
     pub(crate) async fn open(&self, server: &str, ask: &Ask) -> Result<Response<Incoming>, NoAnswer> {
-        self.send(server, ask).await.map(|(response, _)| response)
+        self.send(server, ask, Copies::Harmless).await.map(|(response, ..)| response)
+    }
+
+    pub(crate) fn random(&self) -> [u64; 2] {
+        [self.env.random(), self.env.random()]
+    }
+
+    /// The position that the cluster reported a moment ago; `Some(None)` if it had none.
+    #[expect(clippy::option_option, reason = "an unknown position differs from a cluster without positions")]
+    pub(crate) fn recent_position(&self) -> Option<Option<u64>> {
+        let (position, asked_at) = (*self.position.lock().unwrap_or_else(PoisonError::into_inner))?;
+        (asked_at.elapsed() < POSITION_FOR).then_some(position)
+    }
+
+    pub(crate) fn note_position(&self, position: Option<u64>, asked_at: Instant) {
+        let mut known = self.position.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.is_none_or(|(_, known_at)| known_at <= asked_at) {
+            *known = Some((position, asked_at));
+        }
+    }
+
+    pub(crate) fn forget_position(&self) {
+        *self.position.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     /// Whether any queen has answered anything.
@@ -139,30 +198,49 @@ impl Transport {
         self.answered.load(Ordering::Relaxed)
     }
 
-    async fn send(&self, server: &str, ask: &Ask) -> Result<(Response<Incoming>, SendRequest<Full<Bytes>>), NoAnswer> {
+    /// Also returns whether a first copy was lost on an idle connection.
+    async fn send(
+        &self,
+        server: &str,
+        ask: &Ask,
+        copies: Copies,
+    ) -> Result<(Response<Incoming>, Sender, bool), NoAnswer> {
         let kept = self.lock_idle().get_mut(server).and_then(Vec::pop);
+        let mut was_sent = false;
         if let Some(mut sender) = kept.filter(SendRequest::is_ready) {
-            // An idle connection may have died unnoticed: then a new one is tried, since a retry is safe.
-            // If it fails or is given up, the other idle ones have probably died too.
+            // An idle connection may have died unnoticed, and the other idle ones with it.
             let doubt = DropIdle { transport: self, server };
-            if let Ok(response) = sender.send_request(self.request(server, ask)?).await {
-                std::mem::forget(doubt);
-                return Ok((response, sender));
+            match sender.try_send_request(self.request(server, ask)?).await {
+                Ok(response) => {
+                    std::mem::forget(doubt);
+                    return Ok((response, sender, false));
+                }
+                Err(mut error) => {
+                    was_sent = error.take_message().is_none();
+                    if was_sent && copies == Copies::One {
+                        return Err(NoAnswer::sent(&error.into_error()));
+                    }
+                }
             }
         }
+        let mut sender =
+            self.connect(server).await.map_err(|failure| NoAnswer { may_have_arrived: was_sent, ..failure })?;
+        let response = sender.send_request(self.request(server, ask)?).await.map_err(|error| NoAnswer::sent(&error))?;
+        self.answered.store(true, Ordering::Relaxed);
+        Ok((response, sender, was_sent))
+    }
+
+    async fn connect(&self, server: &str) -> Result<Sender, NoAnswer> {
         let stream = self.net.connect(server).await;
         let stream = stream.map_err(|error| NoAnswer {
             is_untrusted: antfarm_tls::is_refusal(&error),
             ..NoAnswer::not_sent(&error)
         })?;
-        let (mut sender, connection) =
-            handshake(TokioIo::new(stream)).await.map_err(|error| NoAnswer::not_sent(&error))?;
+        let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| NoAnswer::not_sent(&error))?;
         self.env.spawn(async move {
             let _ = connection.await; // whoever waits for an answer learns of the failure there
         });
-        let response = sender.send_request(self.request(server, ask)?).await.map_err(|error| NoAnswer::sent(&error))?;
-        self.answered.store(true, Ordering::Relaxed);
-        Ok((response, sender))
+        Ok(sender)
     }
 
     fn request(&self, server: &str, ask: &Ask) -> Result<Request<Full<Bytes>>, NoAnswer> {
@@ -181,7 +259,7 @@ impl Transport {
         request.body(Full::new(body)).map_err(|error| NoAnswer::not_sent(&error))
     }
 
-    fn keep(&self, server: &str, sender: SendRequest<Full<Bytes>>) {
+    fn keep(&self, server: &str, sender: Sender) {
         let mut all = self.lock_idle();
         let idle = all.entry(server.to_owned()).or_default();
         idle.retain(|sender| !sender.is_closed());
@@ -240,7 +318,7 @@ mod tests {
         });
         let (transport, ask) = (Transport::new(Env::new(SystemEnvironment::current()), net, None), Ask::read("/"));
         for _ in 0..4 {
-            let one = async || transport.ask(&server, &ask).await.is_ok();
+            let one = async || transport.ask(&server, &ask, Copies::Harmless).await.is_ok();
             assert_eq!(tokio::join!(one(), one(), one()), (true, true, true));
             while !transport.lock_idle()[&server].iter().all(SendRequest::is_ready) {
                 tokio::task::yield_now().await;

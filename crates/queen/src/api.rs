@@ -27,9 +27,11 @@ mod fuzz;
 mod graphs;
 mod health;
 mod leader;
+mod locks;
 mod logs;
 mod members;
 mod nodes;
+mod once;
 mod origin;
 mod overview;
 mod peers;
@@ -84,6 +86,7 @@ pub(crate) struct Api {
     parts: Arc<Parts>,
     /// The token of the request that this clone handles.
     caller: Option<authenticate::Caller>,
+    handling: Option<once::Handling>,
 }
 
 /// Behind one pointer, because the router clones the API several times for each request.
@@ -93,7 +96,8 @@ pub(crate) struct Parts {
     bodies: Arc<Semaphore>,
     large_graphs: Arc<Semaphore>,
     uploads: Arc<Semaphore>,
-    upload_locks: upload::UploadLocks,
+    upload_locks: locks::Locks<u64>,
+    request_locks: locks::Locks<antfarm_scheduler::RequestId>,
     event_streams: Arc<Semaphore>,
     digest: Arc<digest::Digest>,
     bootstrap_token: Option<TokenHash>,
@@ -120,10 +124,11 @@ impl Api {
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
-            upload_locks: upload::UploadLocks::default(),
+            upload_locks: locks::Locks::new(),
+            request_locks: locks::Locks::new(),
             event_streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
             digest: Arc::default(),
         };
-        Self { parts: Arc::new(parts), caller: None }
+        Self { parts: Arc::new(parts), caller: None, handling: None }
     }
 }

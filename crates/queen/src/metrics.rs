@@ -48,6 +48,7 @@ struct Counters {
     reissues: IntCounterVec,
     stale_messages: IntCounterVec,
     http_errors: IntCounterVec,
+    repeated_requests: IntCounter,
     schedule_runs: IntCounterVec,
     assign_latency: Histogram,
     commit_latency: Histogram,
@@ -82,6 +83,10 @@ impl Default for Counters {
             reissues: by_label("antfarm_reissues_total", "cause", "Instances reissued as a new attempt."),
             stale_messages: by_label("antfarm_stale_messages_total", "type", "Stale forager messages ignored."),
             http_errors,
+            repeated_requests: counter(
+                "antfarm_repeated_requests_total",
+                "Copies of requests that got an earlier answer.",
+            ),
             schedule_runs,
             assign_latency: latency(
                 "antfarm_assign_latency_seconds",
@@ -182,6 +187,11 @@ impl Metrics {
     /// An entry was applied, so long after it was proposed.
     pub(crate) fn commit_latency(&self, latency: Duration) {
         self.0.commit_latency.observe(latency.as_secs_f64());
+    }
+
+    /// A copy of a request got the remembered answer.
+    pub(crate) fn request_repeated(&self) {
+        self.0.repeated_requests.inc();
     }
 
     /// Counts a response if its status is 400 or above.

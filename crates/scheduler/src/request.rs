@@ -7,8 +7,9 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, Epoch, FeatureLevel, Span};
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, Name, Span};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use crate::memory;
 use crate::outcome::{Refusal, Reply};
@@ -48,6 +49,18 @@ impl Request {
 
     /// The most requests with a caller's key that are remembered.
     pub const MAX_KEYED: usize = 100_000;
+
+    /// Identifies a request by its key and the name of its token. `content` is its request line and its body.
+    pub fn new(position: Option<u64>, token: Option<&Name>, key: &str, content: [&[u8]; 2]) -> Self {
+        let key = hash([token.map_or("", Name::as_str).as_bytes(), key.as_bytes()]);
+        Self { id: RequestId { position, key }, fingerprint: hash(content) }
+    }
+}
+
+fn hash([first, second]: [&[u8]; 2]) -> [u8; 16] {
+    let digest =
+        Sha256::new().chain_update((first.len() as u64).to_le_bytes()).chain_update(first).chain_update(second);
+    *digest.finalize().first_chunk().expect("SHA-256 has 32 bytes")
 }
 
 /// Records a request. Each is refused with [`Refusal::RequestRepeated`] if the request has its final answer.

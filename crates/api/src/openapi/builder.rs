@@ -6,7 +6,7 @@ use utoipa::{IntoParams, PartialSchema, ToSchema};
 
 use super::JSON;
 use crate::requests::{CommonQuery, Page};
-use crate::{Access, Operation};
+use crate::{Access, Operation, RequestKey};
 
 /// The named schemas that operations refer to.
 #[derive(Default)]
@@ -49,7 +49,12 @@ impl<'a> Builder<'a> {
             object["responses"]["401"] = json!({"$ref": "#/components/responses/Unauthorized"});
             object["responses"]["403"] = json!({"$ref": "#/components/responses/Forbidden"});
         }
-        Self { components, parameters: parameters.collect(), object }
+        let key = operation.takes_request_key().then(|| {
+            let description = "From feature level 3, requests with the same key take effect at most once.";
+            let schema = json!({"type": "string", "minLength": 1, "maxLength": RequestKey::MAX_BYTES});
+            json!({"name": "Idempotency-Key", "in": "header", "description": description, "schema": schema})
+        });
+        Self { components, parameters: parameters.chain(key).collect(), object }
     }
 
     pub(super) fn query<T: IntoParams>(&mut self) -> &mut Self {

@@ -192,3 +192,12 @@ pub struct Upgraded {
     /// The level before this request.
     pub previous_feature_level: u16,
 }
+
+/// The position for a new `Idempotency-Key`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PositionView {
+    /// A decimal number for the key `antfarm.POSITION.TEXT`. Null below feature level 3, where keys are ignored.
+    #[cfg_attr(test, schema(required))]
+    pub position: Option<String>,
+}

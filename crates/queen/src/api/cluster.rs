@@ -2,7 +2,7 @@
 
 use antfarm_api::Role;
 use antfarm_api::requests::{ClusterQuery, NoQuery, Scope, TransferRequest};
-use antfarm_api::views::{ByClass, ClusterStatus, ClusterView, Transferred};
+use antfarm_api::views::{ByClass, ClusterStatus, ClusterView, PositionView, Transferred};
 use antfarm_model::MemberId;
 use antfarm_replication::TransferError;
 use axum::Json;
@@ -46,6 +46,10 @@ pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
         .into_response()
 }
 
+pub(super) async fn position(State(api): State<Api>, _: Asked<NoQuery>) -> Json<PositionView> {
+    Json(PositionView { position: api.request_position().map(|position| position.to_string()) })
+}
+
 /// Hands leadership over. Answered by the leader.
 pub(super) async fn transfer(
     State(api): State<Api>,
@@ -56,9 +60,14 @@ pub(super) async fn transfer(
     let (to, from) = (to.map(MemberId), from.map(MemberId));
     let own = api.shared.config.id;
     // A request is sent again when its answer is lost, as it is when the leader that gives it is deposed by it.
-    let is_done = to.map_or(from.is_some_and(|from| from != own), |to| to == own);
-    if is_done {
+    let has_moved = api.started_in_earlier_epoch();
+    let is_done = to.map_or(has_moved || from.is_some_and(|from| from != own), |to| to == own);
+    if is_done || api.earlier_reply().is_some() {
         return Ok(Json(Transferred { leader: own.0 }));
+    }
+    if has_moved {
+        let detail = format!("leadership has changed since this request first arrived, and queen {own} leads now");
+        return Err(Problem::new(Kind::RequestExpired, detail));
     }
     // Afterwards this queen cannot write to the log.
     api.announce("transfer_requested", to).await?;

@@ -44,8 +44,13 @@ const NOT_SENT: Lost = Lost { may_have_arrived: false };
 const SENT: Lost = Lost { may_have_arrived: true };
 
 impl Api {
-    /// Has the leader answer.
-    pub(super) async fn forward(&self, leader: MemberId, mut request: Request) -> Result<Response, Lost> {
+    /// Has the leader answer. A request that cannot be sent again also waits for a deposed leader, while that is alive.
+    pub(super) async fn forward(
+        &self,
+        leader: MemberId,
+        mut request: Request,
+        repeats: bool,
+    ) -> Result<Response, Lost> {
         let address = self.http_address(leader).ok_or(NOT_SENT)?;
         let own = HeaderValue::from(self.shared.config.id.0);
         request.headers_mut().insert(FORWARDED, own);
@@ -58,7 +63,7 @@ impl Api {
         let request = readdressed(request, &address).ok_or(NOT_SENT)?;
         let response = tokio::select! {
             response = sender.send_request(request) => response.map_err(|_| SENT)?,
-            () = self.deposed(leader) => return Err(SENT),
+            () = self.deposed(leader), if repeats => return Err(SENT),
             () = self.silent(&address) => return Err(SENT),
         };
         if response.headers().contains_key(NOT_LEADING) {

@@ -3,13 +3,14 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use antfarm_api::{Operation, RequestKey, headers};
 use antfarm_model::{Limits, MemberId};
 use antfarm_planted::{Bug, planted};
 use antfarm_replication::Leadership;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::Method;
 use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -17,7 +18,7 @@ use tokio::time::{Instant, timeout};
 
 use super::Api;
 use super::forward::{FORWARDED, Lost};
-use super::problem::{Kind, NOT_LEADING, Problem};
+use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem};
 
 /// How long a leader is looked for: many elections long, and short enough that a client that then tries the others for
 /// 2 s more has its answer within 4 s. The time of a failover at the measured latency is added.
@@ -37,6 +38,19 @@ pub(super) enum Certainty {
     Quorum,
 }
 
+/// Whether a request may be sent again after a copy that may have arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Copies {
+    /// It has a key.
+    Keyed,
+    /// A late copy of a success is harmless.
+    Harmless,
+    /// It may once this queen has given it a key.
+    NeedKey,
+    /// It may not.
+    One,
+}
+
 /// How a route is to be answered.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Care {
@@ -46,15 +60,33 @@ pub(super) struct Care {
 }
 
 /// Answers here if this queen leads, or as it is here if that was asked for; else has the leader answer.
-pub(super) async fn at_leader(State((api, care)): State<(Api, Care)>, request: Request, next: Next) -> Response {
+pub(super) async fn at_leader(
+    State((api, operation, care)): State<(Api, Operation, Care)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
     if asks_for_stale(&request) {
-        return next.run(request).await;
+        return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();
-    match api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await {
-        Ok(held) => api.have_answered(&parts, &held.bytes, care.certainty, |request| next.clone().run(request)).await,
-        Err(problem) => problem.into_response(),
-    }
+    let held = api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await?;
+    let copies = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
+        Copies::Keyed
+    } else if operation.takes_request_key() && api.request_position().is_some() {
+        Copies::NeedKey
+    } else if operation.is_safe_to_repeat(&held.bytes) || planted(Bug::RepeatedWithoutId) {
+        Copies::Harmless
+    } else {
+        Copies::One
+    };
+    let answer_here = async |request| {
+        let mut response = next.clone().run(request).await;
+        if let Some(position) = api.request_position() {
+            response.headers_mut().insert(headers::POSITION, position.into());
+        }
+        response
+    };
+    Ok(api.have_answered(parts, &held.bytes, (care.certainty, copies), |request| answer_here(request)).await)
 }
 
 /// Only what reads may read here.
@@ -67,9 +99,9 @@ impl Api {
     /// Responds with `answer_here` if this queen leads, and otherwise forwards the request.
     pub(super) async fn have_answered<F: Future<Output = Response>>(
         &self,
-        parts: &Parts,
+        mut parts: Parts,
         body: &Bytes,
-        certainty: Certainty,
+        (certainty, copies): (Certainty, Copies),
         answer_here: impl Fn(Request) -> F,
     ) -> Response {
         let is_forwarded = parts.headers.contains_key(FORWARDED);
@@ -77,22 +109,40 @@ impl Api {
         let began = Instant::now();
         let mut was_sent = false;
         let mut was_silent = None;
+        let mut supplied = None;
+        let is_write = parts.method != Method::GET && parts.method != Method::HEAD;
         loop {
             let now = *leadership.borrow_and_update();
             match now {
                 Leadership::Leading { .. } => {
                     if self.is_certain(certainty).await {
-                        let response = answer_here(rebuilt(parts, body)).await;
+                        let response = answer_here(rebuilt(&parts, body)).await;
                         if is_forwarded || !response.headers().contains_key(NOT_LEADING) {
-                            return response;
+                            return if was_sent && is_write { after_lost_copy(response, copies) } else { response };
                         }
                     }
                 }
                 Leadership::Following { leader: Some(leader) } if !is_forwarded => {
                     // A leader that was silent once is asked for a sign of life first.
                     if was_silent != Some(leader) || self.is_alive(leader).await {
-                        match self.forward(leader, rebuilt(parts, body)).await {
-                            Ok(response) => return response,
+                        if copies == Copies::NeedKey && supplied.is_none() {
+                            supplied = self.request_position();
+                            set_key(&mut parts, &self.new_key(supplied.unwrap_or_default()));
+                        }
+                        match self.forward(leader, rebuilt(&parts, body), copies != Copies::One).await {
+                            Ok(response) if was_sent && is_write => return after_lost_copy(response, copies),
+                            Ok(response) => match position_after_expiry(&response)
+                                .filter(|at| supplied.is_some_and(|own| own < *at))
+                            {
+                                // This queen lags so far that its key was too old. No copy has taken effect.
+                                Some(position) if began.elapsed() < self.find_within() => {
+                                    supplied = Some(position);
+                                    set_key(&mut parts, &self.new_key(position));
+                                    continue;
+                                }
+                                Some(_) | None => return response,
+                            },
+                            Err(Lost { may_have_arrived: true }) if copies == Copies::One => return lost_copy(),
                             Err(Lost { may_have_arrived }) => was_sent |= may_have_arrived,
                         }
                         was_silent = Some(leader);
@@ -105,7 +155,7 @@ impl Api {
             }
             let within = self.find_within();
             if began.elapsed() >= within {
-                return no_quorum(within, was_sent && parts.method != Method::GET).into_response();
+                return no_quorum(within, was_sent && is_write).into_response();
             }
             let pause = (began.elapsed() / 4).clamp(LOOK_AGAIN, LOOK_AGAIN_MOST);
             let _ = timeout(pause, leadership.changed()).await; // either way, look again
@@ -154,6 +204,32 @@ impl Api {
 
 fn rebuilt(parts: &Parts, body: &Bytes) -> Request {
     Request::from_parts(parts.clone(), Body::from(body.clone()))
+}
+
+fn set_key(parts: &mut Parts, key: &RequestKey) {
+    parts.headers.insert(headers::IDEMPOTENCY_KEY, HeaderValue::from_str(key.as_str()).expect("a key is ASCII"));
+}
+
+/// The leader's position, if it refused the request's key as too old.
+fn position_after_expiry(response: &Response) -> Option<u64> {
+    response.headers().get(EXPIRED)?;
+    response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok()
+}
+
+/// An error that concerns only this copy would hide that an earlier one may take effect.
+fn after_lost_copy(response: Response, copies: Copies) -> Response {
+    let status = response.status();
+    let concerns_this_copy = status.is_server_error()
+        || (status.is_client_error() && copies == Copies::Harmless)
+        || [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status)
+        || response.headers().contains_key(header::RETRY_AFTER);
+    if concerns_this_copy { lost_copy() } else { response }
+}
+
+fn lost_copy() -> Response {
+    let effect = antfarm_api::Problem::MAY_TAKE_EFFECT;
+    let detail = format!("the request was sent to a leader that did not respond, so it {effect}");
+    Problem::new(Kind::OutcomeUnknown, detail).into_response()
 }
 
 fn no_quorum(within: Duration, was_sent: bool) -> Problem {

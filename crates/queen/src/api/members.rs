@@ -69,6 +69,9 @@ pub(super) async fn delete(
 
 impl Api {
     async fn change(&self, change: Change) -> Result<Changed, Problem> {
+        if self.earlier_reply().is_some() {
+            return Ok(Changed { index: self.shared.replica.status().applied_index, new: false });
+        }
         let changed = self.shared.replica.change_membership(&change).await?;
         let (action, id) = match change {
             Change::Add { id, .. } => ("member_added", id),
@@ -77,7 +80,7 @@ impl Api {
             Change::Remove { id, .. } => ("member_removed", id),
         };
         // Also if nothing changed: an earlier attempt may have failed between the two steps.
-        self.announce(action, Some(id)).await?;
+        self.announce(action, Some(id)).await.map_err(|_| Problem::outcome_unknown())?;
         Ok(changed)
     }
 

@@ -18,7 +18,7 @@ use super::problem::{Kind, Problem};
 /// The response to a browser's preflight request, which never has a token.
 const PREFLIGHT: [(HeaderName, &str); 3] = [
     (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
-    (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type"),
+    (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, idempotency-key"),
     (header::ACCESS_CONTROL_MAX_AGE, "600"),
 ];
 

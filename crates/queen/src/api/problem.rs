@@ -10,6 +10,9 @@ pub(super) use antfarm_api::ProblemType as Kind;
 /// On answers of a queen that was asked as the leader and does not lead: ask another, nothing has happened.
 pub(super) const NOT_LEADING: HeaderName = HeaderName::from_static("antfarm-not-leading");
 
+/// On `request-expired` problems, so that a forwarding queen need not read the body.
+pub(super) const EXPIRED: HeaderName = HeaderName::from_static("antfarm-request-expired");
+
 const CONTENT_TYPE: HeaderValue = HeaderValue::from_static(antfarm_api::Problem::MEDIA_TYPE);
 
 const CHALLENGE: HeaderValue = HeaderValue::from_static(r#"Bearer realm="antfarm""#);
@@ -63,14 +66,13 @@ impl Problem {
     pub(super) fn outcome_unknown() -> Self {
         Self::new(
             Kind::OutcomeUnknown,
-            "leadership was lost before the request was applied, so it may or may not take effect: try again, a retry \
-             is safe",
+            "leadership was lost before the request was applied, so it may or may not take effect",
         )
     }
 
-    fn document(self) -> String {
-        let faults = self.faults.into_iter().map(Into::into).collect();
-        let document = antfarm_api::Problem { faults, ..antfarm_api::Problem::new(self.kind, self.detail) };
+    fn document(&self) -> String {
+        let faults = self.faults.iter().cloned().map(Into::into).collect();
+        let document = antfarm_api::Problem { faults, ..antfarm_api::Problem::new(self.kind, self.detail.clone()) };
         serde_json::to_string(&document).expect("strings and numbers serialize to JSON")
     }
 }
@@ -85,12 +87,16 @@ impl IntoResponse for Problem {
         if kind == Kind::NoLeader {
             headers.insert(NOT_LEADING, HeaderValue::from_static("true"));
         }
+        if kind == Kind::RequestExpired {
+            headers.insert(EXPIRED, HeaderValue::from_static("true"));
+        }
         if kind == Kind::Unauthorized {
             headers.insert(header::WWW_AUTHENTICATE, CHALLENGE);
         }
         if kind.is_retryable() {
             headers.insert(header::RETRY_AFTER, RETRY_AFTER);
         }
+        response.extensions_mut().insert(self);
         response
     }
 }

@@ -11,6 +11,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use super::authorize::{as_caller, authorize};
 use super::dated::INDEX;
 use super::leader::{Care, Certainty, at_leader};
+use super::once::at_most_once;
 use super::origin::refuse_foreign;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
@@ -27,10 +28,11 @@ pub(super) fn router(api: Api) -> Router {
     let mut router = Router::new();
     for &operation in Operation::ALL {
         let (handler, care) = handler(operation);
+        let handler = if operation.takes_request_key() { at_most_once(operation, handler) } else { handler };
         let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
         let handler = if needs_token { as_caller(operation, handler) } else { handler };
         let handler = match care {
-            Some(care) => handler.layer(from_fn_with_state((api.clone(), care), at_leader)),
+            Some(care) => handler.layer(from_fn_with_state((api.clone(), operation, care), at_leader)),
             None => handler,
         };
         router = router.route(operation.path(), handler);
@@ -69,6 +71,7 @@ fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
         Operation::ShowCluster => (on(method, cluster::show), None),
         Operation::ShowOverview => (on(method, overview::show), None),
         Operation::ShowHistory => (on(method, overview::history), None),
+        Operation::ShowPosition => (on(method, cluster::position), current),
         Operation::PutMember => (on(method, members::put), proposed),
         Operation::RemoveMember => (on(method, members::delete), proposed),
         Operation::MoveMember => (on(method, members::relocate), proposed),

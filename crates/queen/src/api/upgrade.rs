@@ -15,6 +15,7 @@ use super::problem::Problem;
 pub(super) async fn post(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Json<Upgraded>, Problem> {
     let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
     let level = target(previous, &api.shared.replica.supported_levels().await)?;
+    let level = if api.earlier_reply().is_some() { previous } else { level };
     if level > previous {
         api.propose_together(api.shared.commands_to_raise(level).into()).await?;
         tracing::info!(from = previous.0, to = level.0, "feature level raised");

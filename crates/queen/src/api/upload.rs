@@ -3,9 +3,8 @@
 //! An upload's id is a hash of its bytes. Equal submissions take turns; each skips what the state already holds, be it the
 //! whole graph or the parts that an earlier leader committed.
 
-use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_planted::{Bug, planted};
@@ -31,20 +30,6 @@ const DRAFTED_WITHIN: Duration = Duration::from_secs(20);
 /// Parts that are proposed at the same time. Other writes queue behind them, a second for each at 5 Mbit/s.
 const PARTS_AT_ONCE: usize = 2;
 
-/// One lock for each upload id that a request is using.
-#[derive(Default)]
-pub(super) struct UploadLocks(Mutex<BTreeMap<u64, Weak<Semaphore>>>);
-
-impl UploadLocks {
-    fn of(&self, upload: u64) -> Arc<Semaphore> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        locks.retain(|_, lock| lock.strong_count() > 0);
-        let lock = locks.get(&upload).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
-        locks.insert(upload, Arc::downgrade(&lock));
-        lock
-    }
-}
-
 impl Api {
     /// Commits the encoded graph `id` in parts of at most `part_bytes`, and returns whether it is new.
     pub(super) async fn commit_graph(
@@ -54,14 +39,16 @@ impl Api {
         demand: Demand,
         part_bytes: usize,
     ) -> Result<bool, Problem> {
+        if let Some(reply) = self.earlier_reply() {
+            return Ok(matches!(reply, Reply::Submitted { new: true, .. }));
+        }
         if bytes.len() <= DEDUPLICATE_BYTES.min(part_bytes)
             && let Ok(_room) = self.shared.capacity.admit(demand).await
         {
             return self.propose_graph(GraphSource::Inline(bytes.into())).await;
         }
         let (upload, parts) = self.shared.env.blocking(move || split(&bytes, part_bytes)).await;
-        // The holder's proposals have timeouts, which bound this wait.
-        let lock = self.upload_locks.of(upload).acquire_owned().await.map_err(|_| Problem::outcome_unknown())?;
+        let lock = self.upload_locks.lock(upload).await;
         if !planted(Bug::SubmittedTwice) && self.is_submitted(id, &parts).await? {
             return Ok(false);
         }
@@ -114,7 +101,7 @@ impl Api {
             .map(|(part, bytes)| Command::Upload { upload, part, bytes, parts: count })
             .collect();
         stream::iter(missing)
-            .map(|part| self.propose(part))
+            .map(|part| self.propose_unguarded(vec![part]))
             .buffer_unordered(PARTS_AT_ONCE)
             .try_for_each(async |_| Ok(()))
             .await?;

@@ -65,6 +65,9 @@ fn replication(page: &mut Page, status: &ReplicaStatus) {
 /// O(foragers).
 fn work(page: &mut Page, state: &State) {
     page.gauge("antfarm_graphs", "Stored graphs, including finished ones.", state.graph_count());
+    let requests = state.request_counts();
+    let requests = [("position", requests.positioned), ("caller", requests.keyed)];
+    page.gauges("antfarm_remembered_requests", "Requests whose answer is remembered, by kind of key.", "key", requests);
     let ready = CostClass::ALL.map(|class| (class.as_str(), state.ready_count(class)));
     page.gauges("antfarm_ready_nodes", "Instances ready to be assigned.", "class", ready);
     let mut open = CostClass::ALL.map(|class| (class.as_str(), 0));

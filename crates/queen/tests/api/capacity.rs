@@ -49,7 +49,7 @@ async fn concurrent_uploads_cannot_exceed_the_quota() {
     let (first, logged) = (&accepted[0], cluster.engine(1).log_bytes());
     submit(&cluster, first, nodes(220)).await.expect("an identical graph needs no room");
     submit(&cluster, first, nodes(221)).await.expect_err("it differs");
-    assert_eq!(cluster.engine(1).log_bytes(), logged);
+    assert!(cluster.engine(1).log_bytes() < logged + 1_024, "the log has the answer, but not the graph");
 
     cluster.client().cancel(first).await.expect("cancel works");
     cluster.client().delete_graph(first).await.expect("delete works");

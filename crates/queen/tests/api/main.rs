@@ -20,6 +20,7 @@ mod leases;
 mod members;
 mod metrics;
 mod network;
+mod once;
 mod outages;
 mod power_cut;
 mod reads;

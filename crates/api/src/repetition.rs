@@ -1,0 +1,66 @@
+//! Which requests may be sent twice without an id.
+
+use http::Method;
+
+use crate::Operation;
+use crate::requests::{DrillRequest, RetryRequest};
+
+impl Operation {
+    /// The operation for a method and a path, which may have a query.
+    pub fn of(method: &Method, target: &str) -> Option<Self> {
+        let path = target.split_once('?').map_or(target, |(path, _)| path);
+        Self::ALL.iter().copied().find(|operation| {
+            let (mut pattern, mut segments) = (operation.path().split('/'), path.split('/'));
+            let matches =
+                |expected: &str| segments.next().is_some_and(|it| expected.starts_with('{') || it == expected);
+            operation.method() == method && pattern.all(matches) && segments.next().is_none()
+        })
+    }
+
+    /// Whether the cluster remembers the [`RequestKey`](crate::RequestKey) of this operation.
+    ///
+    /// That is every change except a drill's faults. They concern one queen, must work without a quorum, and are numbered.
+    pub fn takes_request_key(self) -> bool {
+        self.method() != Method::GET && !matches!(self, Self::InjectFault | Self::HealFault)
+    }
+
+    /// Whether a second copy of this request is harmless, even if it arrives after later requests. Below feature level 3,
+    /// only such requests are sent again.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "a new change is unsafe to repeat until it is listed")]
+    pub fn is_safe_to_repeat(self, body: &[u8]) -> bool {
+        match self {
+            // These name their one effect: a graph id, an attempt's fence, a token's hash or a drill.
+            Self::SubmitGraph | Self::DecideNode | Self::CreateToken | Self::EndDrill
+            // Nothing can undo these.
+            | Self::PutMember | Self::RemoveMember | Self::RevokeForager | Self::UpgradeCluster
+            // This changes no data, and its success often ends the connection that would report it.
+            | Self::TransferLeadership => true,
+            Self::RetryGraph => serde_json::from_slice(body).is_ok_and(|retry: RetryRequest| retry.run.is_some()),
+            Self::PutDrill => serde_json::from_slice(body).is_ok_and(|renewal: DrillRequest| renewal.plan.is_none()),
+            _ => !self.takes_request_key(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_operation_is_found_by_its_method_and_path() {
+        for &operation in Operation::ALL {
+            let target = operation.path().replace(['{', '}'], "") + "?query=a/b";
+            assert_eq!(Operation::of(&operation.method(), &target), Some(operation));
+        }
+        assert_eq!(Operation::of(&Method::POST, "/v1/graphs/g/cancel/more"), None);
+        assert_eq!(Operation::of(&Method::PUT, "/v1/graphs"), None);
+    }
+
+    #[test]
+    fn a_retry_is_safe_to_repeat_only_if_it_names_its_run() {
+        assert!(Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 1}"#));
+        for operation in [Operation::TriggerSchedule, Operation::RetryGraph, Operation::PutTool] {
+            assert!(!operation.is_safe_to_repeat(b"{}") && !operation.is_safe_to_repeat(b""), "{operation:?}");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The value of the `Idempotency-Key` header.
+
+use std::fmt;
+use std::str::FromStr;
+
+/// Identifies a changing request, so that it takes effect at most once however often it arrives.
+///
+/// `antfarm.POSITION.TEXT` carries a position from `GET /v1/cluster/position`. The cluster refuses such a key once it may
+/// have forgotten it. Any other key is the caller's own, and is remembered for a fixed time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RequestKey {
+    text: String,
+    position: Option<u64>,
+}
+
+/// Why text is not a [`RequestKey`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InvalidRequestKey {
+    /// It is empty, too long or not printable ASCII.
+    Characters,
+    /// It has the reserved prefix, but no position and text after it.
+    Reserved,
+}
+
+impl RequestKey {
+    /// The longest key.
+    pub const MAX_BYTES: usize = 255;
+
+    const PREFIX: &str = "antfarm.";
+
+    /// A new key from a recent position and random bits.
+    pub fn at(position: u64, [high, low]: [u64; 2]) -> Self {
+        Self { text: format!("{}{position}.{high:016x}{low:016x}", Self::PREFIX), position: Some(position) }
+    }
+
+    /// The position, unless the key is a caller's own.
+    pub fn position(&self) -> Option<u64> {
+        self.position
+    }
+
+    /// The key, without quotes.
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+}
+
+impl FromStr for RequestKey {
+    type Err = InvalidRequestKey;
+
+    /// Accepts the key with or without double quotes.
+    fn from_str(value: &str) -> Result<Self, Self::Err> {
+        let text = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(value);
+        if !(1..=Self::MAX_BYTES).contains(&text.len()) || !text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+            return Err(InvalidRequestKey::Characters);
+        }
+        let position = text.strip_prefix(Self::PREFIX).map(|rest| {
+            let parts = rest.split_once('.').filter(|(_, unique)| !unique.is_empty());
+            parts.and_then(|(position, _)| position.parse().ok()).ok_or(InvalidRequestKey::Reserved)
+        });
+        Ok(Self { text: text.to_owned(), position: position.transpose()? })
+    }
+}
+
+impl fmt::Display for InvalidRequestKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Characters => {
+                write!(f, "Idempotency-Key must have 1 to {} printable ASCII characters", RequestKey::MAX_BYTES)
+            }
+            Self::Reserved => f.write_str(
+                "an Idempotency-Key that starts with `antfarm.` must be antfarm.POSITION.TEXT, with a position from GET \
+                 /v1/cluster/position",
+            ),
+        }
+    }
+}
+
+impl std::error::Error for InvalidRequestKey {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_keeps_its_position_through_the_header() {
+        let key = RequestKey::at(u64::MAX, [1, 2]);
+        assert_eq!(key.as_str().parse(), Ok(key.clone()));
+        assert_eq!(format!("\"{}\"", key.as_str()).parse(), Ok(key));
+        assert_eq!("order 17".parse().map(|key: RequestKey| key.position()), Ok(None));
+    }
+
+    #[test]
+    fn malformed_keys_are_refused() {
+        for text in ["", "\"\"", "é", "a\tb", &"k".repeat(256)] {
+            assert_eq!(text.parse::<RequestKey>(), Err(InvalidRequestKey::Characters), "{text:?}");
+        }
+        for text in ["antfarm.", "antfarm.7", "antfarm.7.", "antfarm.x.y", "antfarm.18446744073709551616.y"] {
+            assert_eq!(text.parse::<RequestKey>(), Err(InvalidRequestKey::Reserved), "{text:?}");
+        }
+    }
+}

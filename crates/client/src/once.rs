@@ -1,0 +1,169 @@
+//! Sends a write so that it takes effect at most once.
+//!
+//! From feature level 3, all copies of a write carry one key, and the cluster applies only the first. Below that, a write
+//! that may have arrived is sent again only if a late copy is harmless.
+
+use antfarm_api::{Operation, ProblemType, RequestKey, headers};
+use antfarm_planted::{Bug, planted};
+use tokio::time::Instant;
+
+use crate::answer::Answer;
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::transport::{Ask, Copies};
+
+/// How many keys a write gets if they expire on the way and it is safe to repeat.
+const MAX_KEYS: usize = 3;
+
+impl Client {
+    pub(crate) async fn write(&self, ask: &Ask) -> Result<Answer, ClientError> {
+        let deadline = Instant::now() + self.timeout;
+        let operation = Operation::of(&ask.method, &ask.path);
+        let body = ask.body.as_ref().map_or(&[][..], |(body, _)| body);
+        let is_safe = operation.is_some_and(|operation| operation.is_safe_to_repeat(body));
+        if operation.is_some_and(|operation| !operation.takes_request_key()) {
+            return self.search(ask, Copies::Harmless, self.preferred(), deadline).await;
+        }
+        let has_own_key = ask.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(headers::IDEMPOTENCY_KEY));
+        let mut keys = 0;
+        loop {
+            let (position, server) = self.position(is_safe, deadline).await?;
+            let mut ask = ask.clone();
+            let copies = match position {
+                Some(position) => {
+                    let key = (!has_own_key).then(|| RequestKey::at(position, self.transport.random()));
+                    ask.headers.extend(key.map(|key| (headers::IDEMPOTENCY_KEY, key.as_str().to_owned())));
+                    Copies::Keyed
+                }
+                None if is_safe || planted(Bug::RepeatedWithoutId) => Copies::Harmless,
+                None => Copies::One,
+            };
+            keys += 1;
+            match self.search(&ask, copies, server, deadline).await {
+                Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::RequestExpired => {
+                    self.transport.forget_position();
+                    if !is_safe || has_own_key || keys == MAX_KEYS {
+                        return Err(ClientError::OutcomeUnknown(problem.detail));
+                    }
+                }
+                Err(ClientError::OutcomeUnknown(cause)) if is_safe => {
+                    return Err(ClientError::OutcomeUnknown(format!("A retry is safe. {cause}")));
+                }
+                // An earlier key may have been applied.
+                Err(ClientError::NoLeader(cause)) if keys > 1 => return Err(ClientError::OutcomeUnknown(cause)),
+                result => return result,
+            }
+        }
+    }
+
+    /// A recent position, or `None` below feature level 3, and the queen to ask first.
+    ///
+    /// A write that can be sent only once always asks, which also finds a queen that responds.
+    async fn position(&self, is_safe: bool, deadline: Instant) -> Result<(Option<u64>, usize), ClientError> {
+        if let Some(position) = self.transport.recent_position().filter(|position| position.is_some() || is_safe) {
+            return Ok((position, self.preferred()));
+        }
+        let (ask, asked_at) = (Ask::read(Operation::ShowPosition.path()), Instant::now());
+        let (answer, server) = self.find(&ask, Copies::Harmless, self.preferred(), deadline).await?;
+        // Older queens do not have the route. For any other refusal, the write gets its own error.
+        let view = answer.json::<antfarm_api::views::PositionView>().ok().filter(|_| answer.status.is_success());
+        let position = view.and_then(|view| view.position?.parse().ok());
+        self.transport.note_position(position, asked_at);
+        Ok((position, if position.is_some() { self.preferred() } else { server }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_api::Problem;
+    use hyper::Method;
+
+    use super::*;
+    use crate::scripted::{Line, Script};
+
+    const ASK_POSITION: &str = "a:1 GET /v1/cluster/position";
+
+    fn at(position: &str) -> Line {
+        Line::answer(200, "", &format!(r#"{{"position": {position}}}"#))
+    }
+
+    fn ok() -> Line {
+        Line::answer(200, "", "{}")
+    }
+
+    fn problem(kind: ProblemType) -> Line {
+        Line::answer(kind.status(), "", &serde_json::to_string(&Problem::new(kind, "cause".into())).expect("JSON"))
+    }
+
+    fn put() -> Ask {
+        Ask::change(Method::PUT, "/v1/tools/t")
+    }
+
+    fn submit() -> Ask {
+        Ask::change(Method::POST, "/v1/graphs")
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn copies_of_a_write_share_a_key_and_the_next_write_has_another() {
+        let script = Script::default().say("a:1", at(r#""7""#)).say("a:1", Line::silence());
+        let script = script.say("b:1", ok()).say("b:1", ok());
+        let client = script.client();
+        for _ in 0..2 {
+            client.ask(&put()).await.expect("b responds");
+        }
+        let keys = script.keys();
+        assert!(
+            keys.len() == 3 && keys[0].starts_with("antfarm.7.") && keys[0] == keys[1] && keys[1] != keys[2],
+            "{keys:?}"
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_a_position_only_a_harmless_write_is_sent_again() {
+        for level in [at("null"), problem(ProblemType::NotFound)] {
+            for lost in [Line::silence(), problem(ProblemType::OutcomeUnknown), Line::answer(504, "", "")] {
+                let script = || Script::default().say("a:1", level.clone()).say("a:1", lost.clone()).say("b:1", ok());
+                let once = script();
+                let result = once.client().ask(&put()).await;
+                assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+                assert_eq!(once.asked(), [ASK_POSITION, "a:1 PUT /v1/tools/t"]);
+                assert_eq!(script().client().ask(&submit()).await.expect("it is repeated").server, "b:1");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_that_certainly_changed_nothing_goes_to_the_next_queen() {
+        let script = Script::default().say("a:1", at("null")).say("a:1", problem(ProblemType::NoLeader));
+        assert_eq!(script.say("b:1", ok()).client().ask(&put()).await.expect("b responds").server, "b:1");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_is_reported_only_if_no_other_copy_can_take_effect() {
+        for (position, kind, is_refused) in [
+            (r#""7""#, ProblemType::Conflict, true),
+            (r#""7""#, ProblemType::Overloaded, false),
+            ("null", ProblemType::Conflict, false),
+        ] {
+            let script = Script::default().say("a:1", at(position)).say("a:1", Line::silence());
+            let result = script.say("b:1", problem(kind)).client().ask(&submit()).await;
+            let code = result.as_ref().map_err(ClientError::exit_code).err();
+            assert_eq!(code, Some(if is_refused { 4 } else { 3 }), "{kind:?}: {result:?}");
+            let alone = Script::default().say("a:1", at(position)).say("a:1", problem(kind));
+            assert!(matches!(alone.client().ask(&submit()).await, Err(ClientError::Refused(_))));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_harmless_write_gets_a_new_key_after_its_key_expired() {
+        let script = || {
+            let lines = [at(r#""7""#), problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
+            lines.into_iter().fold(Script::default(), |script, line| script.say("a:1", line))
+        };
+        let result = script().client().ask(&put()).await;
+        assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+        let renewed = script();
+        renewed.client().ask(&submit()).await.expect("the second key is accepted");
+        assert!(renewed.keys()[1].starts_with("antfarm.9."), "{:?}", renewed.keys());
+    }
+}

@@ -61,6 +61,7 @@ mod s34_schedule_overlap;
 mod s35_concurrency;
 mod s36_rate;
 mod s37_requires;
+mod s39_success_has_cause;
 #[cfg(test)]
 mod sample;
 #[cfg(test)]
@@ -99,7 +100,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// All properties that a history is held to.
-const CHECKERS: [Checker; 50] = [
+const CHECKERS: &[Checker] = &[
     p0_no_crash::check,
     p1_faults_end::check,
     s01_one_leader::check,
@@ -143,6 +144,7 @@ const CHECKERS: [Checker; 50] = [
     s35_concurrency::check,
     s36_rate::check,
     s37_requires::check,
+    s39_success_has_cause::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

@@ -6,9 +6,7 @@ use antfarm_model::{Epoch, Fence, ForagerNo, GraphNo, NodeNo};
 use antfarm_scheduler::{AttemptId, InstanceId};
 
 use super::Violation;
-use crate::history::{
-    AttemptName, AttemptStep, Call, DecidedVerdict, Evidence, Line, Mark, Record, What, WorkflowHistory,
-};
+use crate::history::{AttemptName, AttemptStep, DecidedVerdict, Evidence, Line, Mark, Record, What, WorkflowHistory};
 
 /// What happened, in order, by the history's own clock in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,15 +141,13 @@ pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
 /// Attempts whose instances somebody had begin again, who vouched for the end of what was unknown: graph, node, index,
 /// fence. A confirmed retry of the graph vouches for the attempts that were decided before it.
 fn vouched_for(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
-    let decisions = evidence.ops.iter().filter_map(|op| {
-        let Call::Decide { graph, node, index, fence, verdict } = &op.call else { return None };
+    let vouching = evidence.decisions().filter(|one| {
         let is_confirmed = |workflow: &WorkflowHistory| {
-            workflow.runs.iter().skip(workflow.run_at(*fence) + 1).any(|run| run.confirmed)
+            workflow.runs.iter().skip(workflow.run_at(one.fence) + 1).any(|run| run.confirmed)
         };
-        let vouches = *verdict == DecidedVerdict::Retry || evidence.workflows.get(graph).is_some_and(is_confirmed);
-        vouches.then_some((graph.as_str(), node.as_str(), *index, *fence))
+        one.verdict == DecidedVerdict::Retry || evidence.workflows.get(one.graph).is_some_and(is_confirmed)
     });
-    decisions.collect()
+    vouching.map(|one| (one.graph, one.node, one.index, one.fence)).collect()
 }
 
 /// Starts and ends in the order of the ledger. An attempt that left no end was over after its last sign of life, or, if

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Violation;
-use crate::history::{Evidence, Line, Mark, RunEnd, Workflow};
+use crate::history::{Evidence, Items, Line, Mark, RunEnd, Step, Workflow};
 
 pub(super) struct Run<'a> {
     pub(super) spec: &'a Workflow,
@@ -17,10 +17,10 @@ pub(super) struct Run<'a> {
 }
 
 /// Applies a check to every finished run.
-pub(super) fn check_each(
-    evidence: &Evidence,
+pub(super) fn check_each<'a>(
+    evidence: &'a Evidence,
     property: &'static str,
-    check: impl Fn(&Run<'_>) -> anyhow::Result<()>,
+    check: impl Fn(&Run<'a>) -> anyhow::Result<()>,
 ) -> Result<(), Violation> {
     for (id, workflow) in &evidence.workflows {
         let mut previous = None;
@@ -34,7 +34,15 @@ pub(super) fn check_each(
     Ok(())
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    /// The list of a `for_each` node, if it is known at the end of this run.
+    pub(super) fn items(&self, step: &'a Step) -> Option<&'a Vec<Value>> {
+        match step.for_each.as_ref()? {
+            Items::Literal(items) => Some(items),
+            Items::From(source) => self.end.results.get(source)?["list"].as_array(),
+        }
+    }
+
     /// Whether an attempt was assigned in this run.
     pub(super) fn has(&self, fence: u64) -> bool {
         self.previous.is_none_or(|previous| previous.index < fence)

@@ -17,7 +17,7 @@ const FINAL: [&str; 5] = ["succeeded", "failed", "expired", "cancelled", "skippe
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut ended = BTreeMap::new();
     for change in evidence.log.changes() {
-        let run = evidence.workflows.get(change.graph).map(|workflow| workflow.run_at(change.index));
+        let run = evidence.run_at(change.graph, change.index);
         let instance = (change.graph, run, change.node, change.instance);
         if let Some((index, state)) = ended.get(&instance) {
             let what = format!(

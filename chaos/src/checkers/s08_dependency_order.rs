@@ -1,16 +1,59 @@
 //! S8: a node is assigned, and starts, only when everything that it depends on has succeeded, or has expired where its
 //! graph goes on without it.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use antfarm_model::OnDeadline;
 
 use super::Violation;
-use crate::history::{Evidence, GraphSpec, Mark, NodeSpec};
+use crate::history::{Evidence, GraphSpec, Mark, NodeSpec, When};
 
 const PROPERTY: &str = "S8 dependency order";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     in_the_ledger(evidence)?;
-    in_the_log(evidence)
+    in_the_log(evidence)?;
+    through_all_ancestors(evidence)
+}
+
+/// In one run, nothing before a node is assigned or succeeds once that node was assigned. After a restore, this does not
+/// follow from the order of direct dependencies: a node in between can be settled without an attempt.
+fn through_all_ancestors(evidence: &Evidence) -> Result<(), Violation> {
+    let starts = evidence.ledger.iter().filter(|line| line.event == Mark::Start);
+    let starts = starts.map(|line| (line.graph.as_str(), line.node.as_str(), line.fence, "assigned"));
+    let changes = evidence.log.changes().map(|change| (change.graph, change.node, change.index, change.state));
+    // By graph, run and node. Within an entry, a success precedes an assignment.
+    let (mut first_assigned, mut last_active) = (BTreeMap::new(), BTreeMap::new());
+    for (graph, node, index, state) in starts.chain(changes).filter(|it| matches!(it.3, "assigned" | "succeeded")) {
+        let (key, step) = ((graph, evidence.run_at(graph, index), node), (index, state == "assigned"));
+        last_active.entry(key).and_modify(|last| *last = step.max(*last)).or_insert(step);
+        if state == "assigned" {
+            first_assigned.entry(key).and_modify(|first| *first = step.min(*first)).or_insert(step);
+        }
+    }
+    for ((graph, run, node), first) in first_assigned {
+        let mut ancestors = prerequisites(evidence, graph, node);
+        while let Some(before) = ancestors.pop() {
+            if let Some((last, _)) = last_active.get(&(graph, run, before)).filter(|last| **last >= first) {
+                let what = format!("{graph}/{node} was assigned at index {}, but {before} ran until {last}", first.0);
+                return Err(Violation::new(PROPERTY, what));
+            }
+            ancestors.extend(prerequisites(evidence, graph, before));
+        }
+    }
+    Ok(())
+}
+
+/// The direct dependencies that must succeed before a node of a graph or a workflow can start.
+fn prerequisites<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Vec<&'a str> {
+    let Some(workflow) = evidence.workflows.get(graph).map(|workflow| &workflow.spec) else {
+        let needed = dependencies(evidence, graph, node).into_iter().filter(|it| !may_expire(evidence, graph, it));
+        return needed.map(|before| before.id.as_str()).collect();
+    };
+    let after = workflow.step(node).filter(|step| step.when == When::Success).into_iter().flat_map(|step| &step.after);
+    let after = after.filter_map(|before| workflow.step(before));
+    let needed = after.filter(|before| before.deadline_ms.is_none() || workflow.on_deadline != OnDeadline::Continue);
+    needed.map(|before| before.id.as_str()).collect()
 }
 
 /// What a node runs after, with all instances; nothing for a node of another graph, which S11 looks for.
@@ -28,7 +71,7 @@ fn may_expire(evidence: &Evidence, graph: &str, node: &NodeSpec) -> bool {
 
 /// By the order of lines, so no clock is involved.
 fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
-    let mut ended = std::collections::BTreeSet::new();
+    let mut ended = BTreeSet::new();
     for line in &evidence.ledger {
         if line.event == Mark::End {
             ended.insert(line.instance());
@@ -52,7 +95,7 @@ fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
 /// Where events show everything from the beginning of a graph on.
 fn in_the_log(evidence: &Evidence) -> Result<(), Violation> {
     let begun = evidence.log.beginnings();
-    let mut settled = std::collections::BTreeSet::new();
+    let mut settled = BTreeSet::new();
     for change in evidence.log.changes() {
         if change.state == "succeeded" || change.state == "expired" {
             settled.insert((change.graph, change.node, change.instance, change.state));

@@ -9,10 +9,7 @@ const NOT_FOUND: u16 = 404;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let finals = evidence.finals();
-    let acknowledged = evidence.succeeded().filter_map(|success| match &success.op.call {
-        Call::Submit { graph } => Some((graph.id.as_str(), success)),
-        Call::Conflict { .. } | Call::Cancel { .. } | Call::Read { .. } | Call::Decide { .. } => None,
-    });
+    let acknowledged = evidence.succeeded().filter_map(|success| Some((success.op.call.submitted()?, success)));
     let mut since = std::collections::BTreeMap::new();
     for (id, success) in acknowledged {
         let known = since.entry(id).or_insert(success.returned);

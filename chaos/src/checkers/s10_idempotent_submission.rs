@@ -13,25 +13,22 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut told: BTreeMap<&str, (u64, &str)> = BTreeMap::new();
     let mut created = BTreeMap::new();
     for success in evidence.succeeded() {
-        let graph = match &success.op.call {
-            Call::Submit { graph } => graph,
-            Call::Conflict { graph } => {
-                let what = format!("another graph was taken under the id {graph} by queen-{}", success.op.queen);
-                return Err(Violation::new(PROPERTY, what));
-            }
-            Call::Cancel { .. } | Call::Read { .. } | Call::Decide { .. } => continue,
-        };
+        if let Call::Conflict { graph } = &success.op.call {
+            let what = format!("another graph was taken under the id {graph} by queen-{}", success.op.queen);
+            return Err(Violation::new(PROPERTY, what));
+        }
+        let Some(id) = success.op.call.submitted() else { continue };
         let Some(shown) = success.graph else { continue };
         let answer = (shown.number, shown.digest.as_str());
-        let first = *told.entry(&graph.id).or_insert(answer);
+        let first = *told.entry(id).or_insert(answer);
         if first != answer {
-            let what = format!("of graph {} one was told {first:?}, another {answer:?}", graph.id);
+            let what = format!("of graph {id} one was told {first:?}, another {answer:?}");
             return Err(Violation::new(PROPERTY, what));
         }
         if success.status == CREATED
-            && let Some(other) = created.insert(graph.id.as_str(), success.op.queen)
+            && let Some(other) = created.insert(id, success.op.queen)
         {
-            let what = format!("graph {} was new twice: at queen-{other} and queen-{}", graph.id, success.op.queen);
+            let what = format!("graph {id} was new twice: at queen-{other} and queen-{}", success.op.queen);
             return Err(Violation::new(PROPERTY, what));
         }
     }

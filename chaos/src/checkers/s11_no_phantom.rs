@@ -6,7 +6,6 @@ use crate::history::{Evidence, Line, What};
 const PROPERTY: &str = "S11 no phantom";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    let schedules = evidence.schedules();
     for record in &evidence.records {
         let ids: Vec<&str> = if let What::Final { graph, .. } = &record.what {
             vec![&graph.id]
@@ -15,11 +14,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         } else {
             continue;
         };
-        let is_submitted = |id: &str| {
-            evidence.graphs.contains_key(id)
-                || evidence.workflows.contains_key(id)
-                || schedules.iter().any(|schedule| schedule.owns(id))
-        };
+        let is_submitted = |id: &str| evidence.graphs.contains_key(id) || evidence.workflows.contains_key(id);
         if let Some(id) = ids.into_iter().find(|id| !is_submitted(id)) {
             return Err(Violation::new(PROPERTY, format!("{} saw a graph {id} that nobody has submitted", record.by)));
         }

@@ -1,4 +1,4 @@
-//! S13: once a cancellation is acknowledged, nothing more of that graph is assigned.
+//! S13: once a cancellation is acknowledged, nothing more of that graph is assigned, unless a retry starts another run.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ const PROPERTY: &str = "S13 cancel wins";
 
 /// A fence is the index of its assignment, and an acknowledgement names an index at or after the cancellation's.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    let mut cancelled: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut cancelled: BTreeMap<(&str, usize), u64> = BTreeMap::new();
     for success in evidence.succeeded() {
         if let Call::Cancel { graph } = &success.op.call {
-            let index = cancelled.entry(graph).or_insert(success.index);
+            let index = cancelled.entry((graph, evidence.run_at(graph, success.index))).or_insert(success.index);
             *index = success.index.min(*index);
         }
     }
@@ -21,7 +21,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let assigned = evidence.log.changes().filter(|change| change.state == "assigned");
     let assigned = assigned.map(|change| (change.graph, change.node, change.index));
     for (graph, node, index) in started.chain(assigned) {
-        if let Some(cancelled) = cancelled.get(graph).filter(|cancelled| **cancelled < index) {
+        if let Some(cancelled) =
+            cancelled.get(&(graph, evidence.run_at(graph, index))).filter(|cancelled| **cancelled < index)
+        {
             let what = format!(
                 "{graph}/{node} was assigned at index {index}; its cancellation was acknowledged at {cancelled}"
             );

@@ -32,18 +32,29 @@ fn foragers_keep_what_is_not_confirmed(evidence: &Evidence) -> Result<(), Violat
     Ok(())
 }
 
-/// Every instance that events show as succeeded has its result at the end.
+/// Every instance that events show as succeeded has its result at the end of its run.
 fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
     let finals = evidence.finals();
     for change in evidence.log.changes().filter(|change| change.state == "succeeded") {
-        let node = evidence.graphs.get(change.graph).and_then(|graph| graph.node(change.node));
-        let (Some((_, results)), Some(node)) = (finals.get(change.graph), node) else { continue }; // S9 and S11 look for those
-        let name = node.instance_name(change.instance);
+        let (graph, node) = (change.graph, change.node);
+        let (results, name) = if let Some((workflow, step)) =
+            evidence.workflows.get(graph).zip(evidence.step(graph, node))
+        {
+            // Without a fence, it may be a node with an empty list, which S30 checks.
+            let end = workflow.ends().nth(workflow.run_at(change.index)).filter(|_| change.fence.is_some());
+            let name = if step.for_each.is_some() { format!("{node}[{}]", change.instance) } else { node.to_owned() };
+            (end.map(|end| &end.results), Some(name))
+        } else {
+            let node = evidence.graphs.get(graph).and_then(|graph| graph.node(node));
+            (finals.get(graph).map(|(_, results)| *results), node.map(|node| node.instance_name(change.instance)))
+        };
+        // S9 and S11 look for graphs that are missing or unknown.
+        let (Some(results), Some(name), Some(tool)) = (results, name, evidence.tool(graph, node)) else { continue };
         let Some(result) = results.get(&name) else {
             let what = format!("{}/{name} succeeded at index {}, and has no result", change.graph, change.index);
             return Err(Violation::new(PROPERTY, what));
         };
-        if !is_its_own(&node.tool, result, change.fence) {
+        if !is_its_own(tool, result, change.fence) {
             let what = format!(
                 "{}/{name} succeeded at index {} with fence {:?}, and its result is {result}",
                 change.graph, change.index, change.fence

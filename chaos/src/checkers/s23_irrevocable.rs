@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Call, DecidedVerdict, Evidence, Mark, Outcome, Tool};
+use crate::history::{DecidedVerdict, Evidence, Mark, Tool};
 
 /// «Failed, and worth a retry».
 const EX_TEMPFAIL: i32 = 75;
@@ -11,12 +11,8 @@ const EX_TEMPFAIL: i32 = 75;
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut allowed: BTreeMap<(&str, &str, u32), usize> = BTreeMap::new();
     let mut starts: BTreeMap<(&str, &str, u32), usize> = BTreeMap::new();
-    for op in &evidence.ops {
-        let Call::Decide { graph, node, index, verdict: DecidedVerdict::Retry, .. } = &op.call else { continue };
-        // A decision whose outcome is unknown may have been taken.
-        if !matches!(op.returned, Some((_, Outcome::Fail { .. }))) {
-            *allowed.entry((graph, node, *index)).or_default() += 1;
-        }
+    for decision in evidence.decisions().filter(|one| one.verdict == DecidedVerdict::Retry && !one.is_refused) {
+        *allowed.entry((decision.graph, decision.node, decision.index)).or_default() += 1;
     }
     for line in &evidence.ledger {
         match line.event {

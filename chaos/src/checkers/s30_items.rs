@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, Items, Step};
+use crate::history::{Evidence, Step};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S30 items", |run| {
@@ -14,7 +14,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
-    let (id, items) = (&step.id, items(run, step));
+    let (id, items) = (&step.id, run.items(step));
     for (index, args) in run.arguments(id).filter(|_| step.for_each.is_some()) {
         let item = items.and_then(|items| items.get(index as usize));
         ensure!(item == Some(&args["item"]), "{id}[{index}] got {args}, but its item is {item:?}");
@@ -35,13 +35,6 @@ fn check_input(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
         ensure!(args["input"] == result, "{} got {args}, but the result of {} is {result}", step.id, input.id);
     }
     Ok(())
-}
-
-fn items<'a>(run: &Run<'a>, step: &'a Step) -> Option<&'a Vec<Value>> {
-    match step.for_each.as_ref()? {
-        Items::Literal(items) => Some(items),
-        Items::From(source) => run.end.results.get(source)?["list"].as_array(),
-    }
 }
 
 /// The result of a whole node, assembled from those of its instances.

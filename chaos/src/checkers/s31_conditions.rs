@@ -4,7 +4,7 @@ use anyhow::ensure;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Call, Evidence, Line, Mark, Step, When};
+use crate::history::{Evidence, Line, Mark, Step, When};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
@@ -46,10 +46,7 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
 
 /// A decision ends an irrevocable attempt for the scheduler, even if its program still runs.
 fn is_decided(evidence: &Evidence, line: &Line) -> bool {
-    evidence.ops.iter().any(|op| {
-        matches!(&op.call, Call::Decide { graph, node, fence, .. }
-            if (graph, node, *fence) == (&line.graph, &line.node, line.fence))
-    })
+    evidence.decisions().any(|one| (one.graph, one.node, one.fence) == (&line.graph, &line.node, line.fence))
 }
 
 /// A workflow has one `when: failure` node, so a node before it that has no result failed, expired or was stopped.

@@ -1,6 +1,6 @@
 //! A whole history with what follows from it at once: operations, graphs, the log as events showed it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use anyhow::Context;
 use super::event_log::EventLog;
 use super::graph::{GraphSpec, Tool};
 use super::ledger::{self, Line};
-use super::record::{Call, GraphShown, Plan, Record, What};
+use super::record::{Call, GraphShown, Plan, Record, Verdict, What};
 use super::workflow::{Step, WorkflowHistory};
 
 /// What the checkers look at.
@@ -17,13 +17,17 @@ use super::workflow::{Step, WorkflowHistory};
 pub(crate) struct Evidence {
     pub(crate) records: Vec<Record>,
     pub(crate) ledger: Vec<Line>,
+    /// The lines of attempts whose assignment a restore has lost.
+    pub(crate) lost: Vec<Line>,
     /// In the order in which they were invoked.
     pub(crate) ops: Vec<Op>,
-    /// All graphs that anybody ever tried to submit.
+    /// All graphs that anybody ever tried to submit, and those that schedules submitted.
     pub(crate) graphs: BTreeMap<String, GraphSpec>,
-    /// The graphs that can be retried, which are not in `graphs` and have no `ops` except decisions.
+    /// The graphs that can be retried, which are not in `graphs`.
     pub(crate) workflows: BTreeMap<String, WorkflowHistory>,
     pub(crate) log: EventLog,
+    /// For each retried graph and run, the highest index that was known when its retry was first requested.
+    retries: BTreeMap<String, BTreeMap<u32, u64>>,
     clock: Option<Clock>,
 }
 
@@ -72,18 +76,18 @@ impl Evidence {
     /// Derives what follows from records and ledger.
     pub(crate) fn new(records: Vec<Record>, ledger: Vec<Line>) -> Self {
         let ops = operations(&records);
-        let submitted = ops.iter().filter_map(|op| match &op.call {
-            Call::Submit { graph } => Some((graph.id.clone(), graph.clone())),
-            Call::Conflict { .. } | Call::Cancel { .. } | Call::Read { .. } | Call::Decide { .. } => None,
+        let submitted = ops.iter().filter_map(|op| {
+            if let Call::Submit { graph } = &op.call { Some((graph.id.clone(), graph.clone())) } else { None }
         });
-        let graphs = submitted.collect();
         let log = EventLog::of(&records);
+        let graphs = submitted.chain(scheduled_graphs(&records, &ledger, &log)).collect();
         let clock = records.iter().find_map(|record| {
             let What::Clock { wall_ms, error_ms } = &record.what else { return None };
             Some(Clock { at_us: record.at_us, wall_ms: *wall_ms, error_ms: *error_ms })
         });
         let workflows = WorkflowHistory::all(&records);
-        Self { records, ledger, ops, graphs, workflows, log, clock }
+        let retries = retries(&records);
+        Self { retries, records, ledger, lost: Vec::new(), ops, graphs, workflows, log, clock }
     }
 
     /// A node of a workflow.
@@ -95,6 +99,23 @@ impl Evidence {
     pub(crate) fn tool(&self, graph: &str, node: &str) -> Option<&Tool> {
         let in_graph = self.graphs.get(graph).and_then(|graph| graph.node(node)).map(|node| &node.tool);
         in_graph.or_else(|| Some(&self.step(graph, node)?.tool))
+    }
+
+    /// The number of a graph's runs that ended before a log index or fence. A client retries only a run that it saw end.
+    pub(crate) fn run_at(&self, graph: &str, index: u64) -> usize {
+        match self.workflows.get(graph) {
+            Some(workflow) => workflow.run_at(index),
+            None => self.retries.get(graph).map_or(0, |runs| runs.values().filter(|known| **known < index).count()),
+        }
+    }
+
+    /// The decisions that were requested.
+    pub(crate) fn decisions(&self) -> impl Iterator<Item = Decision<'_>> {
+        self.ops.iter().filter_map(|op| {
+            let Call::Decide { graph, node, index, fence, verdict } = &op.call else { return None };
+            let (node, is_refused) = (node.split('[').next()?, matches!(op.returned, Some((_, Outcome::Fail { .. }))));
+            Some(Decision { graph, node, index: *index, fence: *fence, verdict: *verdict, is_refused })
+        })
     }
 
     /// What the run was to be.
@@ -147,6 +168,48 @@ pub(crate) struct Success<'a> {
     pub(crate) index: u64,
     pub(crate) life: Option<u32>,
     pub(crate) graph: Option<&'a GraphShown>,
+}
+
+/// A request to decide an instance. Unless it was refused, it may have taken effect.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Decision<'a> {
+    pub(crate) graph: &'a str,
+    pub(crate) node: &'a str,
+    pub(crate) index: u32,
+    pub(crate) fence: u64,
+    pub(crate) verdict: Verdict,
+    pub(crate) is_refused: bool,
+}
+
+/// A copy of its schedule's template for each scheduled graph that appears anywhere.
+fn scheduled_graphs(records: &[Record], ledger: &[Line], log: &EventLog) -> Vec<(String, GraphSpec)> {
+    let mut ids: BTreeSet<&str> = ledger.iter().map(|line| line.graph.as_str()).collect();
+    ids.extend(log.entries.values().flatten().filter_map(|event| event.graph.as_deref()));
+    let mut templates = BTreeMap::new();
+    for record in records {
+        if let What::Final { graph, .. } = &record.what {
+            ids.insert(&graph.id);
+        } else if let What::Template { graph } = &record.what {
+            templates.insert(format!("{}-", graph.id), graph);
+        }
+    }
+    let graphs = ids.into_iter().filter_map(|id| {
+        let (_, template) = templates.iter().find(|(prefix, _)| id.starts_with(*prefix))?;
+        Some((id.to_owned(), GraphSpec { id: id.to_owned(), ..(*template).clone() }))
+    });
+    graphs.collect()
+}
+
+fn retries(records: &[Record]) -> BTreeMap<String, BTreeMap<u32, u64>> {
+    let (mut retries, mut known) = (BTreeMap::<_, BTreeMap<_, _>>::new(), 0);
+    for record in records {
+        if let What::Ok { index, .. } = &record.what {
+            known = known.max(*index);
+        } else if let What::Invoke { call: Call::Retry { graph, run, .. }, .. } = &record.what {
+            retries.entry(graph.clone()).or_default().entry(*run).or_insert(known);
+        }
+    }
+    retries
 }
 
 fn operations(records: &[Record]) -> Vec<Op> {

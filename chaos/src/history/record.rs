@@ -15,7 +15,7 @@ use super::consensus::{Claim, DiskStep, Membership, Progress};
 use super::event_log::Event;
 use super::graph::GraphSpec;
 use super::schedule::ScheduleEvent;
-use super::workflow::WorkflowEvent;
+use super::workflow::{Workflow, WorkflowEvent};
 
 /// Something that happened.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -121,6 +121,8 @@ pub(crate) enum What {
     Workflow { graph: String, event: WorkflowEvent },
     /// `sim`: the operator of a schedule did or saw something.
     Schedule { id: String, event: ScheduleEvent },
+    /// `sim`: the graph that a schedule submits. Its id is the schedule's.
+    Template { graph: GraphSpec },
 }
 
 /// What a run was to be.
@@ -256,6 +258,16 @@ pub(crate) enum Call {
     Submit {
         graph: GraphSpec,
     },
+    SubmitWorkflow {
+        workflow: Workflow,
+    },
+    Retry {
+        graph: String,
+        /// The finished run to retry.
+        run: u32,
+        from: Option<String>,
+        confirmed: bool,
+    },
     /// Another graph under an id that was taken.
     Conflict {
         graph: String,
@@ -269,6 +281,7 @@ pub(crate) enum Call {
     },
     Decide {
         graph: String,
+        /// As in the path: `pay`, or `each[3]`.
         node: String,
         index: u32,
         fence: u64,
@@ -276,10 +289,27 @@ pub(crate) enum Call {
     },
 }
 
+impl Call {
+    /// The id of the graph that it submits.
+    pub(crate) fn submitted(&self) -> Option<&str> {
+        match self {
+            Self::Submit { graph } => Some(&graph.id),
+            Self::SubmitWorkflow { workflow } => Some(&workflow.id),
+            Self::Retry { .. }
+            | Self::Conflict { .. }
+            | Self::Cancel { .. }
+            | Self::Read { .. }
+            | Self::Decide { .. } => None,
+        }
+    }
+}
+
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Submit { graph } => write!(f, "submit {}", graph.id),
+            Self::SubmitWorkflow { workflow } => write!(f, "submit {}", workflow.id),
+            Self::Retry { graph, run, .. } => write!(f, "retry run {run} of {graph}"),
             Self::Conflict { graph } => write!(f, "submit another {graph}"),
             Self::Cancel { graph } => write!(f, "cancel {graph}"),
             Self::Read { graph, stale: false } => write!(f, "read {graph}"),

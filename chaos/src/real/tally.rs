@@ -33,7 +33,12 @@ impl Tally {
         }
         let acknowledged = evidence.succeeded().filter_map(|success| match &success.op.call {
             Call::Submit { graph } => Some(&graph.id),
-            Call::Conflict { .. } | Call::Cancel { .. } | Call::Read { .. } | Call::Decide { .. } => None,
+            Call::SubmitWorkflow { .. }
+            | Call::Retry { .. }
+            | Call::Conflict { .. }
+            | Call::Cancel { .. }
+            | Call::Read { .. }
+            | Call::Decide { .. } => None,
         });
         tally.submissions = acknowledged.collect::<std::collections::BTreeSet<_>>().len() as u64;
         tally.attempts = evidence.ledger.iter().filter(|line| line.event == Mark::Start).count() as u64;

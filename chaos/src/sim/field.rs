@@ -156,6 +156,11 @@ impl Field {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Clients number what they create from here, so that ids stay unique across restores.
+    pub(super) fn first_number(&self) -> u64 {
+        u64::from(self.clients.number() - 1) * 1_000
+    }
+
     /// Notes that a feature took effect.
     pub(super) fn mark_used(&self, feature: Feature) {
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
@@ -235,34 +240,40 @@ impl Field {
         call: &Call,
         request: impl Future<Output = Result<Answer, ClientError>>,
     ) -> Came {
-        let op = self.ops.fetch_add(1, Ordering::Relaxed);
-        let life = self.life_of(queen);
-        pen.write(What::Invoke { op, queen, call: call.clone() });
-        let answer = request.await;
-        let life = Some(life).filter(|life| *life == self.life_of(queen));
-        match answer {
-            Ok(answer) => self.answered(pen, op, life, &answer, call),
-            Err(ClientError::Refused(problem)) if problem.status < 500 => {
-                let (status, problem) = (problem.status, problem.kind().to_owned());
-                pen.write(What::Fail { op, status, index: 0, problem });
-                Came::Refused
-            }
-            Err(error) => {
-                pen.write(What::Info { op, why: error.to_string() });
-                Came::Unknown
-            }
+        match self.exchange(pen, queen, call, request).await {
+            Ok(_) => Came::Done,
+            Err(ClientError::Refused(problem)) if problem.status < 500 => Came::Refused,
+            Err(_) => Came::Unknown,
         }
     }
 
-    fn answered(&self, pen: &mut Pen, op: u64, life: Option<u32>, answer: &Answer, call: &Call) -> Came {
-        let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
-        let acknowledged = graph.clone();
-        let (status, index) = (answer.status.as_u16(), answer.index.unwrap_or(0));
-        pen.write(What::Ok { op, status, index, life, graph });
-        if let (Call::Submit { .. }, Some(graph)) = (call, acknowledged) {
-            self.known().acknowledged.insert(graph.id);
-        }
-        Came::Done
+    /// Like [`Field::record`], and returns the response.
+    pub(super) async fn exchange(
+        &self,
+        pen: &mut Pen,
+        queen: u16,
+        call: &Call,
+        request: impl Future<Output = Result<Answer, ClientError>>,
+    ) -> Result<Answer, ClientError> {
+        let op = self.ops.fetch_add(1, Ordering::Relaxed);
+        let life = self.life_of(queen);
+        pen.write(What::Invoke { op, queen, call: call.clone() });
+        let response = request.await;
+        pen.write(match &response {
+            Ok(answer) => {
+                let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
+                if let (Call::Submit { .. }, Some(graph)) = (call, &graph) {
+                    self.known().acknowledged.insert(graph.id.clone());
+                }
+                let life = Some(life).filter(|life| *life == self.life_of(queen));
+                What::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
+            }
+            Err(ClientError::Refused(problem)) if problem.status < 500 => {
+                What::Fail { op, status: problem.status, index: 0, problem: problem.kind().to_owned() }
+            }
+            Err(error) => What::Info { op, why: error.to_string() },
+        });
+        response
     }
 }
 

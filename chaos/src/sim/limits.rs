@@ -70,7 +70,7 @@ async fn work(field: Field, mut random: Random) {
         }
     }
     let mut pen = field.chronicle.pen("client-limits");
-    let mut submitted = 0;
+    let mut submitted = field.first_number();
     while field.has_work() {
         submitted += 1;
         let graph = limits::graph(format!("limited-{submitted}"), &mut random);

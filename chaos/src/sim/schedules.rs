@@ -13,7 +13,7 @@ use super::chronicle::Pen;
 use super::features::Feature;
 use super::field::{Field, PATIENCE};
 use super::plan::Plan;
-use crate::history::{ScheduleEnd, ScheduleEvent, Skip, What};
+use crate::history::{GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
 use crate::random::Random;
 
 const MAX_PAUSE_MS: u64 = 3_000;
@@ -55,6 +55,7 @@ impl Operator {
     async fn work(mut self) {
         let _working = self.field.begin_work();
         self.record(ScheduleEvent::Applying { every_ms: self.every_ms, overlap: self.overlap.to_owned() });
+        self.pen.write(What::Template { graph: self.template(0) });
         // It fails while the cluster is unavailable or at feature level 1.
         while self.field.has_work() && self.apply().await.is_err() {
             sleep(RETRY_DELAY).await;
@@ -70,13 +71,22 @@ impl Operator {
 
     async fn apply(&mut self) -> Result<(), ClientError> {
         let (catch_up, _) = CatchUp::NAMED[self.random.pick(CatchUp::NAMED.len()).unwrap_or(0)];
+        let wait_ms = self.random.below(MAX_RUN_MS);
+        let mut graph = self.template(wait_ms).document("");
+        graph.as_object_mut().map(|graph| graph.remove("id"));
         let document = json!({
             "every": format!("{}ms", self.every_ms),
             "overlap": self.overlap,
             "catch_up": catch_up,
-            "graph": {"nodes": {"only": {"tool": "sleep", "args": {"ms": self.random.below(MAX_RUN_MS)}}}},
+            "graph": graph,
         });
         self.client.apply_schedule(&self.id, document.to_string(), "application/json").await.map(drop)
+    }
+
+    fn template(&self, wait_ms: u64) -> GraphSpec {
+        let nodes =
+            vec![NodeSpec::new("wait", Tool::Sleep { ms: wait_ms }, &[]), NodeSpec::new("work", Tool::Work, &["wait"])];
+        GraphSpec::new(self.id.clone(), nodes)
     }
 
     async fn act(&mut self) -> Result<(), ClientError> {

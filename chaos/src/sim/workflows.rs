@@ -5,17 +5,17 @@
 use std::time::Duration;
 
 use antfarm_client::api::requests::RetryRequest;
-use antfarm_client::views::NodeView;
-use antfarm_client::{Ask, Client, ClientError, Page};
+use antfarm_client::views::{NodeView, RetriedGraph};
+use antfarm_client::{Answer, Ask, Client, ClientError, Page};
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::chronicle::Pen;
 use super::client::decide_all_in;
 use super::features::Feature;
-use super::field::{Field, PATIENCE};
+use super::field::{Field, PATIENCE, ask_for};
 use super::plan::Plan;
-use crate::history::{InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
+use crate::history::{Call, InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
 use crate::random::Random;
 use crate::work::workflow;
 
@@ -27,15 +27,17 @@ const MAX_CANCEL_DELAY_MS: u64 = 900;
 pub(super) fn start(field: &Field, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xf10e);
     for number in (1..=OPERATORS).filter(|_| plan.has(Feature::Workflows)) {
-        let operator = Operator {
-            field: field.clone(),
-            client: field.client(&field.queen_ids(), PATIENCE),
-            pen: field.chronicle.pen(format!("operator-{number}")),
-            random: Random::new(random.next()),
-            graph: String::new(),
-        };
+        let operator = Operator::new(field, &number.to_string(), random.next());
         field.clients.spawn(Box::pin(operator.work(number)));
     }
+}
+
+/// Starts an operator for a workflow whose run `run` was unfinished in a backup.
+pub(super) fn adopt(field: &Field, spec: Workflow, run: u32, seed: u64) {
+    let mut operator = Operator { graph: spec.id.clone(), ..Operator::new(field, &spec.id, seed) };
+    field.clients.spawn(Box::pin(async move {
+        operator.follow(&spec, run).await;
+    }));
 }
 
 struct Operator {
@@ -48,8 +50,18 @@ struct Operator {
 }
 
 impl Operator {
+    fn new(field: &Field, name: &str, seed: u64) -> Self {
+        Self {
+            field: field.clone(),
+            client: field.client(&field.queen_ids(), PATIENCE),
+            pen: field.chronicle.pen(format!("operator-{name}")),
+            random: Random::new(seed),
+            graph: String::new(),
+        }
+    }
+
     async fn work(mut self, number: u64) {
-        let mut submitted = 0;
+        let mut submitted = self.field.first_number();
         while self.field.has_work() {
             submitted += 1;
             self.graph = format!("w{number}-{submitted}");
@@ -62,13 +74,20 @@ impl Operator {
     async fn operate(&mut self, spec: &Workflow) -> Option<()> {
         self.record(WorkflowEvent::Submitting(spec.clone()));
         self.submit(spec).await?;
+        self.follow(spec, 1).await
+    }
+
+    /// Reads and retries the runs of a submitted workflow, starting with the unfinished run `first`.
+    async fn follow(&mut self, spec: &Workflow, first: u32) -> Option<()> {
         let mut previous = None;
-        for run in 1..=MAX_RUNS {
+        for run in first..=MAX_RUNS {
             if self.random.percent(15) {
                 sleep(Duration::from_millis(self.random.below(MAX_CANCEL_DELAY_MS))).await;
-                let _ = self.client.cancel(&self.graph).await; // it may have finished
+                let _ = self.call(&Call::Cancel { graph: self.graph.clone() }).await; // it may have finished
             }
+            self.probe(spec).await;
             let end = self.wait().await?;
+            self.probe(spec).await;
             let has_succeeded = end.state == "succeeded";
             self.record(WorkflowEvent::Finished(end));
             if let Some(request) = &previous {
@@ -88,7 +107,7 @@ impl Operator {
     async fn submit(&mut self, spec: &Workflow) -> Option<()> {
         let _working = self.field.begin_work();
         while self.field.has_work() {
-            match self.client.submit(spec.document().to_string(), "application/json").await {
+            match self.call(&Call::SubmitWorkflow { workflow: spec.clone() }).await {
                 Ok(_) => return Some(()),
                 Err(ClientError::Refused(problem)) if problem.status < 500 => {
                     assert!(problem.detail.contains("cluster upgrade"), "{} was refused: {problem:?}", spec.id);
@@ -119,8 +138,13 @@ impl Operator {
     async fn send(&mut self, request: &RetryRequest) -> Option<Response> {
         let _working = self.field.begin_work();
         while self.field.has_work() {
-            match self.client.retry(&self.graph, request).await {
-                Ok(view) => {
+            let (graph, from) = (self.graph.clone(), request.from.clone());
+            match self
+                .call(&Call::Retry { graph, run: request.run?, from, confirmed: request.repeat_irrevocable })
+                .await
+            {
+                Ok(answer) => {
+                    let view: RetriedGraph = answer.json().expect("a retry returns the graph");
                     self.record(WorkflowEvent::Retried { retried: request.run?, run: view.run, new: view.new });
                     return Some(Response::Accepted);
                 }
@@ -131,6 +155,24 @@ impl Operator {
             }
         }
         None
+    }
+
+    /// Reads or resubmits the workflow, so that S9, S10 and S12 have responses to compare.
+    async fn probe(&mut self, spec: &Workflow) {
+        let graph = self.graph.clone();
+        let call = match self.random.below(6) {
+            0 => Call::SubmitWorkflow { workflow: spec.clone() },
+            1 => Call::Conflict { graph },
+            other => Call::Read { graph, stale: other == 2 },
+        };
+        let _ = self.call(&call).await; // the checkers judge the response
+    }
+
+    /// Sends a request to a random queen, and records it with its outcome.
+    async fn call(&mut self, call: &Call) -> Result<Answer, ClientError> {
+        let queen = self.field.any_queen(&mut self.random);
+        let client = self.field.client(&[queen], PATIENCE);
+        self.field.exchange(&mut self.pen, queen, call, client.ask(&ask_for(call))).await
     }
 
     async fn wait(&mut self) -> Option<RunEnd> {

@@ -8,6 +8,11 @@ use crate::history::{Call, DecidedVerdict};
 pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
     match call {
         Call::Submit { graph } => ("/v1/graphs".into(), Some(graph.document(ledger))),
+        Call::SubmitWorkflow { workflow } => ("/v1/graphs".into(), Some(workflow.document())),
+        Call::Retry { graph, run, from, confirmed } => {
+            let request = json!({"run": run, "from": from, "repeat_irrevocable": confirmed});
+            (format!("/v1/graphs/{graph}/retry"), Some(request))
+        }
         Call::Conflict { graph } => {
             ("/v1/graphs".into(), Some(json!({"id": graph, "nodes": {"another": {"tool": "noop"}}})))
         }

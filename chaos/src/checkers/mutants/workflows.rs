@@ -3,10 +3,46 @@
 use serde_json::json;
 
 use super::{History, Mutant, mutant};
-use crate::history::{Line, Mark, RunEnd, What, WorkflowEvent};
+use crate::history::{Call, Line, Mark, RunEnd, What, WorkflowEvent};
 use crate::random::Random;
 
 pub(super) const MUTANTS: &[Mutant] = &[
+    mutant("S8", "the source of a list runs after an item", |history, random| {
+        let Some(start) = history.any_line(random, |line| line.node == "sum") else { return false };
+        history.ledger.push(Line { node: "list".into(), ..history.ledger[start].clone() });
+        true
+    }),
+    mutant("S9", "an acknowledged workflow is gone", |history, random| {
+        let is_workflow = |what: &What| matches!(what, What::Final { graph, .. } if graph.id.starts_with('w'));
+        history.any(random, is_workflow).map(|place| history.records.remove(place)).is_some()
+    }),
+    mutant("S10", "a resubmitted workflow is new again", |history, random| {
+        change_status(history, random, |call| matches!(call, Call::SubmitWorkflow { .. }), 201)
+    }),
+    mutant("S12", "a workflow runs again without a retry", |history, _| {
+        for record in &mut history.records {
+            if let What::Invoke { call: Call::Retry { run, .. }, .. } = &mut record.what {
+                *run = 0;
+            }
+        }
+        true
+    }),
+    mutant("S13", "a workflow continues after its cancellation", |history, random| {
+        history.change(random, |what| match what {
+            What::Invoke { call, .. } => {
+                let Call::SubmitWorkflow { workflow } = call else { return false };
+                *call = Call::Cancel { graph: workflow.id.clone() };
+                true
+            }
+            _ => false,
+        })
+    }),
+    mutant("S21", "a step has the result of another attempt", |history, random| {
+        change_end(history, random, |end| end.results.get_mut("sum").map(|result| result["fence"] = 1.into()).is_some())
+    }),
+    mutant("S39", "an item is never processed", |history, random| {
+        change_start(history, random, "each", |line| line.invocation = None)
+    }),
     mutant("S23", "an irrevocable step repeats without confirmation", |history, random| {
         history.change(random, |what| match what {
             What::Workflow { event: WorkflowEvent::Retrying { confirmed, .. }, .. } => std::mem::take(confirmed),
@@ -48,6 +84,18 @@ pub(super) const MUTANTS: &[Mutant] = &[
         })
     }),
 ];
+
+fn change_status(history: &mut History, random: &mut Random, is_wanted: fn(&Call) -> bool, new: u16) -> bool {
+    let wanted = history.records.iter().filter_map(|record| match &record.what {
+        What::Invoke { op, call, .. } if is_wanted(call) => Some(*op),
+        _ => None,
+    });
+    let wanted: Vec<u64> = wanted.collect();
+    history.change(random, |what| match what {
+        What::Ok { op, status, .. } if wanted.contains(op) => std::mem::replace(status, new) != new,
+        _ => false,
+    })
+}
 
 fn change_start(history: &mut History, random: &mut Random, node: &str, change: fn(&mut Line)) -> bool {
     let start = history.any_line(random, |line| line.node == node && line.invocation.is_some());

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::calls::{Asked, Made, Said};
+use super::calls::{Asked, Made, Said, is_scheduled};
 
 /// So many situations are looked at for one graph. Answers leave so little choice that a few for each operation are
 /// usual; whoever comes here has found a history that the search is not made for.
@@ -30,6 +30,8 @@ enum Graph<'a> {
         own: bool,
         /// Its number and its digest, from when they were shown first.
         identity: Option<(u64, &'a str)>,
+        /// Counted from 1.
+        run: u32,
         fate: Fate<'a>,
     },
 }
@@ -39,7 +41,7 @@ enum Fate<'a> {
     Runs,
     /// It has come to its end by itself; how, nobody has been shown yet.
     Ended,
-    /// It is in this state for ever; whether everything of it is over.
+    /// It is in this state until a retry; whether everything of it is over.
     Is(&'a str, bool),
 }
 
@@ -61,6 +63,7 @@ pub(super) fn check(calls: &[Made<'_>]) -> Result<(), Failure> {
         .filter(|made| made.asked != Asked::ReadStale && made.said != Said::Nothing { may_count: false })
         .partition(|made| matches!(made.said, Said::Nothing { .. }));
     let beginning = Situation { first: 0, beyond: BTreeSet::new(), graph: Graph::Absent };
+    let is_scheduled = is_scheduled(calls);
     let mut furthest = beginning.clone();
     let (mut seen, mut next) = (BTreeSet::from([beginning.clone()]), vec![beginning]);
     while let Some(situation) = next.pop() {
@@ -73,7 +76,7 @@ pub(super) fn check(calls: &[Made<'_>]) -> Result<(), Failure> {
         if situation.progress() > furthest.progress() {
             furthest.clone_from(&situation);
         }
-        for follower in situation.followers(&answered, &open) {
+        for follower in situation.followers(&answered, &open, is_scheduled) {
             if seen.insert(follower.clone()) {
                 next.push(follower);
             }
@@ -88,10 +91,11 @@ impl<'a> Situation<'a> {
     }
 
     /// What may have happened next. The operation that was invoked first comes last, and is tried first.
-    fn followers(&self, answered: &[&Made<'a>], open: &[&Made<'a>]) -> Vec<Self> {
+    fn followers(&self, answered: &[&Made<'a>], open: &[&Made<'a>], is_scheduled: bool) -> Vec<Self> {
         let (candidates, before) = self.candidates(answered);
         let may_happen = open.iter().filter(|made| made.invoked < before);
-        let changed = may_happen.filter_map(|made| self.graph.changed_by(made.asked));
+        let changed = may_happen.map(|made| made.asked).chain(is_scheduled.then_some(Asked::Submit));
+        let changed = changed.filter_map(|asked| self.graph.changed_by(asked));
         let mut followers: Vec<Self> = changed.map(|graph| Self { graph, ..self.clone() }).collect();
         for place in candidates.into_iter().rev() {
             let Some(graph) = self.graph.answers(answered[place]) else { continue };
@@ -136,12 +140,18 @@ impl<'a> Graph<'a> {
     fn changed_by(self, asked: Asked) -> Option<Self> {
         match (asked, self) {
             (Asked::Submit | Asked::SubmitOther, Self::Absent) => {
-                Some(Self::Present { own: asked == Asked::Submit, identity: None, fate: Fate::Runs })
+                Some(Self::Present { own: asked == Asked::Submit, identity: None, run: 1, fate: Fate::Runs })
             }
-            (Asked::Cancel, Self::Present { own, identity, fate: Fate::Runs }) => {
-                Some(Self::Present { own, identity, fate: Fate::Is(CANCELLED, false) })
+            (Asked::Cancel, Self::Present { own, identity, run, fate: Fate::Runs }) => {
+                Some(Self::Present { own, identity, run, fate: Fate::Is(CANCELLED, false) })
             }
-            (Asked::Submit | Asked::SubmitOther | Asked::Cancel | Asked::Read | Asked::ReadStale, _) => None,
+            (Asked::Retry(retried), Self::Present { own, identity, run, .. }) if retried == run => {
+                Some(Self::Present { own, identity, run: run + 1, fate: Fate::Runs })
+            }
+            (
+                Asked::Submit | Asked::SubmitOther | Asked::Cancel | Asked::Retry(_) | Asked::Read | Asked::ReadStale,
+                _,
+            ) => None,
         }
     }
 
@@ -155,30 +165,37 @@ impl<'a> Graph<'a> {
                 let own = match made.asked {
                     Asked::Submit => true,
                     Asked::SubmitOther => false,
-                    Asked::Cancel | Asked::Read | Asked::ReadStale => return None,
+                    Asked::Cancel | Asked::Retry(_) | Asked::Read | Asked::ReadStale => return None,
                 };
-                Some(Self::Present { own, identity, fate: Fate::Runs })
+                Some(Self::Present { own, identity, run: 1, fate: Fate::Runs })
             }
-            (Self::Present { own, identity, fate }, Said::Shown { graph, new: false, .. }) => {
+            (Self::Present { own, identity, mut run, fate }, Said::Shown { graph, new: false, .. }) => {
                 let shown = (graph.number, graph.digest.as_str());
                 let fate = match made.asked {
                     Asked::Submit | Asked::SubmitOther if own != (made.asked == Asked::Submit) => return None,
                     // The graph is looked at after it was found: how it stands then is another question.
                     Asked::Submit | Asked::SubmitOther => fate,
                     Asked::Cancel => fate.cancelled()?,
+                    Asked::Retry(retried) if retried < run => fate,
+                    Asked::Retry(retried) if retried == run => {
+                        run += 1;
+                        Fate::Runs
+                    }
+                    Asked::Retry(_) => return None,
                     Asked::Read | Asked::ReadStale => fate.shown(&graph.state, graph.finished)?,
                 };
                 identity.is_none_or(|known| known == shown).then_some(Self::Present {
                     own,
                     identity: Some(shown),
+                    run,
                     fate,
                 })
             }
-            (Self::Present { own, identity, fate }, Said::Conflict) => match made.asked {
+            (Self::Present { own, identity, run, fate }, Said::Conflict) => match made.asked {
                 Asked::Submit => (!own).then_some(self),
                 Asked::SubmitOther => own.then_some(self),
-                Asked::Cancel => Some(Self::Present { own, identity, fate: fate.ended()? }),
-                Asked::Read | Asked::ReadStale => None,
+                Asked::Cancel => Some(Self::Present { own, identity, run, fate: fate.ended()? }),
+                Asked::Retry(_) | Asked::Read | Asked::ReadStale => None,
             },
             (Self::Absent | Self::Present { .. }, _) => None,
         }

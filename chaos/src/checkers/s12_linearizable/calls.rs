@@ -26,6 +26,8 @@ pub(super) struct Made<'a> {
     pub(super) returned: usize,
     /// The highest index of any answer that was there when it was invoked.
     pub(super) known: u64,
+    /// Whether a schedule submits its graph, at a time that no client knows.
+    is_scheduled: bool,
 }
 
 impl fmt::Display for Made<'_> {
@@ -51,6 +53,8 @@ pub(super) enum Asked {
     /// To submit another one.
     SubmitOther,
     Cancel,
+    /// To retry this run.
+    Retry(u32),
     Read,
     /// To read what one queen has, however old.
     ReadStale,
@@ -75,34 +79,44 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
     returns.sort_unstable();
     let (mut returns, mut known) = (returns.into_iter().peekable(), 0);
     let mut by_graph: BTreeMap<&str, Vec<Made<'_>>> = BTreeMap::new();
+    let schedules = evidence.schedules();
     for op in &evidence.ops {
         while let Some((_, index)) = returns.next_if(|(place, _)| *place < op.invoked) {
             known = index.max(known);
         }
         let (graph, asked) = match &op.call {
             Call::Submit { graph } => (graph.id.as_str(), Asked::Submit),
+            Call::SubmitWorkflow { workflow } => (workflow.id.as_str(), Asked::Submit),
+            Call::Retry { graph, run, .. } => (graph.as_str(), Asked::Retry(*run)),
             Call::Conflict { graph } => (graph.as_str(), Asked::SubmitOther),
             Call::Cancel { graph } => (graph.as_str(), Asked::Cancel),
             Call::Read { graph, stale: false } => (graph.as_str(), Asked::Read),
             Call::Read { graph, stale: true } => (graph.as_str(), Asked::ReadStale),
             Call::Decide { .. } => continue, // about a node; what becomes of the graph is its own affair
         };
-        let said = said(op, matches!(asked, Asked::Submit | Asked::SubmitOther));
+        let said = said(op, asked);
         let open = matches!(said, Said::Nothing { may_count: true });
         let returned = op.returned.as_ref().map(|(place, _)| *place).filter(|_| !open).unwrap_or(usize::MAX);
-        let made = Made { op, asked, said, invoked: op.invoked, returned, known };
+        let is_scheduled = schedules.iter().any(|schedule| schedule.owns(graph));
+        let made = Made { op, asked, said, invoked: op.invoked, returned, known, is_scheduled };
         by_graph.entry(graph).or_default().push(made);
     }
     Calls { by_graph }
 }
 
-fn said(op: &Op, submits: bool) -> Said<'_> {
+pub(super) fn is_scheduled(calls: &[Made<'_>]) -> bool {
+    calls.iter().any(|made| made.is_scheduled)
+}
+
+fn said(op: &Op, asked: Asked) -> Said<'_> {
+    let submits = matches!(asked, Asked::Submit | Asked::SubmitOther);
     match &op.returned {
         Some((_, Outcome::Ok { status, index, graph: Some(graph), .. })) => {
             Said::Shown { graph, index: *index, new: submits && *status == CREATED }
         }
         Some((_, Outcome::Fail { status: NOT_FOUND })) => Said::NotFound,
-        Some((_, Outcome::Fail { status: CONFLICT })) => Said::Conflict,
+        // A retry can be refused in any state: for a missing confirmation, or while attempts stop.
+        Some((_, Outcome::Fail { status: CONFLICT })) if !matches!(asked, Asked::Retry(_)) => Said::Conflict,
         Some((_, Outcome::Fail { .. })) => Said::Nothing { may_count: false },
         Some((_, Outcome::Ok { graph: None, .. } | Outcome::Unknown)) | None => Said::Nothing { may_count: true },
     }

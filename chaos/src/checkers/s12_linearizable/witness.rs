@@ -5,7 +5,7 @@
 //! that was there before a question was asked is not behind it), and if the states that the log gives a graph are those
 //! that were shown.
 
-use super::calls::{Asked, Calls, Made, Said};
+use super::calls::{Asked, Calls, Made, Said, is_scheduled};
 use crate::history::Evidence;
 
 /// What the log says of a graph: each index at which it changed, its state from there on, and whether it has ended.
@@ -29,8 +29,12 @@ pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether the log shows a graph from its beginning to the last thing that was said of it.
+/// Whether the log shows a graph from its beginning to the last thing that was said of it, and every answer has its place
+/// in it. A refusal names no index, so only the black box can tell which of several runs it is about.
 pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> bool {
+    if is_retried(calls) {
+        return false;
+    }
     let last = calls.iter().map(|made| match made.said {
         Said::Shown { index, .. } => index.max(made.known),
         Said::NotFound | Said::Conflict | Said::Nothing { .. } => made.known,
@@ -47,12 +51,18 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> Res
     one_graph_under_one_id(calls)?;
     let timeline = timeline(evidence, graph);
     let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // it begins where nobody looked
+    let is_retried = is_retried(calls);
+    let before_submission = calls.first().filter(|_| !is_scheduled(calls)).map_or(0, |first| first.known);
+    if is_retried && !evidence.log.coverage.has_all(before_submission + 1, created) {
+        return Ok(()); // the first event that was seen may be a retry's
+    }
     let has_other = calls.iter().any(|made| made.asked == Asked::SubmitOther && may_have_done(made));
-    let told = Told { created, timeline: &timeline, evidence, refused: Refused::of(calls), has_other };
+    let told = Told { created, timeline: &timeline, evidence, refused: Refused::of(calls), has_other, is_retried };
     calls.iter().try_for_each(|made| told.fits(made))?;
-    let cancelled = timeline.iter().find(|(_, state, _)| *state == CANCELLED);
+    let cancelled = timeline.iter().filter(|(_, state, _)| *state == CANCELLED);
     let cancelled = cancelled.map(|(index, ..)| (*index, Asked::Cancel, usize::MAX));
-    for (index, wanted, before) in cancelled.into_iter().chain([(created, Asked::Submit, told.refused.is_there)]) {
+    let submitted = (!is_scheduled(calls)).then_some((created, Asked::Submit, told.refused.is_there));
+    for (index, wanted, before) in cancelled.chain(submitted) {
         let might = |made: &Made<'_>| {
             is_kind(made.asked, wanted) && may_have_done(made) && made.known < index && made.invoked < before
         };
@@ -63,6 +73,10 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> Res
         }
     }
     Ok(())
+}
+
+fn is_retried(calls: &[Made<'_>]) -> bool {
+    calls.iter().any(|made| matches!(made.asked, Asked::Retry(_)) && may_have_done(made))
 }
 
 fn may_have_done(made: &Made<'_>) -> bool {
@@ -120,6 +134,7 @@ struct Told<'a> {
     refused: Refused,
     /// Whether somebody may have made another graph under the id.
     has_other: bool,
+    is_retried: bool,
 }
 
 impl Told<'_> {
@@ -132,7 +147,7 @@ impl Told<'_> {
             (_, Said::NotFound) => {
                 was_known.then(|| format!("it was not there; it was made at index {created}, and somebody knew that"))
             }
-            (Asked::Cancel, Said::Conflict) => {
+            (Asked::Cancel, Said::Conflict) if !self.is_retried => {
                 let cancelled = self.timeline.iter().find(|(_, state, _)| *state == CANCELLED);
                 cancelled.map(|(index, ..)| format!("it had ended by itself; it was cancelled at index {index}"))
             }
@@ -163,7 +178,7 @@ impl Told<'_> {
             return Some(format!("{says}; it was {state} (finished: {finished}) from index {changed} on"));
         }
         let has_not_ended = matches!(*state, "running" | "paused" | CANCELLED);
-        let refused = made.asked != Asked::ReadStale && self.refused.has_ended < made.invoked;
+        let refused = !self.is_retried && made.asked != Asked::ReadStale && self.refused.has_ended < made.invoked;
         (refused && has_not_ended).then(|| format!("{says}; a cancellation had been refused, because it had ended"))
     }
 }

@@ -86,7 +86,9 @@ impl World {
         let id = match call {
             Call::Submit { graph } => &graph.id,
             Call::Conflict { graph } | Call::Cancel { graph } | Call::Read { graph, .. } => graph,
-            Call::Decide { .. } => return Answer::Refused { status: 404 },
+            Call::SubmitWorkflow { .. } | Call::Retry { .. } | Call::Decide { .. } => {
+                return Answer::Refused { status: 404 };
+            }
         };
         let found = self.work.find(id);
         let (status, index) = match (call, found) {

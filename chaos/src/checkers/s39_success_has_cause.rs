@@ -1,0 +1,143 @@
+//! S39: a succeeded instance has an effect in the ledger or an operator's decision.
+
+use std::collections::BTreeSet;
+
+use anyhow::ensure;
+use serde_json::Value;
+
+use super::Violation;
+use super::runs::{Run, check_each};
+use crate::history::{DecidedVerdict, Evidence, Line, Mark, Step, Tool};
+
+const PROPERTY: &str = "S39 a success has a cause";
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let causes = Causes::of(evidence);
+    let plain = check_events(evidence, &causes).and_then(|()| check_final_reads(evidence, &causes));
+    plain.map_err(|error| Violation::new(PROPERTY, error.to_string()))?;
+    check_each(evidence, PROPERTY, |run| run.spec.steps.iter().try_for_each(|step| check_step(run, step, &causes)))
+}
+
+/// An attempt: graph, node, index and fence.
+type Attempt<'a> = (&'a str, &'a str, u32, u64);
+
+/// What can make an instance succeed, in this cluster or in a lost one.
+struct Causes<'a> {
+    completed: BTreeSet<Attempt<'a>>,
+    decided: BTreeSet<Attempt<'a>>,
+    /// The items that completed attempts were given: graph, node and item.
+    items: Vec<(&'a str, &'a str, &'a Value)>,
+}
+
+impl<'a> Causes<'a> {
+    fn of(evidence: &'a Evidence) -> Self {
+        let attempt = |line: &'a Line| (line.graph.as_str(), line.node.as_str(), line.index, line.fence);
+        let lines = || evidence.ledger.iter().chain(&evidence.lost);
+        let is_success = |line: &&Line| line.event == Mark::End && line.exit.is_none_or(|status| status == 0);
+        let completed: BTreeSet<_> = lines().filter(is_success).map(attempt).collect();
+        let items = lines().filter(|line| completed.contains(&attempt(line))).filter_map(|line| {
+            Some((line.graph.as_str(), line.node.as_str(), line.invocation.as_ref()?.args.get("item")?))
+        });
+        let decided = evidence.decisions().filter(|one| one.verdict == DecidedVerdict::Succeed && !one.is_refused);
+        let decided = decided.map(|one| (one.graph, one.node, one.index, one.fence)).collect();
+        Self { items: items.collect(), completed, decided }
+    }
+
+    /// The fences of an instance's causes.
+    fn fences(&self, graph: &'a str, node: &'a str, index: u32) -> impl Iterator<Item = u64> {
+        let range = (graph, node, index, 0)..=(graph, node, index, u64::MAX);
+        self.completed.range(range.clone()).chain(self.decided.range(range)).map(|(.., fence)| *fence)
+    }
+}
+
+/// The cause precedes the event and belongs to the same run.
+fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
+    for change in evidence.log.changes().filter(|change| change.state == "succeeded") {
+        let (graph, node, instance, index) = (change.graph, change.node, change.instance, change.index);
+        // A node with an empty list succeeds without an attempt. `check_step` compares it with its list.
+        let may_be_empty = change.fence.is_none() && evidence.step(graph, node).is_some_and(|it| it.for_each.is_some());
+        if may_be_empty || !evidence.tool(graph, node).is_some_and(Tool::leaves_marks) {
+            continue;
+        }
+        let is_cause = |fence| fence <= index && evidence.run_at(graph, fence) == evidence.run_at(graph, index);
+        ensure!(
+            causes.fences(graph, node, instance).any(is_cause),
+            "{graph}/{node}[{instance}] succeeded at index {index} without an effect or a decision"
+        );
+    }
+    Ok(())
+}
+
+/// Also covers the successes whose events nobody read.
+fn check_final_reads<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
+    for (id, (shown, results)) in evidence.finals() {
+        let nodes = evidence.graphs.get(id).into_iter().flat_map(|graph| &graph.nodes);
+        for node in nodes.filter(|node| node.tool.leaves_marks()) {
+            for index in 0..node.instances() {
+                let name = node.instance_name(index);
+                let has_succeeded = shown.state == "succeeded" || results.contains_key(&name);
+                let has_cause = causes.fences(id, &node.id, index).next().is_some();
+                ensure!(!has_succeeded || has_cause, "{id}/{name} has succeeded without an effect or a decision");
+            }
+        }
+    }
+    Ok(())
+}
+
+fn check_step<'a>(run: &Run<'a>, step: &'a Step, causes: &Causes<'a>) -> anyhow::Result<()> {
+    let (graph, node) = (run.spec.id.as_str(), step.id.as_str());
+    if !run.end.has_succeeded(node) {
+        return Ok(());
+    }
+    if step.for_each.is_none() {
+        ensure!(causes.fences(graph, node, 0).next().is_some(), "{node} has succeeded without an effect or a decision");
+    }
+    for (index, item) in (0..).zip(run.items(step).into_iter().flatten()) {
+        let is_decided =
+            causes.decided.range((graph, node, index, 0)..=(graph, node, index, u64::MAX)).next().is_some();
+        ensure!(
+            is_decided || causes.items.contains(&(graph, node, item)),
+            "{node} has succeeded, but its item {item} has neither an effect nor a decision"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checkers::check_evidence;
+    use crate::checkers::sample::{Sample, finds, with};
+    use crate::history::{Call, DecidedVerdict, Mark, What};
+
+    fn interrupt_payment(sample: &mut Sample) {
+        let end = sample.line("pay", Mark::End);
+        sample.ledger.remove(end);
+    }
+
+    fn decide(sample: &mut Sample, verdict: DecidedVerdict, outcome: fn(u64) -> What) {
+        interrupt_payment(sample);
+        sample.op(Call::Decide { graph: "g1".into(), node: "pay".into(), index: 0, fence: 12, verdict }, outcome);
+    }
+
+    fn unknown(op: u64) -> What {
+        What::Info { op, why: "timeout".into() }
+    }
+
+    #[test]
+    fn a_success_without_an_effect_is_found() {
+        finds("S39", &with(interrupt_payment));
+    }
+
+    #[test]
+    fn a_decision_to_succeed_replaces_the_effect() {
+        let violations = check_evidence(&with(|sample| decide(sample, DecidedVerdict::Succeed, unknown)));
+        assert!(violations.is_empty(), "{violations:?}");
+    }
+
+    #[test]
+    fn a_refused_decision_or_another_verdict_does_not() {
+        let refused = |op| What::Fail { op, status: 409, index: 0, problem: "conflict".into() };
+        finds("S39", &with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
+        finds("S39", &with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));
+    }
+}

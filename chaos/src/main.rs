@@ -56,6 +56,15 @@ enum Tier {
         #[arg(long, default_value_t = 0)]
         from: u64,
     },
+    /// Check that every changing route is linearizable while requests arrive late and twice.
+    Requests {
+        /// How many seeds to run.
+        #[arg(long, default_value_t = 100)]
+        seeds: u64,
+        /// The first seed.
+        #[arg(long, default_value_t = 0)]
+        from: u64,
+    },
     /// Fuzz every decoder.
     Fuzz(fuzz::FuzzArguments),
     /// Recover logs, votes, snapshots and journals from each state that a power loss can leave.
@@ -93,6 +102,7 @@ fn main() -> anyhow::Result<()> {
         }
         Tier::Core { seeds, from } => core_seeds(from..from.saturating_add(seeds)),
         Tier::Restores { seeds, from } => sim::restores::play_all(from..from.saturating_add(seeds)),
+        Tier::Requests { seeds, from } => sim::requests::play_all(from..from.saturating_add(seeds)),
         Tier::Fuzz(arguments) => fuzz::fuzz(&arguments),
         Tier::Crash(arguments) => crash_states::crash(&arguments),
         Tier::RecoverLog => crash_states::answer_questions(),

@@ -28,11 +28,13 @@ pub(crate) enum Scene {
     Outages,
     /// The power fails after a snapshot was promised.
     PowerCut,
+    /// Every changing route is called through a network that delivers requests late and twice.
+    Requests,
 }
 
 impl Scene {
     /// All of them.
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::AnnouncedLength,
         Self::ComingBack,
         Self::DamagedJournal,
@@ -40,6 +42,7 @@ impl Scene {
         Self::FormerLeader,
         Self::Outages,
         Self::PowerCut,
+        Self::Requests,
     ];
 
     /// Its name.
@@ -52,6 +55,7 @@ impl Scene {
             Self::FormerLeader => "former-leader",
             Self::Outages => "outages",
             Self::PowerCut => "power-cut",
+            Self::Requests => "requests",
         }
     }
 
@@ -65,6 +69,7 @@ impl Scene {
             Self::FormerLeader => former_leader::play(seed),
             Self::Outages => crate::sim::outages::play(seed),
             Self::PowerCut => power_cut::play(seed),
+            Self::Requests => crate::sim::requests::play(seed),
         }
     }
 }

@@ -35,6 +35,7 @@ pub(crate) mod outages;
 mod panics;
 mod plan;
 mod report;
+pub(crate) mod requests;
 pub(crate) mod restores;
 mod run;
 mod schedules;

@@ -47,6 +47,7 @@ mod inputs;
 mod keeper_cancel;
 mod keeper_leases;
 mod keeper_restart;
+mod late_copy;
 mod leader_killed;
 mod leader_paused;
 mod leader_replaced;

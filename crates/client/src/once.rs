@@ -5,6 +5,7 @@
 
 use antfarm_api::{Operation, ProblemType, RequestKey, headers};
 use antfarm_planted::{Bug, planted};
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use crate::answer::Answer;
@@ -16,7 +17,12 @@ use crate::transport::{Ask, Copies};
 const MAX_KEYS: usize = 3;
 
 impl Client {
-    pub(crate) async fn write(&self, ask: &Ask) -> Result<Answer, ClientError> {
+    /// Boxed, so that callers of [`Client::ask`] do not compile it again.
+    pub(crate) fn write<'a>(&'a self, ask: &'a Ask) -> BoxFuture<'a, Result<Answer, ClientError>> {
+        Box::pin(self.write_once(ask))
+    }
+
+    async fn write_once(&self, ask: &Ask) -> Result<Answer, ClientError> {
         let deadline = Instant::now() + self.timeout;
         let operation = Operation::of(&ask.method, &ask.path);
         let body = ask.body.as_ref().map_or(&[][..], |(body, _)| body);
@@ -60,8 +66,8 @@ impl Client {
     ///
     /// A write that can be sent only once always asks, which also finds a queen that responds.
     async fn position(&self, is_safe: bool, deadline: Instant) -> Result<(Option<u64>, usize), ClientError> {
-        if let Some(position) = self.transport.recent_position().filter(|position| position.is_some() || is_safe) {
-            return Ok((position, self.preferred()));
+        if let Some(known) = self.transport.recent_position().filter(|known| known.position.is_some() || is_safe) {
+            return Ok((known.position, self.preferred()));
         }
         let (ask, asked_at) = (Ask::read(Operation::ShowPosition.path()), Instant::now());
         let (answer, server) = self.find(&ask, Copies::Harmless, self.preferred(), deadline).await?;

@@ -121,6 +121,14 @@ type Sender = SendRequest<Full<Bytes>>;
 /// By address, the most recently used last.
 type IdleConnections = BTreeMap<String, Vec<Sender>>;
 
+/// The cluster's latest position for request keys.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ReportedPosition {
+    /// `None` below feature level 3.
+    pub(crate) position: Option<u64>,
+    asked_at: Instant,
+}
+
 /// How queens are reached.
 #[derive(Debug, Clone)]
 pub(crate) struct Transport {
@@ -130,8 +138,7 @@ pub(crate) struct Transport {
     idle: Arc<Mutex<IdleConnections>>,
     /// Whether any queen has answered anything.
     answered: Arc<AtomicBool>,
-    /// The cluster's latest position for request keys, and when it was requested.
-    position: Arc<Mutex<Option<(Option<u64>, Instant)>>>,
+    position: Arc<Mutex<Option<ReportedPosition>>>,
 }
 
 impl Transport {
@@ -175,17 +182,18 @@ impl Transport {
         [self.env.random(), self.env.random()]
     }
 
-    /// The position that the cluster reported a moment ago; `Some(None)` if it had none.
-    #[expect(clippy::option_option, reason = "an unknown position differs from a cluster without positions")]
-    pub(crate) fn recent_position(&self) -> Option<Option<u64>> {
-        let (position, asked_at) = (*self.position.lock().unwrap_or_else(PoisonError::into_inner))?;
-        (asked_at.elapsed() < POSITION_FOR).then_some(position)
+    /// What the cluster reported a moment ago.
+    pub(crate) fn recent_position(&self) -> Option<ReportedPosition> {
+        self.position
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .filter(|known| known.asked_at.elapsed() < POSITION_FOR)
     }
 
     pub(crate) fn note_position(&self, position: Option<u64>, asked_at: Instant) {
         let mut known = self.position.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.is_none_or(|(_, known_at)| known_at <= asked_at) {
-            *known = Some((position, asked_at));
+        if known.is_none_or(|known| known.asked_at <= asked_at) {
+            *known = Some(ReportedPosition { position, asked_at });
         }
     }
 

@@ -223,7 +223,9 @@ impl Requests {
         match record {
             RequestsRecord::Header { floor, last_started } => (self.floor, self.last_started) = (floor, last_started),
             RequestsRecord::Remembered(batch) => {
-                batch.into_iter().for_each(|(id, remembered)| self.insert(id, remembered));
+                for (id, remembered) in batch {
+                    self.insert(id, remembered);
+                }
             }
         }
     }

@@ -79,14 +79,15 @@ pub(super) async fn at_leader(
     } else {
         Copies::One
     };
-    let answer_here = async |request| {
+    let (api, next) = (&api, &next);
+    let answer_here = |request| async move {
         let mut response = next.clone().run(request).await;
         if let Some(position) = api.request_position() {
             response.headers_mut().insert(headers::POSITION, position.into());
         }
         response
     };
-    Ok(api.have_answered(parts, &held.bytes, (care.certainty, copies), |request| answer_here(request)).await)
+    Ok(api.have_answered(parts, &held.bytes, (care.certainty, copies), answer_here).await)
 }
 
 /// Only what reads may read here.

@@ -46,6 +46,7 @@ mod ranges;
 mod references;
 mod registration;
 mod released_histories;
+mod requests;
 mod restores;
 mod retries;
 mod round_robin;

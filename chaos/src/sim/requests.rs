@@ -1,0 +1,207 @@
+//! S38: every changing route is linearizable, although the network delivers requests late and twice.
+//!
+//! Each route of the route table belongs to a subject, such as one tool or one schedule. Two callers change and read each
+//! subject while leaders change. Then a search must find an order of the calls that explains every answer.
+
+mod calls;
+mod model;
+mod relay;
+mod search;
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use antfarm_client::api::Operation;
+use antfarm_model::FeatureLevel;
+use anyhow::{Context as _, anyhow, ensure};
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use self::calls::Calls;
+use self::model::{Change, Subject, Value};
+use self::search::{Action, Call, Outcome};
+use super::field::{Field, PATIENCE};
+use super::plan::Plan;
+use super::run::{come_up, run_script};
+use crate::checkers::Violation;
+use crate::random::Random;
+
+const PROPERTY: &str = "S38 linearizable writes";
+
+const CHANGES_PER_CALLER: u32 = 10;
+
+/// What a seed decides. Any six consecutive seeds have every combination.
+#[derive(Debug, Clone, Copy)]
+struct Conditions {
+    level: FeatureLevel,
+    /// Whether the network duplicates requests that have a key.
+    duplicates: bool,
+    /// Whether leaders crash. Otherwise they hand over.
+    crashes: bool,
+}
+
+type Histories = BTreeMap<Subject, Vec<Call>>;
+
+pub(crate) fn play(seed: u64) -> Result<(), Violation> {
+    check(seed).map(drop)
+}
+
+/// Plays these seeds, and fails if a route never succeeded.
+pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
+    let mut changes = Vec::new();
+    for seed in seeds.clone() {
+        let replay = format!("replay: cargo run -p chaos -- requests --from {seed} --seeds 1");
+        let histories = check(seed).map_err(|violation| anyhow!("seed {seed}: {violation}\n{replay}"))?;
+        changes.extend(histories.into_values().flatten().filter_map(|call| match call.action {
+            Action::Change(change, outcome) => Some((change.operation, outcome)),
+            Action::Read(_) => None,
+        }));
+    }
+    let count = |wanted| changes.iter().filter(|(_, outcome)| *outcome == wanted).count();
+    let [done, refused, unknown] = [Outcome::Done, Outcome::Refused, Outcome::Unknown].map(count);
+    println!("{} seeds: {done} writes succeeded, {refused} were refused, {unknown} unknown", seeds.end - seeds.start);
+    let missed: Vec<_> = routes().filter(|route| !changes.contains(&(*route, Outcome::Done))).collect();
+    ensure!(missed.is_empty() || seeds.end - seeds.start < 6, "these routes never succeeded: {missed:?}");
+    Ok(())
+}
+
+fn routes() -> impl Iterator<Item = Operation> {
+    Operation::ALL.iter().copied().filter(|operation| operation.takes_request_key())
+}
+
+fn check(seed: u64) -> Result<Histories, Violation> {
+    let level = if seed % 3 == 2 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
+    let conditions = Conditions { level, duplicates: seed.is_multiple_of(3), crashes: seed % 2 == 1 };
+    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
+    let mut histories = Histories::new();
+    let played = run_script(&plan, async |field, plan, _| {
+        histories = run(field, plan, conditions).await?;
+        Ok(())
+    });
+    played.map_err(|error| Violation::new("P0 no crash", format!("{error:#}")))?;
+    for (subject, calls) in &histories {
+        search::check(*subject, calls).map_err(|why| Violation::new(PROPERTY, format!("{conditions:?}: {why}")))?;
+    }
+    Ok(histories)
+}
+
+async fn run(field: &Field, plan: &Plan, conditions: Conditions) -> anyhow::Result<Histories> {
+    for queen in field.queens() {
+        start(queen, conditions);
+    }
+    for forager in field.foragers() {
+        forager.start();
+    }
+    come_up(field, plan).await?;
+    let mut routes_of: BTreeMap<Subject, Vec<Operation>> = BTreeMap::new();
+    for route in routes() {
+        let subject = Subject::of(route).with_context(|| format!("the route {route:?} has no model"))?;
+        routes_of.entry(subject).or_default().push(route);
+    }
+    // The leader is predictable only while transfers alone change it, and each transfer has a key.
+    let models_leader = !conditions.crashes && conditions.level >= FeatureLevel::V3;
+    routes_of.retain(|subject, _| *subject != Subject::Leader || models_leader);
+
+    let recorder = Recorder {
+        calls: Calls::prepare(field, plan, conditions.duplicates).await?,
+        clock: Cell::new(0),
+        histories: RefCell::default(),
+    };
+    let mut random = Random::new(plan.seed ^ 0x0e5e_a7ed);
+    let mut callers = Vec::new();
+    for (subject, routes) in &routes_of {
+        recorder.read(*subject).await?;
+        for caller in 0..if *subject == Subject::Leader { 1 } else { 2 } {
+            callers.push(recorder.call(*subject, routes, caller, Random::new(random.next())));
+        }
+    }
+    let (callers, is_over) = (join_all(callers), Cell::new(models_leader));
+    let callers = async { (callers.await, is_over.set(true)).0 };
+    let (results, ()) = tokio::join!(callers, change_leaders(field, conditions, random, &is_over));
+    results.into_iter().collect::<anyhow::Result<()>>()?;
+    sleep(2 * relay::MAX_DELAY).await;
+    for subject in routes_of.keys() {
+        recorder.read(*subject).await?;
+    }
+    Ok(recorder.histories.into_inner())
+}
+
+fn start(queen: &super::machine::Machine, conditions: Conditions) {
+    if conditions.level < FeatureLevel::LATEST {
+        queen.install_old_build(conditions.level);
+    }
+    queen.start();
+}
+
+async fn change_leaders(field: &Field, conditions: Conditions, mut random: Random, is_over: &Cell<bool>) {
+    while !is_over.get() {
+        sleep(Duration::from_millis(500 + random.below(2_000))).await;
+        if !conditions.crashes {
+            let _ = field.client(&field.queen_ids(), PATIENCE).transfer(None).await; // a later one will succeed
+        } else if let Some(leader) = field.queens().iter().find(|queen| queen.leads()) {
+            leader.kill();
+            sleep(Duration::from_millis(100 + random.below(900))).await;
+            start(leader, conditions);
+        }
+    }
+}
+
+/// Makes calls, and records when each began and ended.
+struct Recorder<'a> {
+    calls: Calls<'a>,
+    clock: Cell<u64>,
+    histories: RefCell<Histories>,
+}
+
+impl Recorder<'_> {
+    async fn call(
+        &self,
+        subject: Subject,
+        routes: &[Operation],
+        caller: u32,
+        mut random: Random,
+    ) -> anyhow::Result<()> {
+        for turn in 0..CHANGES_PER_CALLER {
+            let seen = self.read(subject).await?;
+            let operation = routes[random.pick(routes.len()).expect("a subject has routes")];
+            let change = Change { operation, number: 1 + 2 * turn + caller, seen };
+            let invoked = self.tick();
+            let outcome = self.calls.change(change, &mut random).await;
+            self.record(subject, invoked, Action::Change(change, outcome));
+            sleep(Duration::from_millis(random.below(600))).await;
+        }
+        Ok(())
+    }
+
+    async fn read(&self, subject: Subject) -> anyhow::Result<Value> {
+        let invoked = self.tick();
+        let value = self.calls.read(subject).await?;
+        self.record(subject, invoked, Action::Read(value));
+        Ok(value)
+    }
+
+    fn record(&self, subject: Subject, invoked: u64, action: Action) {
+        self.histories.borrow_mut().entry(subject).or_default().push(Call { invoked, returned: self.tick(), action });
+    }
+
+    fn tick(&self) -> u64 {
+        self.clock.replace(self.clock.get() + 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_changing_route_has_a_model() {
+        assert_eq!(routes().find(|route| Subject::of(*route).is_none()), None);
+    }
+
+    #[test]
+    fn every_changing_route_is_linearizable_with_late_and_repeated_requests() {
+        play_all(0..6).expect("seeds 0 to 5");
+    }
+}

@@ -1,0 +1,255 @@
+//! The HTTP requests that change and read each subject.
+
+use std::time::Duration;
+
+use antfarm_client::api::{Operation, ProblemType, headers};
+use antfarm_client::{Ask, Client, ClientError, Problem};
+use antfarm_env::Net;
+use antfarm_model::{DrillId, TokenHash};
+use anyhow::{Context as _, bail};
+use serde_json::{Value as Json, json};
+use tokio::time::{Instant, sleep};
+
+use super::super::field::{Field, PATIENCE, http};
+use super::super::plan::Plan;
+use super::super::tokens;
+use super::model::{Change, Phase, Subject, Value};
+use super::relay::{Relay, exchange};
+use super::search::Outcome;
+use crate::random::Random;
+
+const JSON: &str = "application/json";
+
+/// A learner that never runs. Its ports encode the number of the change that set them.
+const MEMBER: u64 = 99;
+const PORT_BASE: u32 = 9_000;
+
+/// How long a read is tried, through any number of failovers.
+const READ_WITHIN: Duration = Duration::from_mins(1);
+
+pub(super) struct Calls<'a> {
+    field: &'a Field,
+    /// Reads do not pass the relay.
+    direct: Client,
+    relay: Net,
+    duplicates: bool,
+    secret: Option<&'static str>,
+    /// The attempt that needs a decision.
+    fence: u64,
+}
+
+impl<'a> Calls<'a> {
+    /// Loses the second forager while it runs an irrevocable program, which leaves a node to decide.
+    pub(super) async fn prepare(field: &'a Field, plan: &Plan, duplicates: bool) -> anyhow::Result<Self> {
+        let relay = Net::new(Relay::new(field.env.clone(), field.net.clone(), plan.seed, duplicates));
+        let direct = field.client(&field.queen_ids(), PATIENCE);
+        for (name, effects) in [("endless", "irrevocable"), ("nowhere", "pure")] {
+            let tool = json!({"name": name, "cost_class": "io", "effects": effects});
+            direct.define_tool(&serde_json::from_value(tool)?).await?;
+        }
+        let lost = &field.foragers()[1];
+        let graph = json!({"id": "decided", "nodes": {"n": {"tool": "endless", "pin": lost.name}}});
+        direct.submit(graph.to_string(), JSON).await?;
+        let deadline = Instant::now() + READ_WITHIN;
+        for state in ["running", "needs_decision"] {
+            while direct.node("decided", "n").await?.state != state {
+                anyhow::ensure!(Instant::now() < deadline, "the node to decide never became {state}");
+                sleep(Duration::from_millis(100)).await;
+            }
+            lost.cut_power();
+        }
+        let fence = direct.attempts("decided", "n").await?.attempts.last().context("the node has no attempt")?.fence;
+        Ok(Self { field, direct, relay, duplicates, secret: tokens::secret(plan), fence })
+    }
+
+    /// Makes the change as our client does, with a key of the caller's own, or as one plain request without a key.
+    pub(super) async fn change(&self, change: Change, random: &mut Random) -> Outcome {
+        let (mut ask, first, style) = (self.request(change), self.field.any_queen(random), random.below(4));
+        let result = if style == 0 {
+            self.send_once(first, &ask).await
+        } else {
+            ask.headers.extend((style == 1).then(|| (headers::IDEMPOTENCY_KEY, random.next().to_string())));
+            let servers: Vec<_> =
+                self.field.queens_from(first).map(|queen| format!("http://{}", http(queen))).collect();
+            let client = Client::new(
+                self.field.env.clone(),
+                self.relay.clone(),
+                &servers,
+                self.secret.map(str::to_owned),
+                PATIENCE,
+            );
+            client.expect("these are addresses").ask(&ask).await.map(drop)
+        };
+        let not_applied = match result {
+            Ok(()) => return Outcome::Done,
+            Err(ClientError::Refused(problem)) => {
+                let kind = problem.problem_type();
+                if kind.is_conclusive() {
+                    return if kind == ProblemType::RequestApplied { Outcome::Done } else { Outcome::Refused };
+                }
+                !matches!(kind, ProblemType::OutcomeUnknown | ProblemType::RequestExpired)
+                    && !problem.detail.contains(Problem::MAY_TAKE_EFFECT)
+            }
+            Err(error) => matches!(error, ClientError::NoLeader(_)),
+        };
+        // Only a logged answer holds for a copy that the caller knows nothing of, and a transfer can outlast its timeout.
+        let is_certain = !self.duplicates && change.operation != Operation::TransferLeadership;
+        if not_applied && is_certain { Outcome::NotApplied } else { Outcome::Unknown }
+    }
+
+    async fn send_once(&self, queen: u16, ask: &Ask) -> Result<(), ClientError> {
+        let stream =
+            self.relay.connect(&http(queen)).await.map_err(|error| ClientError::NoLeader(error.to_string()))?;
+        let body = ask.body.as_ref().map(|(body, _)| String::from_utf8_lossy(body)).unwrap_or_default();
+        let Ask { method, path, .. } = ask;
+        let token = self.secret.map(|secret| format!("authorization: Bearer {secret}\r\n")).unwrap_or_default();
+        let request = format!("{method} {path} HTTP/1.1\r\n{token}content-length: {}\r\n\r\n{body}", body.len());
+        let response = exchange(stream, &request).await.unwrap_or_default();
+        let response = String::from_utf8_lossy(&response);
+        if response.starts_with("HTTP/1.1 2") {
+            return Ok(());
+        }
+        let problem = response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
+        Err(problem.map_or_else(|| ClientError::OutcomeUnknown(response.to_string()), ClientError::Refused))
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other routes have the default name and no body")]
+    fn request(&self, change: Change) -> Ask {
+        use Operation as O;
+        let Change { operation, number, seen } = change;
+        let graph = |args: u32| json!({"id": "subject", "nodes": {"n": {"tool": "nowhere", "args": args}}});
+        let address = |offset| format!("nowhere:{}", PORT_BASE + offset + number);
+        let body = match operation {
+            O::PutTool => json!({"cost_class": "io", "retries": number}),
+            O::PutSchedule => json!({"cron": "0 12 15 * *", "overlap": "allow", "graph": graph(number)}),
+            O::BackfillSchedule => {
+                let day = format!("{}-01-15", 1980 + number);
+                json!({"from": day, "to": day})
+            }
+            O::SubmitGraph => graph(0),
+            O::RetryGraph => json!({"run": change.run()}),
+            O::DecideNode => json!({"verdict": "succeed", "fence": self.fence, "result": number}),
+            O::CreateToken => json!({"role": "read", "sha256": TokenHash::of(&number.to_le_bytes()).to_string()}),
+            O::PutMember => json!({"id": MEMBER, "http": address(0), "raft": address(100)}),
+            O::MoveMember => json!({"http": address(0), "raft": address(100)}),
+            O::PutDrill => json!({"plan": number.to_string()}),
+            O::EndDrill => json!({"state": "passed"}),
+            O::TransferLeadership => json!({"to": change.queen()}),
+            _ => json!({}),
+        };
+        let name = match operation {
+            O::DecideNode => "decided".to_owned(),
+            O::DrainForager | O::UndrainForager => self.field.foragers()[0].name.clone(),
+            O::RemoveForager => self.field.foragers()[1].name.clone(),
+            O::MoveMember | O::RemoveMember => MEMBER.to_string(),
+            O::PutDrill => DrillId(number.into()).to_string(),
+            O::EndDrill => DrillId(seen.version.into()).to_string(),
+            _ => "subject".to_owned(),
+        };
+        let path = operation.path().replace("{id}", &name).replace("{name}", &name).replace("{node}", "n");
+        Ask::change(operation.method(), path).with_body(body.to_string(), JSON)
+    }
+
+    /// A linearizable read.
+    pub(super) async fn read(&self, subject: Subject) -> anyhow::Result<Value> {
+        let deadline = Instant::now() + READ_WITHIN;
+        loop {
+            match self.try_read(subject).await {
+                Ok(value) => return Ok(value),
+                Err(error) if Instant::now() > deadline => return Err(error.context(format!("reading {subject:?}"))),
+                Err(_) => sleep(Duration::from_millis(50)).await,
+            }
+        }
+    }
+
+    async fn try_read(&self, subject: Subject) -> anyhow::Result<Value> {
+        let forager = |number: usize| format!("/v1/foragers/{}", self.field.foragers()[number].name);
+        let view = match subject {
+            Subject::Decision => self.get("/v1/graphs/decided/results").await?,
+            Subject::Drill => self.at_leader("/v1/drill").await?["drill"].take(),
+            Subject::Graph => self.get("/v1/graphs/subject").await?,
+            Subject::Leader | Subject::Level => self.at_leader("/v1/cluster").await?,
+            Subject::LiveForager => self.get(&forager(0)).await?,
+            Subject::LostForager => self.get(&forager(1)).await?,
+            Subject::Member => find(&self.at_leader("/v1/cluster").await?["members"], "id", &json!(MEMBER)),
+            Subject::RevokedName => {
+                find(&self.get("/v1/revoked-foragers").await?["revoked"], "name", &json!("subject"))
+            }
+            Subject::Schedule => self.get("/v1/schedules/subject").await?,
+            Subject::Token => {
+                let list = self.get("/v1/tokens").await?;
+                list["tokens"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .filter(|token| token["name"] == "subject")
+                    .cloned()
+                    .collect()
+            }
+            Subject::Tool => self.get("/v1/tools/subject").await?,
+        };
+        if view.is_null() || view == json!([]) { Ok(Value::default()) } else { value(subject, &view) }
+    }
+
+    /// Null if there is no such thing.
+    async fn get(&self, path: &str) -> anyhow::Result<Json> {
+        match self.direct.ask(&Ask::read(path)).await {
+            Err(error) if error.is_not_found() => Ok(Json::Null),
+            answer => Ok(answer?.json()?),
+        }
+    }
+
+    /// Reads a route that is not forwarded. Writes before and after it prove that the view was current and committed.
+    async fn at_leader(&self, path: &str) -> anyhow::Result<Json> {
+        let leader = self.field.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let client = self.field.client(&[leader.host.0], PATIENCE);
+        let barrier =
+            Ask::change(Operation::PutTool.method(), "/v1/tools/barrier").with_body(r#"{"cost_class":"io"}"#, JSON);
+        let (before, first) = (client.leader().await?, client.ask(&barrier).await?);
+        let view = client.ask(&Ask::read(path)).await?.json()?;
+        let (second, after) = (client.ask(&barrier).await?, client.leader().await?);
+        anyhow::ensure!(before == after && first.leader.or(second.leader).is_none(), "the leader changed");
+        Ok(view)
+    }
+}
+
+fn find(list: &Json, key: &str, wanted: &Json) -> Json {
+    list.as_array().into_iter().flatten().find(|item| item[key] == *wanted).cloned().unwrap_or_default()
+}
+
+fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
+    let number = |value: &Json| {
+        value.as_u64().and_then(|it| u32::try_from(it).ok()).with_context(|| format!("unexpected view {view}"))
+    };
+    let phase = || match view["state"].as_str() {
+        Some("running" | "ready") => Ok(Phase::Active),
+        Some("paused" | "draining") => Ok(Phase::Paused),
+        Some("cancelled" | "passed" | "expired") => Ok(Phase::Ended),
+        _ => bail!("unexpected state in {view}"),
+    };
+    Ok(match subject {
+        Subject::Decision if view["results"][0]["result"].is_null() => Value::new(Phase::Paused, 0, 0),
+        Subject::Decision => Value::new(Phase::Ended, number(&view["results"][0]["result"])?, 0),
+        Subject::Drill => Value::new(phase()?, view["plan"].as_str().unwrap_or_default().parse()?, 0),
+        Subject::Graph => Value::new(phase()?, 0, number(&view["run"])?),
+        Subject::Leader => Value::new(Phase::Active, number(&view["leader"])?, 0),
+        Subject::Level => Value::new(Phase::Active, number(&view["feature_level"])?, 0),
+        Subject::LiveForager => Value::new(phase()?, 0, 0),
+        Subject::LostForager | Subject::RevokedName => Value::new(Phase::Ended, 0, 0),
+        Subject::Member => {
+            let port: u32 = view["http"].as_str().unwrap_or_default().trim_start_matches("nowhere:").parse()?;
+            Value::new(Phase::Active, port - PORT_BASE, 0)
+        }
+        Subject::Schedule => {
+            let totals = &view["totals"];
+            let runs = [&totals["started"], &totals["skipped"], &totals["refused"], &view["queued"]].map(number);
+            let phase = if view["paused"] == true { Phase::Paused } else { Phase::Active };
+            Value::new(phase, number(&view["graph"]["nodes"]["n"]["args"])?, runs.into_iter().sum::<Result<_, _>>()?)
+        }
+        Subject::Token => {
+            let phase = if find(view, "state", &json!("active")).is_null() { Phase::Ended } else { Phase::Active };
+            Value::new(phase, 0, u32::try_from(view.as_array().map_or(0, Vec::len))?)
+        }
+        Subject::Tool => Value::new(Phase::Active, number(&view["retries"])?, 0),
+    })
+}

@@ -1,0 +1,164 @@
+//! A request takes effect at most once, in bounded memory.
+
+use std::sync::Arc;
+
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, Span, WallTime};
+use antfarm_scheduler::{
+    AccessCommand, Activation, Command, LoadError, Refusal, Reply, Request, RequestAnswer, RequestCommand,
+    RequestCounts, RequestError, RestorePlan, State,
+};
+
+use crate::farm::{Farm, manifest, name, submission};
+
+const DONE: Result<Reply, Refusal> = Ok(Reply::Done);
+
+fn upgraded() -> Farm {
+    let mut farm = Farm::new();
+    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    farm
+}
+
+fn request(position: Option<u64>, key: usize) -> Request {
+    Request::new(position, None, &key.to_string(), [b"PUT /", b""])
+}
+
+fn positioned(farm: &Farm, key: usize) -> Request {
+    request(Some(farm.state.request_position().expect("it is level 3")), key)
+}
+
+fn record(command: RequestCommand) -> Command {
+    Command::Request(Box::new(command))
+}
+
+fn finish(request: Request) -> Command {
+    record(RequestCommand::Finish { request, error: None })
+}
+
+/// Sets the effect class of the tool `pay` as a queen does for a caller with a token.
+fn put(farm: &mut Farm, request: Request, effects: EffectClass) -> Result<Reply, Refusal> {
+    let (guard, author) = (RequestCommand::Guard { request, commands: 2 }, AccessCommand::Author(name("ci")));
+    let put = Command::PutTool(manifest("pay", CostClass::Io, effects));
+    farm.apply(vec![record(guard), Command::Access(author), put]).remove(2)
+}
+
+fn effects(farm: &Farm) -> Option<EffectClass> {
+    farm.state.manifest("pay").map(|manifest| manifest.effects)
+}
+
+fn reload(farm: &mut Farm) {
+    let snapshot = farm.state.snapshot();
+    farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
+    assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
+}
+
+#[test]
+fn a_late_copy_changes_nothing_even_after_a_snapshot() {
+    let mut farm = upgraded();
+    for first in [positioned(&farm, 1), request(None, 1)] {
+        assert_eq!(put(&mut farm, first, EffectClass::Pure), DONE);
+        farm.tool("pay", CostClass::Io, EffectClass::Irrevocable);
+        reload(&mut farm);
+        assert_eq!(put(&mut farm, first, EffectClass::Pure), Err(Refusal::RequestRepeated));
+        assert_eq!(farm.state.request(&first), Ok(Some(&RequestAnswer::Succeeded(Reply::Done))));
+        let other = Request { fingerprint: [0; 16], ..first };
+        assert_eq!(put(&mut farm, other, EffectClass::Pure), Err(Refusal::RequestIdReused));
+        assert_eq!(effects(&farm), Some(EffectClass::Irrevocable));
+    }
+}
+
+#[test]
+fn a_copy_in_the_same_entry_skips_only_its_own_commands() {
+    let mut farm = upgraded();
+    let guard = record(RequestCommand::Guard { request: positioned(&farm, 1), commands: 1 });
+    let graph = |id| submission(&format!("{{id: {id}, nodes: {{a: {{tool: noop}}}}}}"));
+    let answers = farm.apply(vec![guard.clone(), graph("a"), guard, graph("b"), graph("c")]);
+    assert_eq!(answers.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, true, false, false, true]);
+    assert_eq!(["a", "b", "c"].map(|id| farm.state.graph_named(id).is_some()), [true, false, true]);
+}
+
+#[test]
+fn a_logged_refusal_stops_later_copies_but_does_not_replace_a_success() {
+    let mut farm = upgraded();
+    let error = Arc::new(RequestError { kind: "conflict".into(), detail: "no".into() });
+    let refuse = |request| record(RequestCommand::Finish { request, error: Some(Arc::clone(&error)) });
+    let [refused, applied] = [1, 2].map(|key| positioned(&farm, key));
+    assert_eq!(farm.one(refuse(refused)), DONE);
+    reload(&mut farm);
+    assert_eq!(put(&mut farm, refused, EffectClass::Pure), Err(Refusal::RequestRepeated));
+    assert_eq!(farm.state.request(&refused), Ok(Some(&RequestAnswer::Failed(Arc::clone(&error)))));
+    assert_eq!((effects(&farm), put(&mut farm, applied, EffectClass::Pure)), (None, DONE));
+    assert_eq!(farm.one(refuse(applied)), Err(Refusal::RequestRepeated));
+}
+
+#[test]
+fn a_forgotten_position_is_refused_and_a_forgotten_key_is_new() {
+    let mut farm = upgraded();
+    let (old, key) = (positioned(&farm, 1), request(None, 1));
+    farm.apply(vec![finish(old), finish(key)]);
+    farm.pass(Request::POSITIONED_FOR);
+    reload(&mut farm);
+    assert_eq!(farm.state.request_counts(), RequestCounts { positioned: 0, keyed: 1 });
+    assert_eq!(put(&mut farm, old, EffectClass::Pure), Err(Refusal::RequestExpired));
+    assert_eq!(put(&mut farm, request(Some(u64::MAX), 2), EffectClass::Pure), Err(Refusal::RequestExpired));
+    farm.pass(Span(Request::KEYED_FOR.0 - Request::POSITIONED_FOR.0 - 1));
+    assert_eq!(put(&mut farm, key, EffectClass::Pure), Err(Refusal::RequestRepeated));
+    assert_eq!(effects(&farm), None);
+    farm.pass(Span(1));
+    for new in [key, positioned(&farm, 3)] {
+        assert_eq!(put(&mut farm, new, EffectClass::Pure), DONE);
+    }
+}
+
+#[test]
+fn a_full_table_forgets_the_lowest_position_and_refuses_new_keys() {
+    let mut farm = upgraded();
+    let oldest = positioned(&farm, 0);
+    farm.apply(vec![finish(oldest)]);
+    farm.apply((1..=Request::MAX_POSITIONED).map(|key| finish(positioned(&farm, key))).collect());
+    farm.apply((0..Request::MAX_KEYED).map(|key| finish(request(None, key))).collect());
+    let full = RequestCounts { positioned: Request::MAX_POSITIONED, keyed: Request::MAX_KEYED };
+    assert_eq!(put(&mut farm, oldest, EffectClass::Pure), Err(Refusal::RequestExpired));
+    let key = request(None, Request::MAX_KEYED);
+    assert_eq!(put(&mut farm, key, EffectClass::Pure), Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)));
+    assert_eq!(put(&mut farm, request(None, 0), EffectClass::Pure), Err(Refusal::RequestRepeated));
+    let new = positioned(&farm, 0);
+    assert_eq!((effects(&farm), put(&mut farm, new, EffectClass::Pure)), (None, DONE));
+    assert_eq!(farm.state.request_counts(), full);
+}
+
+#[test]
+fn a_started_request_starts_again_only_until_another_has_started() {
+    let mut farm = upgraded();
+    let [first, second] = [1, 2].map(|key| positioned(&farm, key));
+    let start = |request| record(RequestCommand::Start(request));
+    assert_eq!(farm.one(start(first)), DONE);
+    farm.elect();
+    reload(&mut farm);
+    assert_eq!(farm.one(start(first)), DONE);
+    assert_eq!(farm.state.request(&first), Ok(Some(&RequestAnswer::Started(farm.state.epoch(1)))));
+    assert_eq!(farm.apply(vec![start(second), start(first)]), [DONE, Err(Refusal::RequestExpired)]);
+    assert_eq!(farm.apply(vec![finish(second), start(second)]), [DONE, Err(Refusal::RequestRepeated)]);
+}
+
+#[test]
+fn a_restored_cluster_refuses_what_its_predecessor_may_have_applied() {
+    let mut farm = upgraded();
+    let [before, after] = [1, 2].map(|key| positioned(&farm, key));
+    farm.apply(vec![finish(before)]);
+    farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+    farm.elect();
+    farm.apply(vec![Command::Activate(Activation { now: WallTime(2_000_000), random: 1, lease_wait: Span(0) })]);
+    assert_eq!(put(&mut farm, before, EffectClass::Pure), Err(Refusal::RequestRepeated));
+    assert_eq!(put(&mut farm, after, EffectClass::Pure), Err(Refusal::RequestExpired));
+    let new = positioned(&farm, 2);
+    assert_eq!(put(&mut farm, new, EffectClass::Pure), DONE);
+}
+
+#[test]
+fn requests_need_level_3() {
+    let mut farm = Farm::new();
+    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+    assert_eq!(farm.state.request_position(), None);
+    let too_low = Refusal::UpgradeRequired { needed: FeatureLevel::V3, current: FeatureLevel::V2 };
+    assert_eq!(farm.one(finish(request(None, 1))), Err(too_low));
+}

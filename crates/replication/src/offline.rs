@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 
 use antfarm_env::Env;
-use antfarm_model::{MemberId, Name};
+use antfarm_model::{FeatureLevel, MemberId, Name, Span};
 use antfarm_scheduler::{RestorePlan, State};
 use antfarm_storage::{Fact, LogEngine, SnapshotFiles, StorageError};
 use sha2::{Digest, Sha256};
@@ -83,13 +83,25 @@ impl Store {
         cluster: &'a NewCluster,
         env: &'a Env,
     ) -> BoxFuture<'a, Result<State, OfflineError>> {
+        self.restore_assuming(state, cluster, Span(0), env)
+    }
+
+    /// Like [`Store::restore`], if the previous cluster may have granted leases of up to `lease`. It must be equal on all
+    /// queens.
+    pub fn restore_assuming<'a>(
+        &'a self,
+        state: State,
+        cluster: &'a NewCluster,
+        lease: Span,
+        env: &'a Env,
+    ) -> BoxFuture<'a, Result<State, OfflineError>> {
         Box::pin(async move {
             self.check_empty()?;
             if !cluster.voters.contains_key(&cluster.member) {
                 return Err(OfflineError::NotAVoter(cluster.member));
             }
-            let plan = RestorePlan { seed: seed(&state, cluster), fence_above: cluster.fence_above };
-            let state = state.into_restored(plan);
+            let plan = RestorePlan { seed: seed(&state, cluster, lease), fence_above: cluster.fence_above };
+            let state = state.into_restored_assuming(plan, lease);
             let last = log_id(state.applied().term, state.applied().index.0);
             let members: BTreeMap<u64, Member> = cluster.voters.iter().map(|(id, at)| (id.0, at.clone())).collect();
             let membership =
@@ -125,8 +137,9 @@ impl Store {
 }
 
 /// Covers everything that the restored snapshot depends on, so that queens with different snapshots refuse each other.
-fn seed(state: &State, cluster: &NewCluster) -> [u64; 2] {
-    let inputs = (state.snapshot().digest(), &cluster.name, &cluster.voters, cluster.fence_above);
+fn seed(state: &State, cluster: &NewCluster, lease: Span) -> [u64; 2] {
+    let rules = (FeatureLevel::V3.0, lease.0);
+    let inputs = (state.snapshot().digest(), &cluster.name, &cluster.voters, cluster.fence_above, rules);
     let hash = Sha256::digest(antfarm_binary::encode(&inputs));
     let (words, _) = hash.as_chunks::<8>();
     [u64::from_le_bytes(words[0]), u64::from_le_bytes(words[1])]

@@ -27,6 +27,7 @@ mod remove_graph;
 mod request;
 mod resolve;
 mod restore;
+mod restored_graph;
 mod retry;
 mod rewind_wall;
 mod schedule;
@@ -142,7 +143,8 @@ impl Step<'_> {
             Command::Submit(source) => self.submit(source),
             Command::CancelGraph { graph } => self.cancel_graph(*graph),
             Command::PauseGraph { graph } => self.pause_graph(*graph),
-            Command::ResumeGraph { graph } => self.resume_graph(*graph),
+            Command::ResumeGraph { graph } => self.resume_graph(*graph, None),
+            Command::Restore(command) => self.restore_command(*command),
             Command::RetryGraph(retry) => self.retry_graph(retry),
             Command::RemoveGraph { graph, dedupe_window } => self.remove_graph(*graph, *dedupe_window),
             Command::Decide(decision) => self.decide(decision),

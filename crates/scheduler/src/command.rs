@@ -175,6 +175,8 @@ pub enum Command {
     PutLimitedTool(Box<crate::LimitedTool>),
     /// Records a client's request, so that it takes effect at most once. Needs feature level 3.
     Request(Box<crate::RequestCommand>),
+    /// A command of a restored cluster. Needs feature level 3.
+    Restore(crate::RestoreCommand),
 }
 
 impl Command {

@@ -67,7 +67,13 @@ fn explanation(view: &View<'_>) -> Option<Explanation> {
     };
     let overdue = deadline.is_some_and(|deadline| deadline <= now.wall);
     let unstarted = matches!(shown, InstanceState::Waiting | InstanceState::Ready);
-    let reason = if overdue && unstarted { Reason::DeadlinePassed } else { reason };
+    let reason = if unstarted && graph.held_deadline(now.wall).is_some() {
+        Reason::DeadlineHeld
+    } else if overdue && unstarted {
+        Reason::DeadlinePassed
+    } else {
+        reason
+    };
     Some(Explanation { path: format!("{}/{}", graph.shape().graph().id, view.name(id)), reason, deadline })
 }
 
@@ -119,11 +125,15 @@ impl View<'_> {
         let is_conditional = self.graph.shape().when(self.id.node) != When::Success;
         let wanted = node.dependencies().into_keys().filter(|of| match of.index {
             _ if is_conditional => self.graph.gates.get(of.node.0 as usize).is_some_and(|gate| gate.pending > 0),
-            Some(index) => !settled(of.node, index),
+            Some(index) => !settled(of.node, index) || self.graph.is_unreleased(of.node, index),
             None => self.graph.progress(of.node).is_none_or(|progress| progress.unsettled > 0),
         });
         wanted
             .map(|of| match of.index {
+                // It has succeeded in a previous cluster, so naming it would explain nothing.
+                _ if self.graph.unreleased_count(of.node) > 0 => {
+                    format!("everything before {}", self.graph.shape().node(of.node).map_or("", |node| node.id))
+                }
                 Some(index) => self.name(InstanceId { graph: self.id.graph, node: of.node, index }),
                 None => self.graph.shape().node(of.node).map_or_else(String::new, |node| node.id.to_string()),
             })

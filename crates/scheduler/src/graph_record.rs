@@ -12,6 +12,7 @@ use crate::chunked::Chunked;
 use crate::gate::Gate;
 use crate::instance::{Instance, InstanceState};
 use crate::instances::{InstanceId, Instances};
+use crate::restore::RestoredGraph;
 use crate::result_index::ResultIndex;
 use crate::shape::Shape;
 use crate::shared_map::SharedMap;
@@ -137,6 +138,7 @@ pub struct GraphRecord {
     pub(crate) gates: Chunked<Gate>,
     /// 1, plus the number of retries.
     pub(crate) run: u32,
+    pub(crate) restored: Option<Box<RestoredGraph>>,
 }
 
 impl Results for GraphRecord {

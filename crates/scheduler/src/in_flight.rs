@@ -132,6 +132,7 @@ impl InFlight {
                 | Command::Activate(_)
                 | Command::Drill(_)
                 | Command::Request(_)
+                | Command::Restore(_)
                 | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }

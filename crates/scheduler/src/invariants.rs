@@ -146,7 +146,7 @@ fn progress_is_true(graph: &GraphRecord) {
             .filter_map(|index| graph.instance(node, index))
             .filter(|instance| instance.state == InstanceState::Succeeded)
             .count();
-        let settled = graph.instance_count(node) - progress.unsettled;
+        let settled = graph.instance_count(node) - progress.unsettled + graph.unreleased_count(node);
         assert!(settled as usize >= succeeded, "graph {}, node {node}: a result counts as settled", graph.no);
         assert!(
             progress.unresolved <= graph.shape.dependency_count(node),

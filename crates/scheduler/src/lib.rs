@@ -74,7 +74,7 @@ pub use lease::{LeaseCommand, LeaseTerms, stall};
 pub use limiter::{LimitedTool, ToolUsage};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use request::{Request, RequestAnswer, RequestCommand, RequestCounts, RequestError, RequestId};
-pub use restore::{Activation, RestorePlan};
+pub use restore::{Activation, PassedDeadlines, Predecessor, RestoreCommand, RestorePause, RestorePlan};
 pub use retry::Retry;
 pub use schedule::{
     Advance, PendingSchedule, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleCommand, ScheduleEvent,

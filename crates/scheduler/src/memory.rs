@@ -85,6 +85,7 @@ impl GraphRecord {
         let instances = all.map(|instances| instances.bytes(Instance::stories_bytes)).sum::<usize>()
             + self.expanded.bytes()
             + self.gates.bytes(Gate::heap_bytes)
+            + self.restored.as_ref().map_or(0, |restored| restored.bytes())
             + self.results.bytes();
         of_shared::<Self>() + of_shared::<Shape>() + self.shape.bytes() + self.progress.bytes(|_| 0) + instances
     }

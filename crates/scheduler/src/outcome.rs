@@ -257,6 +257,24 @@ pub enum Refusal {
         /// Their number.
         count: usize,
     },
+    /// One decision cannot stand for the results of all items.
+    #[error(
+        "the list of this for_each node is not known, so it has no items that could have succeeded: resume the graph to \
+         compute the list, then decide each item"
+    )]
+    ListUnknown,
+    /// Resuming would start the graph's conditional nodes.
+    #[error(
+        "the deadline of {node} passed at {deadline}, while the restored graph was paused, and the previous cluster may \
+         have met it: resume with `--deadlines waive` to continue the graph, or with `--deadlines expire` to expire the \
+         node and run the nodes with `when`"
+    )]
+    DeadlinePassedInRestore {
+        /// The first overdue node.
+        node: Name,
+        /// Its deadline.
+        deadline: WallTime,
+    },
     /// There is no such schedule.
     #[error("there is no schedule {0}: `antfarm schedule list` shows the existing ones")]
     UnknownSchedule(Name),

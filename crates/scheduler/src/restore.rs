@@ -3,12 +3,18 @@
 //! A restore has two steps. [`State::into_restored`] runs offline, and gives the same state on every queen. The first leader
 //! then commits an [`Activation`], which holds what only one queen can choose: the time and the unique id.
 
-use antfarm_model::{Elapsed, Fence, ForagerNo, LogIndex, Span, WallTime};
+mod graph;
+
+use antfarm_model::{Elapsed, FeatureLevel, Fence, ForagerNo, GraphNo, LogIndex, Span, WallTime};
+use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
-use crate::instances::InstanceId;
+use crate::instance::InstanceState;
+use crate::instances::{AttemptId, InstanceId};
 use crate::lease::LeaseTerms;
 use crate::state::State;
+pub use graph::RestorePause;
+pub(crate) use graph::{RestoredGraph, RestoredRecord};
 
 /// The latest restore of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,6 +25,49 @@ pub(crate) struct Restore {
     /// The highest epoch or fence that is known to be in use.
     pub(crate) floor: u64,
     pub(crate) activated: Option<Activated>,
+    /// `None` if version 0.1.1 made the restore.
+    pub(crate) predecessor: Option<Predecessor>,
+}
+
+/// What a restored cluster knows about the cluster that it replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Predecessor {
+    /// Attempts from this fence on were assigned after the backup.
+    pub first_lost: Fence,
+    /// No attempt with a lower fence was open in the backup.
+    pub oldest_open: Fence,
+    /// The time of the last entry in the backup.
+    pub written_at: WallTime,
+    /// The longest lease that it is known or assumed to have granted, without the drift allowance.
+    pub lease: Span,
+    /// When the new cluster was activated. The predecessor granted no lease after that.
+    pub(crate) replaced_at: Elapsed,
+}
+
+/// A command of a restored cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RestoreCommand {
+    /// Like `ResumeGraph`, for a graph with deadlines that passed during the restore's pause.
+    Resume {
+        /// The graph.
+        graph: GraphNo,
+        /// What becomes of those deadlines.
+        deadlines: PassedDeadlines,
+    },
+    /// A forager had a lease of this length from the previous cluster, so others may have had one too.
+    PreviousLease {
+        /// The length.
+        ttl: Span,
+    },
+}
+
+/// What becomes of the deadlines that passed while a restored graph with conditional nodes was paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PassedDeadlines {
+    /// Their nodes expire, and the conditional nodes run.
+    Expire,
+    /// They no longer apply. Later deadlines do.
+    Waive,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,14 +135,54 @@ impl State {
         self.restore_base().is_some_and(|base| fence.0 < base)
     }
 
+    /// What is known about the cluster that the latest restore replaced.
+    pub fn predecessor(&self) -> Option<Predecessor> {
+        self.core.restore?.predecessor
+    }
+
+    /// When the last lease of the previous cluster ends, not counting disconnect graces.
+    pub fn previous_leases_end(&self) -> Option<Elapsed> {
+        self.activated().map(|activated| activated.leases_end)
+    }
+
+    /// Whether the attempt is a previous cluster's and its tool is irrevocable; `None` if the state lacks its node.
+    pub fn is_previous_irrevocable(&self, attempt: &AttemptId) -> Option<bool> {
+        if !self.precedes_restore(attempt.fence) {
+            return Some(false);
+        }
+        let (shape, node) = (self.graph(attempt.instance.graph)?.shape(), attempt.instance.node);
+        shape.node(node).map(|_| shape.is_irrevocable(node))
+    }
+
+    /// Whether a result of a closed attempt can still count, because its instance waits for a decision about it.
+    pub fn accepts_late_result(&self, attempt: &AttemptId) -> bool {
+        let InstanceId { graph, node, .. } = attempt.instance;
+        let is_same_item = || self.graph(graph).is_some_and(|graph| graph.had_same_items(node, attempt.fence));
+        self.awaits_decision_about(attempt) && (is_same_item() || planted(Bug::ReportSettlesUnknownList))
+    }
+
+    /// Whether the instance at the attempt's index needs a decision about it. All attempts before a restore count as one.
+    pub(crate) fn awaits_decision_about(&self, attempt: &AttemptId) -> bool {
+        let is_about =
+            |fence| fence == attempt.fence || [fence, attempt.fence].map(|it| self.precedes_restore(it)) == [true; 2];
+        self.instance(attempt.instance).is_some_and(|(_, instance)| {
+            instance.state == InstanceState::NeedsDecision
+                && instance.closed.last().is_some_and(|last| is_about(last.fence))
+        })
+    }
+
     /// How long an instance must still wait, because the previous cluster may be running it and it must not overlap.
     pub(crate) fn restore_wait(&self, id: InstanceId, now: Elapsed) -> Option<Span> {
         let leases_end = self.activated()?.leases_end;
-        if self.graph(id.graph)?.shape().tool(id.node).effects.may_overlap() {
+        let tool = self.graph(id.graph)?.shape().tool(id.node);
+        if tool.effects.may_overlap() {
             return None;
         }
+        // Graphs that were submitted after the backup have the manifest's grace, which may be longer than this graph's.
+        let of_tool = self.core.leases.tool_graces.get(&tool.tool).filter(|_| self.feature_level() >= FeatureLevel::V3);
         let drift_percent = self.settings().map_or(0, |settings| settings.policy.drift_percent);
-        let grace = LeaseTerms { ttl: self.disconnect_grace(id).unwrap_or_default(), drift_percent };
+        let grace =
+            LeaseTerms { ttl: self.disconnect_grace(id).max(of_tool.copied()).unwrap_or_default(), drift_percent };
         let until = leases_end.plus(grace.patience());
         (now <= until).then(|| until.since(now))
     }

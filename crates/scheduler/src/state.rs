@@ -17,7 +17,7 @@ use crate::forager::Forager;
 use crate::garbage::Garbage;
 use crate::graph_record::GraphRecord;
 use crate::index::Index;
-use crate::instance::{Instance, InstanceState};
+use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::Leases;
 use crate::limiter::Limiter;
@@ -285,16 +285,6 @@ impl State {
     pub fn holder(&self, attempt: &AttemptId) -> Option<ForagerNo> {
         let (_, instance) = self.instance(attempt.instance)?;
         instance.open.iter().find(|open| open.fence == attempt.fence).map(|open| open.forager)
-    }
-
-    /// Whether a result of a closed attempt can still count, because its instance waits for a decision about it.
-    pub fn accepts_late_result(&self, attempt: &AttemptId) -> bool {
-        let is_about =
-            |fence| fence == attempt.fence || [fence, attempt.fence].map(|it| self.precedes_restore(it)) == [true; 2];
-        self.instance(attempt.instance).is_some_and(|(_, instance)| {
-            instance.state == InstanceState::NeedsDecision
-                && instance.closed.last().is_some_and(|last| is_about(last.fence))
-        })
     }
 
     /// The manifest of a tool. From feature level 2, the shell tool has a default one, which is not stored.

@@ -14,6 +14,18 @@ impl Foreman {
         let attempt = cancel.attempt;
         let has_memory = self.parts.holdings.has_memory();
         match self.parts.holdings.know(&attempt) {
+            Known::Running(running)
+                if running.is_launched()
+                    && running.effects == EffectClass::Irrevocable
+                    && self.parts.binding.precedes_restore(&attempt) =>
+            {
+                if !std::mem::replace(&mut running.is_spared, true) {
+                    let work = running.assign.as_ref().map(|assign| &assign.work);
+                    let node = work.map(|work| format!("{}/{}", work.graph_id, work.node_id));
+                    tracing::warn!(%attempt, node, "the restored cluster does not know this irrevocable attempt; letting it finish");
+                }
+                Ok(())
+            }
             Known::Running(running) if running.is_launched() => {
                 let grace = self.parts.config.kill_grace.to_std();
                 running.stop(Stop { grace, cause: StopCause::Cancelled });

@@ -48,6 +48,8 @@ pub(super) struct Running {
     process: Option<ProcessMark>,
     run: Option<Run>,
     pub(super) is_stopping: bool,
+    /// A restored cluster cancelled it, and it was left to finish.
+    pub(super) is_spared: bool,
 }
 
 /// What is known of an attempt.
@@ -92,8 +94,20 @@ impl Holdings {
         for (attempt, Open { mark, class, effects, process }) in remembered.open {
             let run = Some(run(attempt));
             let began = Duration::ZERO;
-            holdings
-                .add(attempt, Running { assign: None, effects, mark, began, class, process, run, is_stopping: false });
+            holdings.add(
+                attempt,
+                Running {
+                    assign: None,
+                    effects,
+                    mark,
+                    began,
+                    class,
+                    process,
+                    run,
+                    is_stopping: false,
+                    is_spared: false,
+                },
+            );
         }
         holdings
     }
@@ -152,7 +166,17 @@ impl Holdings {
         let assign = Some(Arc::new(assign));
         self.add(
             attempt,
-            Running { assign, effects, mark, began, class, process: None, run: None, is_stopping: false },
+            Running {
+                assign,
+                effects,
+                mark,
+                began,
+                class,
+                process: None,
+                run: None,
+                is_stopping: false,
+                is_spared: false,
+            },
         );
     }
 

@@ -44,7 +44,8 @@ to_api! {
     antfarm_scheduler::RejectReason => RejectReason { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch }
     antfarm_scheduler::Reason => Reason {
         WaitsFor, WaitsForEnd, ToolAtLimit, RateLimited, GraphAtLimit, NoForagerWithLabels, FairShare,
-        NotBefore, HeldBack, PreviousCluster, Paused, DeadlinePassed, NoForagerWithTool, PinNotMet, NoForagerAvailable,
+        NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
+        PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
         Failed, Expired, Cancelled, Skipped, DisconnectGrace
     }

@@ -31,7 +31,9 @@ impl From<Refusal> for Problem {
             | Refusal::UnknownToken(_) => Self::not_found(detail),
             Refusal::UpgradeRequired { .. } => Self::new(Kind::FeatureLevelTooLow, detail),
             Refusal::AttemptsStopping => Self::new(Kind::AttemptsStopping, detail),
-            Refusal::RepeatsIrrevocable { .. } => Self::new(Kind::ConfirmationRequired, detail),
+            Refusal::RepeatsIrrevocable { .. } | Refusal::DeadlinePassedInRestore { .. } => {
+                Self::new(Kind::ConfirmationRequired, detail)
+            }
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::RequestExpired => Self::new(Kind::RequestExpired, detail),
             Refusal::RequestIdReused => Self::new(Kind::KeyReused, detail),
@@ -59,6 +61,7 @@ impl From<Refusal> for Problem {
             | Refusal::NothingToDecide
             | Refusal::WrongFence
             | Refusal::EndNotProven
+            | Refusal::ListUnknown
             | Refusal::AlreadyDecided { .. }
             | Refusal::ForagerNotLost(_)
             | Refusal::DrillInProgress(_)

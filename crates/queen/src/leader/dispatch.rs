@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, ForagerNo, LogIndex};
 use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Extension, Grace, Hello};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Forager, InFlight, State};
 
@@ -251,10 +251,16 @@ impl Pass<'_> {
         waits
     }
 
-    /// Cancels held attempts whose results the state would not accept.
+    /// Cancels held attempts whose results the state would not accept, but no irrevocable program of a previous cluster.
     fn cancel_unknown(&self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
         for (id, held) in attempts {
-            if held.is_cancellable() && forager.attempt(id).is_none() && !self.state.accepts_late_result(id) {
+            // If the state lacks the graph, only the forager knows the effect class, and below level 3 it obeys blindly.
+            let is_spared = || self.state.is_previous_irrevocable(id).unwrap_or(connection.level() < FeatureLevel::V3);
+            if held.is_cancellable()
+                && forager.attempt(id).is_none()
+                && !self.state.accepts_late_result(id)
+                && !is_spared()
+            {
                 connection.queue(self.cancel(forager, *id, held, CancelReason::Unknown));
             }
         }

@@ -195,6 +195,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::PauseGraph { .. }
         | Command::ResumeGraph { .. }
         | Command::RetryGraph(_)
+        | Command::Restore(_)
         | Command::RemoveGraph { .. }
         | Command::Drain { .. }
         | Command::Undrain { .. }

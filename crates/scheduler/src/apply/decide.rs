@@ -35,6 +35,9 @@ impl Step<'_> {
                 }
                 Ok(Reply::Decided { new: true })
             }
+            Verdict::Succeed { .. } if self.is_restored(id.graph) && self.graph(id.graph)?.lacks_list(id.node) => {
+                Err(Refusal::ListUnknown)
+            }
             Verdict::Succeed { result } if result.len() > Command::MAX_RESULT_BYTES => Err(Refusal::ResultTooLarge),
             Verdict::Succeed { result } => {
                 self.note(decision);

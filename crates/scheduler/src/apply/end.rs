@@ -12,6 +12,7 @@ use crate::forager::{Attempt, CancelReason, Forager};
 use crate::instance::{ClosedAttempt, Ending, InstanceState};
 use crate::instances::{AttemptId, Attempts, Instances};
 use crate::outcome::{Refusal, Reply};
+use crate::state::State;
 
 impl Step<'_> {
     pub(super) fn end(&mut self, forager: ForagerNo, attempts: &Attempts, outcome: &AttemptOutcome) -> Answer {
@@ -180,7 +181,10 @@ impl Step<'_> {
 
     /// Only a success of the previous cluster's attempt is conclusive: after any other end, that cluster may have retried.
     fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
-        if outcome.result().is_none() || !self.state.accepts_late_result(&id) {
+        // Level 2 took an item's result for the whole node, and its logs must replay unchanged.
+        let accepts =
+            if self.is_restored(id.instance.graph) { State::accepts_late_result } else { State::awaits_decision_about };
+        if outcome.result().is_none() || !accepts(self.state, &id) {
             return false;
         }
         if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.story_mut().closed.last_mut()) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{Graph, GraphNo, NodeNo, Reference, RenderError, Variable};
 
 use super::resolve::{Metered, describe};
+use super::restore::MAY_HAVE_RUN;
 use super::step::Step;
 use super::work::cost;
 use crate::backlog::{Change, Task};
@@ -20,7 +21,11 @@ impl Step<'_> {
         let Some(record) = self.state.graph(graph).filter(|_| self.is_active(graph)) else { return };
         if record.array_len(node).is_none() {
             let only = record.all_of(node);
-            if record.instance(node, 0).is_none_or(|one| one.state != InstanceState::Waiting) {
+            let is_open = |one: &Instance| {
+                one.state == InstanceState::Waiting
+                    || (one.state == InstanceState::NeedsDecision && self.is_restored(graph))
+            };
+            if !record.instance(node, 0).is_some_and(is_open) {
                 return;
             }
             match self.count_items(graph, shape, node) {
@@ -72,14 +77,24 @@ impl Step<'_> {
         self.succeed(only, &"[]".into(), None);
     }
 
-    /// Replaces the node's one waiting instance by `count` of them. O(chunks).
+    /// Replaces the node's one instance by `count` of them. If it needed a decision after a restore, each does. O(chunks).
     fn expand(&mut self, graph: GraphNo, node: NodeNo, count: u32) {
         self.charge(cost::TRANSITION + count as usize / CHUNK);
+        let (is_restored, fence) = (self.is_restored(graph), self.fence());
         let Some(record) = self.graph_mut(graph) else { return };
+        let mut each = Instance::default();
+        if is_restored && record.shape.is_irrevocable(node) {
+            record.restored_mut().listed_at.insert(node, fence);
+            let only = record.instance_mut(InstanceId { graph, node, index: 0 });
+            if let Some(only) = only.filter(|only| only.state == InstanceState::NeedsDecision) {
+                each = std::mem::take(only);
+                each.story_mut().text = Some(MAY_HAVE_RUN.into());
+            }
+        }
         let mut instances = Chunked::default();
-        instances.push_copies(&Instance::default(), count as usize);
+        instances.push_copies(&each, count as usize);
         record.expanded.insert(node, instances);
-        record.counts.add(InstanceState::Waiting, count - 1);
+        record.counts.add(each.state, count - 1);
         if let Some(progress) = record.progress_mut(node) {
             progress.unsettled = count;
         }

@@ -111,7 +111,7 @@ impl Step<'_> {
     /// Whether it is too late for another attempt; the instance is then brought to its end.
     pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
-        let deadline = graph.shape().node(id.node).and_then(|node| node.deadline);
+        let deadline = graph.shape().node(id.node).and_then(|node| node.deadline).filter(|_| !graph.holds_deadlines());
         if graph.bars(id.node) {
             self.set(id, InstanceState::Cancelled, None);
             self.finish_graph(id.graph);

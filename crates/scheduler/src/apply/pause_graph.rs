@@ -7,12 +7,20 @@ use super::step::Step;
 use crate::event::Event;
 use crate::graph_record::{GraphPhase, GraphState};
 use crate::outcome::{Refusal, Reply};
+use crate::restore::RestorePause;
 
 impl Step<'_> {
     pub(super) fn pause_graph(&mut self, graph: GraphNo) -> Answer {
         match self.graph(graph)?.phase {
             GraphPhase::Stopped(_) => Err(Refusal::GraphEnded),
-            GraphPhase::Paused => Ok(Reply::Done),
+            GraphPhase::Paused => {
+                if self.graph(graph)?.restore_pause().is_some()
+                    && let Some(record) = self.graph_mut(graph)
+                {
+                    record.restored_mut().pause = Some(RestorePause::ByOperator);
+                }
+                Ok(Reply::Done)
+            }
             GraphPhase::Running => {
                 self.state.index.ready.pause(graph);
                 self.enter(graph, GraphPhase::Paused, GraphState::Paused);
@@ -21,7 +29,7 @@ impl Step<'_> {
         }
     }
 
-    pub(super) fn resume_graph(&mut self, graph: GraphNo) -> Answer {
+    pub(super) fn unpause_graph(&mut self, graph: GraphNo) -> Answer {
         match self.graph(graph)?.phase {
             GraphPhase::Stopped(_) => Err(Refusal::GraphEnded),
             GraphPhase::Running => Ok(Reply::Done),

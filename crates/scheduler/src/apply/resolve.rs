@@ -41,6 +41,7 @@ impl Step<'_> {
             0 if !is_large && !has_template(shape, node) => Task::Sweep { node, next: 0, change: Change::Ready },
             _ => Task::CheckArguments { node, next: 0, bytes: 0 },
         };
+        self.release_withheld(graph, node);
         self.spawn(graph, [Some(task)]);
     }
 

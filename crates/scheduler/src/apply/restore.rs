@@ -2,43 +2,64 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, LogIndex};
+use antfarm_model::{FeatureLevel, GraphNo, LogIndex, Span};
 
+use super::Answer;
 use super::step::Step;
 use crate::cluster_uid::ClusterUid;
+use crate::decide::Policy;
 use crate::draft::Drafts;
 use crate::entry::Position;
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instance::{AttemptTimes, ClosedAttempt, Ending, Instance, InstanceState};
-use crate::instances::{AttemptId, InstanceId, Instances};
+use crate::instances::AttemptId;
+use crate::lease::LeaseTerms;
 use crate::outcome::Reply;
-use crate::restore::{Activated, Activation, Restore, RestorePlan};
+use crate::restore::{Activated, Activation, Predecessor, Restore, RestoreCommand, RestorePause, RestorePlan};
 use crate::state::{GENERATION_SHIFT, State};
 
 /// The log continues this far ahead, so that a client that resumes an event stream of the previous cluster gets an error.
 const INDEX_GAP: u64 = 1_000_000_000;
 
-const MAY_HAVE_RUN: &str = "the cluster was restored, and the previous cluster may have run it";
+pub(super) const MAY_HAVE_RUN: &str = "the cluster was restored, and the previous cluster may have run it";
+
+const MAY_HAVE_RUN_ITEMS: &str = "the cluster was restored, and the previous cluster may have run some of its items; resume \
+    the graph to compute the list and decide each item, or retry to run them all";
 
 impl State {
     /// Returns the first state of a cluster that replaces this one, which may have continued after this state was saved.
     ///
     /// All foragers are lost, schedules and open graphs are paused, and unfinished irrevocable instances need a
-    /// decision. The result is deterministic, is at feature level 2, and awaits an [`Activation`].
+    /// decision. The result is deterministic, is at feature level 3, and awaits an [`Activation`].
     /// O(instances).
     #[must_use]
-    pub fn into_restored(mut self, plan: RestorePlan) -> Self {
+    pub fn into_restored(self, plan: RestorePlan) -> Self {
+        self.into_restored_assuming(plan, Span(0))
+    }
+
+    /// Like [`State::into_restored`], if this cluster may have granted leases of up to `lease` after this state was saved.
+    #[must_use]
+    pub fn into_restored_assuming(mut self, plan: RestorePlan, lease: Span) -> Self {
         let last = self.core.applied;
         let unknown = self.unknown_attempt();
+        let open = self.foragers().flat_map(|forager| forager.attempts().map(|(id, _)| id.fence));
+        let predecessor = Predecessor {
+            first_lost: unknown.fence,
+            oldest_open: open.min().unwrap_or(unknown.fence),
+            written_at: self.core.wall,
+            lease: lease.max(self.longest_lease()),
+            replaced_at: self.core.elapsed,
+        };
         let restore = Restore {
             seed: plan.seed,
             family: self.core.cluster_uid.map(|uid| uid.bits[0]).or(self.core.restore.map(|it| it.family)).unwrap_or(0),
             floor: self.token_floor().max(plan.fence_above).min(RestorePlan::MAX_FENCE_ABOVE),
             activated: None,
+            predecessor: Some(predecessor),
         };
         let mut drafts = Drafts::default();
         let mut step = Step::new(&mut self, &mut drafts);
-        step.raise_feature_level(FeatureLevel::V2);
+        step.raise_feature_level(FeatureLevel::V3);
         step.begin_phase();
         step.lose_all_foragers();
         drop(step.finish());
@@ -46,6 +67,9 @@ impl State {
         let mut core = self.core;
         for graph in core.graphs.values_mut().filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_))) {
             let graph = Arc::make_mut(graph);
+            let was_running = graph.phase == GraphPhase::Running;
+            let pause = if was_running { None } else { graph.restore_pause().or(Some(RestorePause::ByOperator)) };
+            graph.restored_mut().pause = pause.or(Some(RestorePause::ByRestore));
             graph.phase = GraphPhase::Paused;
             require_decisions(graph, &unknown);
         }
@@ -58,6 +82,17 @@ impl State {
         core.applied =
             Position { index: LogIndex(last.index.0.saturating_add(INDEX_GAP)), term: last.term.saturating_add(1) };
         Self::from_core(core)
+    }
+
+    /// The longest lease that this state knows of: its own, or what is left of an earlier setting's or cluster's.
+    fn longest_lease(&self) -> Span {
+        let own = self.settings().map(|settings| settings.policy.lease_ttl).unwrap_or_default();
+        let inherited = match self.core.restore {
+            Some(Restore { activated: Some(activated), .. }) => activated.leases_end.since(self.core.elapsed),
+            Some(Restore { predecessor: Some(predecessor), .. }) => predecessor.lease,
+            Some(_) | None => Span(0),
+        };
+        own.max(inherited).max(self.core.lease_horizon.since(self.core.elapsed))
     }
 
     /// An upper bound of the epochs and fences in this state. A cluster that counts from zero stays within its generation.
@@ -88,9 +123,10 @@ impl State {
 
 /// Changes the graph without its indexes, which the caller rebuilds.
 fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
-    let (shape, why) = (Arc::clone(&graph.shape), Arc::<str>::from(MAY_HAVE_RUN));
+    let shape = Arc::clone(&graph.shape);
+    let [of_one, of_items] = [MAY_HAVE_RUN, MAY_HAVE_RUN_ITEMS].map(Arc::<str>::from);
     for (node, _) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
-        let all = graph.all_of(node);
+        let (all, why) = (graph.all_of(node), if graph.lacks_list(node) { &of_items } else { &of_one });
         for run in graph.alike(&all).collect::<Vec<_>>() {
             let Some(before) = graph.instance(node, run.start).map(|first| first.state) else { continue };
             if before.is_final() {
@@ -101,7 +137,7 @@ fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
                 instance.state = InstanceState::NeedsDecision;
                 let story = instance.story_mut();
                 story.held_until = None;
-                story.text = Some(Arc::clone(&why));
+                story.text = Some(Arc::clone(why));
                 if !is_recorded {
                     story.remember(unknown.clone());
                 }
@@ -146,29 +182,33 @@ impl Step<'_> {
         let stored_wait = core.settings.map(|settings| settings.policy.lease().patience()).unwrap_or_default();
         let leases_end = core.elapsed.plus(stored_wait.max(activation.lease_wait)).max(core.lease_horizon);
         restore.activated = Some(Activated { base, index: core.applied.index, leases_end });
+        if let Some(predecessor) = &mut restore.predecessor {
+            predecessor.replaced_at = core.elapsed;
+        }
         core.cluster_uid = Some(ClusterUid { bits: [restore.family, activation.random], from_bootstrap: false });
         core.next_graph = core.next_graph.max(GraphNo(base));
+        self.wait_for_previous_lease(Span(0));
         Reply::Done
     }
 
-    /// Retries an instance that has needed a decision since a restore, and may never have been ready.
-    pub(super) fn retry_restored(&mut self, id: InstanceId) {
-        let Some(shape) = self.shape(id.graph) else { return };
-        let progress = self.state.graph(id.graph).and_then(|graph| graph.progress(id.node).copied());
-        let (Some(spec), Some(progress)) = (shape.node(id.node), progress) else { return };
-        let is_free = progress.unresolved == 0 && spec.not_before.is_none_or(|moment| moment <= self.wall());
-        if is_free && !progress.skipped && spec.references().len() == 0 && shape.control(id.node).is_none() {
-            return self.requeue(id);
+    pub(super) fn restore_command(&mut self, command: RestoreCommand) -> Answer {
+        match command {
+            RestoreCommand::Resume { graph, deadlines } => self.resume_graph(graph, Some(deadlines)),
+            RestoreCommand::PreviousLease { ttl } => {
+                self.wait_for_previous_lease(ttl);
+                Ok(Reply::Done)
+            }
         }
-        if self.is_over(id) {
-            return;
-        }
-        self.set_alike(&Instances::one(id), InstanceState::Waiting, None, |instance| instance.story_mut().text = None);
-        if progress.skipped {
-            self.set(id, InstanceState::Skipped, None);
-            self.finish_graph(id.graph);
-        } else {
-            self.resolve_node(id.graph, &shape, id.node);
+    }
+
+    fn wait_for_previous_lease(&mut self, ttl: Span) {
+        let drift_percent = self.state.settings().map_or(Policy::default().drift_percent, |it| it.policy.drift_percent);
+        if let Some(Restore { activated: Some(activated), predecessor: Some(predecessor), .. }) =
+            &mut self.state.core.restore
+        {
+            predecessor.lease = predecessor.lease.max(ttl);
+            let wait = LeaseTerms { ttl: predecessor.lease, drift_percent }.patience();
+            activated.leases_end = activated.leases_end.max(predecessor.replaced_at.plus(wait));
         }
     }
 }

@@ -58,8 +58,14 @@ impl Step<'_> {
             let unsettled = reset_instances(record, node, scope);
             reset_progress(record, node, unsettled);
         }
-        Arc::make_mut(&mut record.shape)
-            .set_anchor(Anchor { submitted_at: record.submitted_at, retried_at: Some(core.wall) });
+        Arc::make_mut(&mut record.shape).set_anchor(Anchor {
+            submitted_at: record.submitted_at,
+            retried_at: Some(core.wall),
+            waived_until: None,
+        });
+        if let Some(restored) = &mut record.restored {
+            restored.pause = None;
+        }
         record.results = ResultIndex::of(record);
         record.checkpoint = Checkpoint::default();
         (record.phase, record.stopped_by, record.finished_at) = (GraphPhase::Running, None, None);
@@ -94,6 +100,9 @@ impl State {
 
 /// Makes the instances in scope wait again, with their attempts on record and all their retries. Returns their number.
 fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 {
+    if let Some(restored) = record.restored.as_mut().filter(|_| scope == Scope::All) {
+        restored.unreleased.remove(&node);
+    }
     if scope == Scope::All
         && let Some(expanded) = record.expanded.get(&node).cloned()
     {
@@ -123,10 +132,12 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
 }
 
 /// Counts what a node waits for. Its dependencies have been reset already.
-fn reset_progress(record: &mut GraphRecord, node: NodeNo, unsettled: u32) {
+fn reset_progress(record: &mut GraphRecord, node: NodeNo, reset: u32) {
+    let unsettled = reset + record.unreleased_count(node);
     let (mut unresolved, mut closed_gates) = (0, 0);
     for of in record.shape.node(node).into_iter().flat_map(|spec| spec.dependencies().into_keys()) {
         let has_succeeded = match of.index {
+            Some(index) if record.is_unreleased(of.node, index) => false,
             Some(index) => record.instance(of.node, index).is_some_and(|one| one.state == InstanceState::Succeeded),
             None => record.progress(of.node).is_some_and(|progress| progress.unsettled == 0),
         };
@@ -142,6 +153,6 @@ fn reset_progress(record: &mut GraphRecord, node: NodeNo, unsettled: u32) {
         *progress = NodeProgress { unresolved, unsettled, skipped: false };
     }
     if let Some(gate) = record.gates.get_mut(node.0 as usize) {
-        *gate = Gate { pending: unsettled + closed_gates, failures: Vec::new() };
+        *gate = Gate { pending: reset + closed_gates, failures: Vec::new() };
     }
 }

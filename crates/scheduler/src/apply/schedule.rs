@@ -5,6 +5,7 @@ use antfarm_model::GraphNo;
 use super::step::Step;
 use super::work::cost;
 use crate::backlog::{Change, Task};
+use crate::graph_record::GraphRecord;
 use crate::shape::{Scheduled, Shape};
 
 impl Step<'_> {
@@ -34,6 +35,7 @@ impl Step<'_> {
         }
         match *item {
             _ if *moment > self.wall() => {} // the clock was set back, so it fires again later
+            Scheduled::Deadline(_) if self.state.graph(graph).is_some_and(GraphRecord::holds_deadlines) => {}
             Scheduled::Deadline(kind) => self.expire_kind(graph, shape, kind, 0),
             Scheduled::NotBefore(node) => self.resolve_node(graph, shape, node),
         }

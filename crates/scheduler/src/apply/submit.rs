@@ -76,7 +76,7 @@ impl Step<'_> {
         let unnumbered = |name: &str| Some(ToolUse::new(state.core.next_tool, state.manifest(name)?));
         let mut shape =
             outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).map_err(Refusal::UnknownTools)?;
-        shape.set_anchor(Anchor { submitted_at: state.core.wall, retried_at: None });
+        shape.set_anchor(Anchor { submitted_at: state.core.wall, ..Anchor::default() });
         let shape = Arc::new(shape);
         if shape.tools().iter().any(|used| used.tool == state.core.next_tool) {
             self.tool_no(&Manifest::shell().name);
@@ -108,6 +108,7 @@ impl Step<'_> {
             expanded: SharedMap::default(),
             gates,
             run: 1,
+            restored: None,
         };
         state.index.timers.set_schedule(&record);
         state.core.graphs.insert(no, Arc::new(record));

@@ -14,6 +14,9 @@ impl Step<'_> {
     /// Counts instances as settled, and returns the task that releases their successors. Without a result, successors that
     /// need one stay as they are. If anything waits for a single instance of the node, `instances` must be one instance.
     pub(super) fn settle(&mut self, instances: &Instances, with_result: bool) -> Option<Task> {
+        if with_result && self.withhold(instances) {
+            return None;
+        }
         let Instances { graph, node, start, len } = *instances;
         let graph = self.graph_mut(graph)?;
         let progress = graph.progress_mut(node)?;

@@ -124,6 +124,7 @@ macro_rules! other_commands {
             | Command::Return { .. }
             | Command::End { .. }
             | Command::Request(_)
+            | Command::Restore(_)
     };
 }
 

@@ -2,6 +2,7 @@
 
 pub(super) mod instance;
 mod request;
+mod restore;
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ frozen! { struct EntryV3 for Entry { epoch: u64, wall: u64, elapsed: u64, comman
 enum CommandV3 {
     V2(CommandV2),
     Request(Box<request::RequestCommandV3>),
+    Restore(restore::RestoreCommandV3),
     EndMasked { forager: u32, attempts: AttemptsV1, result: Arc<str> },
 }
 
@@ -27,6 +29,7 @@ impl Frozen<Command> for CommandV3 {
     #[expect(clippy::wildcard_enum_match_arm, reason = "version 2 lists the commands that it cannot express")]
     fn freeze(command: &Command) -> Self {
         match command {
+            Command::Restore(command) => Self::Restore(Frozen::freeze(command)),
             Command::Request(command) => Self::Request(Frozen::freeze(command)),
             Command::End { forager, attempts, outcome: AttemptOutcome::SucceededMasked { result } } => {
                 Self::EndMasked { forager: forager.0, attempts: Frozen::freeze(attempts), result: Arc::clone(result) }
@@ -38,6 +41,7 @@ impl Frozen<Command> for CommandV3 {
     fn thaw(self) -> Command {
         match self {
             Self::V2(older) => older.thaw(),
+            Self::Restore(command) => Command::Restore(command.thaw()),
             Self::Request(command) => Command::Request(command.thaw()),
             Self::EndMasked { forager, attempts, result } => Command::End {
                 forager: forager.thaw(),
@@ -52,6 +56,8 @@ impl Frozen<Command> for CommandV3 {
 #[derive(Serialize, Deserialize)]
 pub(super) enum RecordV3 {
     Requests(request::RequestsRecordV3),
+    Restore(restore::RestoreV3),
+    RestoredGraph(restore::RestoredRecordV3),
     Instances(Vec<instance::InstanceV3>),
     Expanded { node: u32, instances: Vec<instance::InstanceV3> },
 }
@@ -60,6 +66,8 @@ impl Frozen<Record> for RecordV3 {
     #[expect(clippy::wildcard_enum_match_arm, reason = "older versions list the records that they cannot express")]
     fn freeze(record: &Record) -> Self {
         match record {
+            Record::Restore(restore) => Self::Restore(Frozen::freeze(restore)),
+            Record::Workflow(WorkflowRecord::Restored(record)) => Self::RestoredGraph(Frozen::freeze(record)),
             Record::Requests(record) => Self::Requests(Frozen::freeze(record)),
             Record::Instances(instances) => Self::Instances(Frozen::freeze(instances)),
             Record::Workflow(WorkflowRecord::Expanded { node, instances }) => {
@@ -71,6 +79,8 @@ impl Frozen<Record> for RecordV3 {
 
     fn thaw(self) -> Record {
         match self {
+            Self::Restore(restore) => Record::Restore(restore.thaw()),
+            Self::RestoredGraph(record) => Record::Workflow(WorkflowRecord::Restored(record.thaw())),
             Self::Requests(record) => Record::Requests(record.thaw()),
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {

@@ -34,6 +34,8 @@ pub enum Reason {
     },
     /// Its graph is paused.
     Paused,
+    /// Its graph is paused since a restore, and a deadline has passed meanwhile.
+    DeadlineHeld,
     /// Its deadline has passed, and is about to be noted.
     DeadlinePassed,
     /// No forager has the tool.
@@ -283,7 +285,7 @@ impl Reason {
             Self::NotBefore(_) => "not_before",
             Self::HeldBack { .. } => "held_back",
             Self::PreviousCluster { .. } => "previous_cluster",
-            Self::Paused => "paused",
+            Self::Paused | Self::DeadlineHeld => "paused",
             Self::DeadlinePassed => "deadline_passed",
             Self::NoForagerWithTool { .. } => "no_forager_with_tool",
             Self::PinNotMet { .. } => "pin_not_met",
@@ -323,6 +325,7 @@ impl Reason {
             | Self::HeldBack { .. }
             | Self::PreviousCluster { .. }
             | Self::Paused
+            | Self::DeadlineHeld
             | Self::DeadlinePassed
             | Self::NoForagerWithTool { .. }
             | Self::InQueue { .. }

@@ -30,6 +30,7 @@ impl fmt::Display for Reason {
                 write!(f, "an attempt from before the restore may still run; its lease ends in {}", Rough(*left))
             }
             Self::Paused => f.write_str("its graph is paused"),
+            Self::DeadlineHeld => f.write_str("its graph is paused since a restore, and a deadline has passed"),
             Self::DeadlinePassed => f.write_str("its deadline has passed, and it is about to expire"),
             Self::NoForagerWithTool { tool, lost } => no_forager_with(f, tool, lost),
             Self::PinNotMet { forager, obstacle } => {
@@ -130,6 +131,7 @@ impl Explanation {
                 "nothing needs to be done".into()
             }
             Reason::Paused => format!("`antfarm graph resume {graph}` resumes it"),
+            Reason::DeadlineHeld => format!("`antfarm graph resume {graph} --deadlines waive|expire` resumes it"),
             Reason::DeadlinePassed => "it expires shortly".into(),
             Reason::NoForagerWithTool { tool, .. } if tool.as_str() == SHELL_TOOL => {
                 "set `allow_shell = true` on a forager and restart it, or use `antfarm dev --allow-shell`".into()

@@ -29,6 +29,8 @@ pub(super) struct Kind {
 pub(crate) struct Anchor {
     pub(crate) submitted_at: WallTime,
     pub(crate) retried_at: Option<WallTime>,
+    /// Deadlines up to this time were waived after a restore.
+    pub(crate) waived_until: Option<WallTime>,
 }
 
 impl Kind {
@@ -51,10 +53,11 @@ impl Kind {
 
     /// A retry restarts a relative deadline, and lifts an absolute one that has passed.
     pub(super) fn deadline_from(&self, anchor: Anchor) -> Option<WallTime> {
-        match self.relative_deadline {
+        let deadline = match self.relative_deadline {
             Some(span) => Some(anchor.retried_at.unwrap_or(anchor.submitted_at).plus(span)),
             None => self.deadline.filter(|deadline| anchor.retried_at.is_none_or(|retried_at| *deadline > retried_at)),
-        }
+        };
+        deadline.filter(|deadline| anchor.waived_until.is_none_or(|until| *deadline > until))
     }
 
     pub(super) fn not_before_from(&self, anchor: Anchor) -> Option<WallTime> {

@@ -79,7 +79,7 @@ impl Shape {
     /// Sets the times from which relative times count. O(kinds), plus sorting the schedule.
     pub(crate) fn set_anchor(&mut self, anchor: Anchor) {
         self.anchor = anchor;
-        if anchor.retried_at.is_none() && !self.has_relative_times() {
+        if anchor.retried_at.or(anchor.waived_until).is_none() && !self.has_relative_times() {
             return;
         }
         let starts = self.schedule().iter().filter_map(|(_, item)| match *item {

@@ -42,6 +42,7 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     if let Some(retried) = WorkflowRecord::retried(graph) {
         add_record(hash, &Record::Workflow(retried));
     }
+    WorkflowRecord::restored(graph).for_each(|record| add_record(hash, &record));
     for (node, instances) in graph.expanded.iter() {
         hash.update(node.0.to_le_bytes());
         add_instances(hash, instances);

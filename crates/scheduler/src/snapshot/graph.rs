@@ -15,6 +15,7 @@ use crate::gate::Gate;
 use crate::graph_record::{Counts, GraphPhase, GraphRecord, NodeProgress};
 use crate::instance::Instance;
 use crate::instances::InstanceId;
+use crate::restore::{RestoredGraph, RestoredRecord};
 use crate::result_index::ResultIndex;
 use crate::shape::{Anchor, Shape, ToolUse};
 use crate::shared_map::SharedMap;
@@ -38,7 +39,7 @@ pub(crate) struct GraphHead {
     pub(crate) tools: Vec<ToolUse>,
 }
 
-/// The parts of a graph that feature level 2 adds.
+/// The parts of a graph that feature levels 2 and 3 add.
 #[derive(Debug)]
 pub(crate) enum WorkflowRecord {
     Controls(Vec<(NodeNo, Control)>),
@@ -47,11 +48,16 @@ pub(crate) enum WorkflowRecord {
     Gates(Vec<Gate>),
     MaxParallel(u32),
     Requires(Vec<(NodeNo, Arc<Labels>)>),
+    Restored(RestoredRecord),
 }
 
 impl WorkflowRecord {
     pub(super) fn retried(graph: &GraphRecord) -> Option<Self> {
         graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at })
+    }
+
+    pub(super) fn restored(graph: &GraphRecord) -> impl Iterator<Item = Record> + use<> {
+        graph.restored_records().into_iter().map(|record| Record::Workflow(Self::Restored(record)))
     }
 }
 
@@ -65,6 +71,7 @@ pub(super) fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record>
         .chain(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress))
         .chain(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances))
         .chain(WorkflowRecord::retried(graph).into_iter().chain(expanded).chain(gates).map(Record::Workflow))
+        .chain(WorkflowRecord::restored(graph))
         .chain(std::iter::once(Record::GraphEnd))
 }
 
@@ -133,12 +140,14 @@ pub(super) struct Partial {
     retried: Option<(u32, WallTime)>,
     expanded: BTreeMap<NodeNo, Chunked<Instance>>,
     gates: Chunked<Gate>,
+    restored: Vec<RestoredRecord>,
 }
 
 impl Partial {
     pub(super) fn new(head: GraphHead) -> Self {
-        let (nodes, progress, instances, controls, constraints, retried, expanded, gates) = Default::default();
-        Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates }
+        let (nodes, progress, instances, controls, constraints, retried, expanded, gates, restored) =
+            Default::default();
+        Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates, restored }
     }
 
     pub(super) fn add(&mut self, record: WorkflowRecord) {
@@ -152,13 +161,15 @@ impl Partial {
                     self.expanded.entry(node).or_default().push(instance);
                 }
             }
+            WorkflowRecord::Restored(record) => self.restored.push(record),
             WorkflowRecord::Gates(gates) => gates.into_iter().for_each(|gate| self.gates.push(gate)),
         }
     }
 
     /// Returns `None` if the records do not fit together.
     pub(super) fn complete(self, core: &Core) -> Option<GraphRecord> {
-        let Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates } = self;
+        let Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates, restored } = self;
+        let (restored, waived_until) = RestoredGraph::load(restored);
         let graph = Graph { id: head.id, on_failure: head.on_failure, on_deadline: head.on_deadline, nodes };
         let workflow = Workflow { graph, controls, constraints };
         let mut uses = BTreeMap::new();
@@ -167,7 +178,11 @@ impl Partial {
         }
         workflow.check_sound().ok()?;
         let mut shape = Shape::new(workflow, |name| uses.get(name).cloned()).ok()?;
-        shape.set_anchor(Anchor { submitted_at: head.submitted_at, retried_at: retried.map(|(_, at)| at) });
+        shape.set_anchor(Anchor {
+            submitted_at: head.submitted_at,
+            retried_at: retried.map(|(_, at)| at),
+            waived_until,
+        });
         let fits = progress.len() == shape.node_count()
             && instances.len() == shape.instance_count() as usize
             && gates.len() == if shape.has_conditions() { shape.node_count() } else { 0 }
@@ -188,6 +203,7 @@ impl Partial {
             expanded: SharedMap::default(),
             gates,
             run: retried.map_or(1, |(run, _)| run),
+            restored,
         };
         for (node, instances) in expanded {
             record.expanded.insert(node, instances);

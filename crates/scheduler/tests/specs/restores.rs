@@ -1,5 +1,7 @@
 //! A restored state continues above its predecessor, and repeats nothing that must not run twice.
 
+mod rules;
+
 use antfarm_model::{
     CostClass, EffectClass, Elapsed, Epoch, FeatureLevel, ForagerNo, GraphNo, LogIndex, Span, WallTime,
 };
@@ -18,7 +20,14 @@ const RETRY: Verdict = Verdict::Retry { assume_ended: true };
 
 /// A level 1 cluster that runs whatever it can of a graph.
 fn running(nodes: &str) -> (Farm, ForagerNo) {
+    running_at(FeatureLevel::V1, nodes)
+}
+
+fn running_at(level: FeatureLevel, nodes: &str) -> (Farm, ForagerNo) {
     let mut farm = Farm::new();
+    if level > FeatureLevel::V1 {
+        farm.apply(vec![Command::RaiseFeatureLevel { level }]);
+    }
     for (tool, effects) in TOOLS.into_iter().zip([EffectClass::Pure, EffectClass::Guarded, EffectClass::Irrevocable]) {
         farm.tool(tool, CostClass::Io, effects);
     }
@@ -34,14 +43,29 @@ fn copy(state: &State) -> State {
 
 /// Restores a copy of the state at wall time `now`, and registers the forager again.
 fn restored(old: &Farm, now: u64, fence_above: u64) -> Farm {
+    activated(old, &copy(&old.state).into_restored(RestorePlan { seed: [1, 2], fence_above }), now)
+}
+
+/// Like [`restored`], with the records that version 0.1.1 wrote: level 2, and its record of the restore.
+fn restored_by_0_1_1(old: &Farm) -> Farm {
+    let (level_2, level_3) = ([2, 2, 0, 0, 2], [2, 2, 0, 0, 3]);
+    let restore = [2, 2, 0, 8, 1, 2, 0, 0xfd, 0, 0, 0, 0, 0, 0, 1, 0, 0];
+    let snapshot = copy(&old.state).into_restored(RestorePlan { seed: [1, 2], fence_above: 0 }).snapshot();
+    let records = snapshot.records().filter(|record| record[1] < 3);
+    let records = records
+        .flat_map(|record| if record == level_3 { vec![level_2.to_vec(), restore.to_vec()] } else { vec![record] });
+    activated(old, &State::load(records.map(Ok::<_, LoadError>)).expect("it loads"), NOW)
+}
+
+fn activated(old: &Farm, state: &State, now: u64) -> Farm {
     let mut farm = Farm::new();
-    farm.state = copy(&copy(&old.state).into_restored(RestorePlan { seed: [1, 2], fence_above }));
+    farm.state = copy(state);
     farm.state.check();
     farm.now = old.now;
     (0..farm.state.applied().term).for_each(|_| farm.elect());
     assert!(farm.state.awaits_activation() && farm.state.cluster_uid().is_none());
     farm.one(Command::Activate(Activation { now: WallTime(now), random: now, lease_wait: LEASE }))
-        .expect("it is level 2");
+        .expect("the level allows it");
     farm.state = copy(&farm.state);
     farm.forager("f", 8, &TOOLS);
     farm
@@ -180,7 +204,7 @@ fn guarded_work_waits_for_the_old_leases_and_graces() {
 fn the_command_and_the_record_keep_their_bytes() {
     let commands = vec![Command::Activate(Activation { now: WallTime(4), random: 5, lease_wait: Span(6) })];
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
-    let snapshot = restored(&Farm::new(), NOW, 0).state.snapshot();
+    let snapshot = restored_by_0_1_1(&Farm::new()).state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     expect![[r#"

@@ -43,6 +43,7 @@ frozen! {
         | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)
         | Command::Access(_) | Command::RetryGraph(_)
         | Command::Request(_)
+        | Command::Restore(_)
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }

@@ -1,0 +1,140 @@
+//! Keeps dependency order and deadlines in a graph whose instances a previous cluster may have run.
+
+use std::sync::Arc;
+
+use antfarm_model::{FeatureLevel, GraphNo, NodeNo};
+use antfarm_planted::{Bug, planted};
+
+use super::Answer;
+use super::step::Step;
+use super::work::cost;
+use crate::backlog::Task;
+use crate::instance::InstanceState;
+use crate::instances::{InstanceId, Instances};
+use crate::outcome::Refusal;
+use crate::restore::PassedDeadlines;
+use crate::shape::{Anchor, Shape};
+use crate::state::State;
+
+impl Step<'_> {
+    /// Whether these rules apply. Level 2 has none of them, and its logs must replay unchanged.
+    pub(super) fn is_restored(&self, graph: GraphNo) -> bool {
+        self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.feature_level() >= FeatureLevel::V3
+    }
+
+    /// Whether a node waits for neither a dependency nor `not_before`.
+    fn may_start(&self, graph: GraphNo, node: NodeNo) -> bool {
+        self.state.graph(graph).is_some_and(|record| {
+            let not_before = record.shape().node(node).and_then(|spec| spec.not_before);
+            record.progress(node).is_some_and(|progress| progress.unresolved == 0)
+                && not_before.is_none_or(|moment| moment <= self.wall())
+        })
+    }
+
+    /// Keeps a success from releasing successors while its own node could not have started. Returns whether it did.
+    pub(super) fn withhold(&mut self, instances: &Instances) -> bool {
+        let Instances { graph, node, .. } = *instances;
+        if !self.is_restored(graph) || self.may_start(graph, node) || planted(Bug::RestoreIgnoresOrder) {
+            return false;
+        }
+        self.graph_mut(graph).map(|record| record.restored_mut().withhold(node, instances.range())).is_some()
+    }
+
+    /// Settles what [`Step::withhold`] kept back, now that the node could start.
+    pub(super) fn release_withheld(&mut self, graph: GraphNo, node: NodeNo) {
+        let restored = self.state.graph(graph).and_then(|record| record.restored.as_ref());
+        let Some(indexes) = restored.and_then(|restored| restored.unreleased.get(&node)).cloned() else { return };
+        if let Some(record) = self.graph_mut(graph) {
+            record.restored_mut().unreleased.remove(&node);
+        }
+        self.charge(cost::STEP + indexes.len() / cost::BULK);
+        let settle = |(&index, ()): (&u32, &())| self.settle(&Instances::one(InstanceId { graph, node, index }), true);
+        let releases: Vec<Task> = indexes.iter().filter_map(settle).collect();
+        for task in releases {
+            self.spawn(graph, [Some(task)]);
+        }
+    }
+
+    /// Retries an instance that has needed a decision since a restore, and may never have been ready.
+    pub(super) fn retry_restored(&mut self, id: InstanceId) {
+        let Some(shape) = self.shape(id.graph) else { return };
+        let progress = self.state.graph(id.graph).and_then(|graph| graph.progress(id.node).copied());
+        let (Some(spec), Some(progress)) = (shape.node(id.node), progress) else { return };
+        let is_literal = spec.references().len() == 0 && shape.control(id.node).is_none();
+        if self.may_start(id.graph, id.node) && !progress.skipped && (is_literal || self.has_valid_arguments(id)) {
+            return self.requeue(id);
+        }
+        if self.is_over(id) {
+            return;
+        }
+        self.set_alike(&Instances::one(id), InstanceState::Waiting, None, |instance| instance.story_mut().text = None);
+        if progress.skipped {
+            self.set(id, InstanceState::Skipped, None);
+            self.finish_graph(id.graph);
+        } else {
+            self.resolve_node(id.graph, &shape, id.node);
+        }
+    }
+
+    /// Checks one instance. Resolving its node would visit all the others, once for every decision.
+    fn has_valid_arguments(&mut self, id: InstanceId) -> bool {
+        let record = self.state.graph(id.graph).filter(|it| self.is_restored(id.graph) && !it.lacks_list(id.node));
+        let rendered = record.map(|record| record.arguments_within(id.node, Some(id.index), self.state.args_limit()));
+        let Some(Ok(json)) = rendered else { return false };
+        self.charge(json.len() / cost::BULK);
+        self.note_arguments_size(id.graph, id.node, json.len());
+        true
+    }
+
+    /// Ends the pause that began with a restore. Held deadlines that have passed need the operator's choice.
+    fn end_restore_pause(&mut self, graph: GraphNo, choice: Option<PassedDeadlines>) -> Result<(), Refusal> {
+        let record = self.graph(graph)?;
+        if record.restore_pause().is_none() {
+            return Ok(());
+        }
+        match (record.held_deadline(self.wall()), choice) {
+            (Some((node, deadline)), None) => {
+                let node = record.shape().node(node).ok_or(Refusal::UnknownInstance)?.name();
+                return Err(Refusal::DeadlinePassedInRestore { node, deadline });
+            }
+            (Some(_), Some(PassedDeadlines::Waive)) => self.waive_deadlines(graph),
+            (Some(_), Some(PassedDeadlines::Expire)) | (None, _) => {}
+        }
+        if let Some(record) = self.graph_mut(graph) {
+            record.restored_mut().pause = None;
+        }
+        Ok(())
+    }
+
+    pub(super) fn resume_graph(&mut self, graph: GraphNo, choice: Option<PassedDeadlines>) -> Answer {
+        let held = self.graph(graph)?.holds_deadlines();
+        self.end_restore_pause(graph, choice)?;
+        let answer = self.unpause_graph(graph)?;
+        if held {
+            self.rewind_schedule(graph, |_| {});
+            self.fire_schedule(graph);
+        }
+        Ok(answer)
+    }
+
+    /// Lifts the deadlines that have passed. The ready queues are ordered by deadline, so they are built again. O(instances).
+    fn waive_deadlines(&mut self, graph: GraphNo) {
+        let waived_until = Some(self.wall());
+        self.rewind_schedule(graph, |shape| {
+            let shape = Arc::make_mut(shape);
+            shape.set_anchor(Anchor { waived_until, ..shape.anchor() });
+        });
+        let State { core, index, garbage, .. } = &mut *self.state;
+        index.ready.finish_removal(graph, garbage);
+        index.ready.add_graph(&core.graphs[&graph]);
+    }
+
+    /// Makes the graph's schedule fire from its start, and leaves it without a timer until [`Step::fire_schedule`].
+    fn rewind_schedule(&mut self, graph: GraphNo, change: impl FnOnce(&mut Arc<Shape>)) {
+        let State { core, index, .. } = &mut *self.state;
+        let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
+        index.timers.forget_schedule(record);
+        record.checkpoint.fired = 0;
+        change(&mut record.shape);
+    }
+}

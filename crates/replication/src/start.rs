@@ -146,6 +146,7 @@ async fn assemble(
     tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), core.members.subscribe()));
     let handler = Handler {
         voter,
+        installer: transport::Installer::new(raft.clone(), tasks.clone()),
         still: still.subscribe(),
         context,
         raft,

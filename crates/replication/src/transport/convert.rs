@@ -11,17 +11,20 @@ use crate::record::{decode_entry, encode_entry};
 use crate::transport::wire::{AppendAnswerV1, AppendV1, TransferAnswerV1, TransferV1, VoteAnswerV1, VoteRequestV1};
 use crate::types::{LogId, Types, Vote};
 
-pub(super) fn append_to_wire(request: &AppendEntriesRequest<Types>) -> AppendV1 {
-    AppendV1 {
+pub(super) fn append_to_wire(request: &AppendEntriesRequest<Types>) -> io::Result<AppendV1> {
+    let request = AppendV1 {
         vote: request.vote.into(),
         previous: request.prev_log_id.map(Into::into),
         committed: commit_within_term(request.vote, request.leader_commit).map(Into::into),
         first_index: request.entries.first().map_or(0, |entry| entry.log_id.index),
         entries: request.entries.iter().map(encode_entry).collect(),
-    }
+    };
+    check_consecutive(&request)?;
+    Ok(request)
 }
 
 pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRequest<Types>> {
+    check_consecutive(request)?;
     let entries = (request.first_index..).zip(&request.entries).map(|(index, bytes)| decode_entry(index, bytes));
     Ok(AppendEntriesRequest {
         vote: request.vote.into(),
@@ -29,6 +32,20 @@ pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRe
         leader_commit: commit_within_term(request.vote.into(), request.committed.map(Into::into)),
         entries: entries.collect::<io::Result<_>>()?,
     })
+}
+
+/// Refuses a batch that does not start directly after its previous entry.
+///
+/// A closed replication stream can still read while the log is purged, and then gets the entries after the purge instead of
+/// those that it asked for. Outside debug builds openraft checks this on neither side, and the follower's log would get a
+/// hole. Both ends check, because the peer may be a build that does not.
+fn check_consecutive(request: &AppendV1) -> io::Result<()> {
+    let expected = request.previous.map_or(0, |previous| u128::from(LogId::from(previous).index) + 1);
+    if request.entries.is_empty() || u128::from(request.first_index) == expected {
+        return Ok(());
+    }
+    let message = format!("a batch of entries starts at index {} instead of {expected}", request.first_index);
+    Err(io::Error::new(io::ErrorKind::InvalidData, message))
 }
 
 /// Drops a commit point from a later term than the request's own.
@@ -122,8 +139,31 @@ pub(super) fn transfer_answer_from_wire(answer: TransferAnswerV1) -> TransferLea
 
 #[cfg(test)]
 mod tests {
+    use openraft::EntryPayload;
+
     use super::*;
-    use crate::types::log_id;
+    use crate::types::{RaftEntry, log_id};
+
+    #[test]
+    fn a_batch_that_does_not_follow_its_previous_entry_is_neither_sent_nor_accepted() {
+        let batch = |previous: Option<u64>, first| AppendEntriesRequest {
+            vote: Vote::new_committed(5, 1),
+            prev_log_id: previous.map(|index| log_id(5, index)),
+            leader_commit: None,
+            entries: vec![RaftEntry { log_id: log_id(5, first), payload: EntryPayload::Blank }],
+        };
+        for (previous, next) in [(None, 0), (Some(10), 11)] {
+            let sent = append_to_wire(&batch(previous, next)).expect("the batch is consecutive");
+            assert_eq!(append_from_wire(&sent).expect("the batch is consecutive").entries[0].log_id.index, next);
+            for first_index in [10, 12, 500, u64::MAX] {
+                let message = format!("a batch of entries starts at index {first_index} instead of {next}");
+                let sending = append_to_wire(&batch(previous, first_index));
+                assert_eq!(sending.expect_err("it is not sent").to_string(), message);
+                let receiving = append_from_wire(&AppendV1 { first_index, ..sent.clone() });
+                assert_eq!(receiving.expect_err("it is not accepted").to_string(), message);
+            }
+        }
+    }
 
     #[test]
     fn a_commit_point_from_a_later_term_is_neither_sent_nor_accepted() {
@@ -135,7 +175,8 @@ mod tests {
                 prev_log_id: Some(log_id(5, 10)),
                 leader_commit: Some(commit),
                 entries: Vec::new(),
-            });
+            })
+            .expect("the request is valid");
             assert_eq!(sent.committed.map(LogId::from), expected, "sent, term {term}");
             let unchecked = AppendV1 { committed: Some(commit.into()), ..sent };
             let received = append_from_wire(&unchecked).expect("the request is valid");

@@ -137,9 +137,10 @@ impl RaftNetworkV2<Types> for Network {
             let silent = Unreachable::from_string("quorum lost or disk stalled: this leader has stopped sending");
             return Err(RPCError::Unreachable(silent));
         }
+        let append = convert::append_to_wire(&rpc).map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))?;
         let last = rpc.entries.last().map(|entry| entry.log_id);
         let sent = self.context.regressions.sending(self.target, &rpc);
-        match self.appender.send(convert::append_to_wire(&rpc), last).await {
+        match self.appender.send(append, last).await {
             Ok(Response::Append(answer)) => {
                 let answer = convert::append_answer_from_wire(answer);
                 sent.answered(&answer);

@@ -26,6 +26,7 @@ use crate::transport::convert;
 use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, Connection};
 use crate::transport::incoming::Incoming;
+use crate::transport::installer::Installer;
 use crate::transport::peers::Context;
 use crate::transport::wire::{LifeV1, Purpose, Request, Response, StatementV1, StatusV1};
 use crate::types::Types;
@@ -47,6 +48,7 @@ pub(crate) struct Handler {
     pub(crate) context: Arc<Context>,
     pub(crate) raft: Raft<Types, StateMachine>,
     pub(crate) files: SnapshotFiles,
+    pub(crate) installer: Installer,
     pub(crate) engine: Arc<dyn LogEngine>,
     /// With which members it was told to begin; none if it joins.
     pub(crate) initial_members: Vec<u64>,
@@ -307,8 +309,7 @@ impl Handler {
             }
             Request::SnapshotEnd(end) => {
                 let snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?.end(end)?;
-                let installed =
-                    raft.install_full_snapshot(end.vote.into(), snapshot).await.map_err(io::Error::other)?;
+                let installed = self.installer.install(end.vote.into(), snapshot).await?;
                 // A member that has all of it in its log needs no snapshot, and the answer says that what it has is durable.
                 durable(|on_durable| self.engine.append(Vec::new(), on_durable)).await.map_err(io::Error::other)?;
                 Response::Installed { vote: installed.vote.into() }

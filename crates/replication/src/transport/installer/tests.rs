@@ -1,0 +1,155 @@
+//! A follower gets a second snapshot while it installs the first.
+
+use std::path::Path;
+
+use antfarm_env::{Env, SystemEnvironment};
+use antfarm_model::{FeatureLevel, MemberId, Name};
+use antfarm_scheduler::State;
+use antfarm_storage::{MemoryDisk, MemoryEngine, SnapshotFiles};
+use futures_util::{FutureExt as _, stream};
+use openraft::errors::{Fatal, RPCError, ReplicationClosed, StreamingError};
+use openraft::network::RPCOption;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
+use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
+use openraft::{EntryPayload, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+
+use super::*;
+use crate::feed::Feed;
+use crate::lineage::Lineage;
+use crate::log_store::LogStore;
+use crate::member::Member;
+use crate::membership::Removed;
+use crate::runtime::Hooks;
+use crate::snapshot::{self, SnapshotContent};
+use crate::types::{RaftEntry, log_id};
+use crate::{ReplicaConfig, SystemRuntime};
+
+/// When this fails, openraft is fixed and the installer can go.
+#[tokio::test(start_paused = true)]
+async fn openraft_panics_if_installations_overlap() {
+    let (raft, files) = follower().await;
+    let install = async |snapshot| raft.install_full_snapshot(leader(), snapshot).await;
+    assert!(matches!(overlap(&raft, &files, install).await, Err(Fatal::Panicked)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_waits_for_an_installation_whose_connection_broke() {
+    let (raft, files) = follower().await;
+    let installer = Installer::new(raft.clone(), Tasks::new(env()));
+    overlap(&raft, &files, async |snapshot| installer.install(leader(), snapshot).await).await.expect("it installs");
+    let applied = raft.with_state_machine(|machine| machine.applied_state().boxed()).await.expect("it runs");
+    assert_eq!(applied.expect("it is in memory").0, Some(log_id(1, 80)));
+}
+
+/// Holds up the installation of a snapshot at 50, sends two heartbeats and a snapshot at 80, and returns the last result.
+async fn overlap<T>(
+    raft: &Raft<Types, StateMachine>,
+    files: &SnapshotFiles,
+    install: impl AsyncFn(RaftSnapshot) -> T,
+) -> T {
+    let (first, second) = (snapshot_at(50, files).await, snapshot_at(80, files).await);
+    let (release, released) = oneshot::channel::<()>();
+    raft.external_state_machine_request(|_| released.map(drop).boxed()).await.expect("it runs");
+    assert!(is_pending(install(first)).await);
+    for index in [55, 60] {
+        let prev_log_id = Some(log_id(1, index));
+        let heartbeat = AppendEntriesRequest { vote: leader(), prev_log_id, entries: Vec::new(), leader_commit: None };
+        assert!(is_pending(raft.append_entries(heartbeat)).await);
+    }
+    let mut second = std::pin::pin!(install(second));
+    assert!(is_pending(&mut second).await);
+    drop(release);
+    second.await
+}
+
+/// Polls a future until every task is idle, which is when the paused clock advances.
+async fn is_pending(future: impl Future) -> bool {
+    tokio::time::timeout(std::time::Duration::from_millis(1), future).await.is_err()
+}
+
+fn leader() -> Vote {
+    Vote::new_committed(2, 3)
+}
+
+fn env() -> Env {
+    Env::new(SystemEnvironment::current())
+}
+
+fn entries(last: u64) -> impl Iterator<Item = RaftEntry> {
+    (0..=last).map(|index| RaftEntry { log_id: log_id(1, index), payload: EntryPayload::Blank })
+}
+
+fn machine() -> (StateMachine, SnapshotFiles) {
+    let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), Path::new("/snapshots")).expect("it is in memory");
+    let (feed, level) = (Feed::new(State::new(0), 16), FeatureLevel::LATEST);
+    (StateMachine::new(feed, files.clone(), env(), u64::MAX, Removed::new(), Lineage::default(), level), files)
+}
+
+/// A follower with 100 uncommitted entries from the previous leader.
+async fn follower() -> (Raft<Types, StateMachine>, SnapshotFiles) {
+    let config = ReplicaConfig::new(Name::new("ants").expect("it is a name"), MemberId(2), String::new(), [].into());
+    let config = Arc::new(config.to_openraft().expect("the defaults are valid"));
+    let log = LogStore::open(Arc::new(MemoryEngine::new()), env(), 1 << 20).expect("it is empty");
+    let (machine, files) = machine();
+    let start = async {
+        let raft = Raft::<Types, _>::build(2, config, NoNetwork, log, machine).await.expect("it is empty");
+        raft.run();
+        raft
+    };
+    let raft = Hooks::of::<SystemRuntime>().scope(start).await;
+    let (vote, entries) = (Vote::new_committed(1, 1), entries(100).collect());
+    let append = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
+    assert_eq!(raft.append_entries(append).await.expect("it runs"), AppendEntriesResponse::Success);
+    (raft, files)
+}
+
+/// The leader's snapshot, as received into the follower's files.
+async fn snapshot_at(index: u64, into: &SnapshotFiles) -> RaftSnapshot {
+    let (mut machine, files) = machine();
+    machine.apply(stream::iter(entries(index).map(|entry| Ok((entry, None))))).await.expect("they are blank");
+    machine.get_snapshot_builder().await.build_snapshot().await.expect("it is in memory");
+    let file = files.latest().expect("it is in memory").expect("it was just written");
+    let (meta, mut reader) = snapshot::open(&files, &file).expect("it was just written");
+    let mut writer = snapshot::begin(into, &meta).expect("it is in memory");
+    while let Some(chunk) = reader.next_chunk().expect("it was just written") {
+        writer.write(&chunk).expect("it is in memory");
+    }
+    RaftSnapshot { meta, snapshot: SnapshotContent::Received(Box::new(writer)) }
+}
+
+/// A follower sends no requests.
+struct NoNetwork;
+
+impl RaftNetworkFactory<Types> for NoNetwork {
+    type Network = Self;
+
+    async fn new_client(&mut self, _: u64, _: &Member) -> Self {
+        Self
+    }
+}
+
+impl RaftNetworkV2<Types> for NoNetwork {
+    type SnapshotData = SnapshotContent;
+
+    async fn append_entries(
+        &mut self,
+        _: AppendEntriesRequest<Types>,
+        _: RPCOption,
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        unreachable!("it never leads")
+    }
+
+    async fn vote(&mut self, _: VoteRequest<Types>, _: RPCOption) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        unreachable!("it never campaigns")
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        _: Vote,
+        _: RaftSnapshot,
+        _: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        unreachable!("it never leads")
+    }
+}

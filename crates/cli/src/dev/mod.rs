@@ -167,7 +167,7 @@ impl Dev {
         let queen_specs = layout.write_queens(&env)?;
         let forager_specs = layout.write_foragers(tools, shell_cwd.as_deref())?;
         if let Some(backup) = backup {
-            Box::pin(Box::pin(backup.restore_local(&queen_specs[0].config, console))).await?;
+            Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }
         let queens = Group::start(queen_specs.clone(), !self.no_restart, &around)?;
         let foragers = Group::start(forager_specs.clone(), !self.no_restart, &around)?;

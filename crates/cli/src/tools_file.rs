@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 pub(crate) use antfarm_cli_support::Tool;
-use antfarm_forager::{ProgramOptions, Template};
+use antfarm_forager::{OnMasked, ProgramOptions, Template};
 use antfarm_model::document::{BackoffDocument, ManifestDocument, disconnect_grace, tool_limits};
 use antfarm_model::{CostClass, EffectClass, Fault, Manifest, Name, OutputFormat, SHELL_TOOL, Span};
 use serde::Deserialize;
@@ -41,6 +41,8 @@ struct ToolDocument {
     env: BTreeMap<String, String>,
     #[serde(default)]
     secret_env: BTreeMap<String, PathBuf>,
+    #[serde(default)]
+    on_masked: OnMasked,
     #[serde(default)]
     no_retry_exit_codes: Vec<i32>,
     cost_class: CostClass,
@@ -150,7 +152,7 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     }
     let mut options = ProgramOptions::default();
     (options.argv, options.output, options.cwd) = (tool.argv, tool.output, tool.cwd);
-    (options.env, options.secret_env) = (tool.env, tool.secret_env);
+    (options.env, options.secret_env, options.on_masked) = (tool.env, tool.secret_env, tool.on_masked);
     options.no_retry_exit_codes = tool.no_retry_exit_codes;
     faults.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
     let defaults = if name == SHELL_TOOL { Manifest::shell() } else { Manifest::new(stand_in(), tool.cost_class) };

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 pub use logs::ForagerLogs;
 pub use options::{ForagerOptions, ForagerTls};
-pub use program::ProgramOptions;
+pub use program::{OnMasked, ProgramOptions};
 pub use queen_address::{InvalidQueenAddress, QueenAddress};
 pub use template::{InvalidTemplate, Template};
 pub use tool::ToolProgram;

@@ -42,6 +42,8 @@ pub(crate) enum Happening {
         end: End,
         /// What a program wrote to its standard error.
         log: Option<Arc<Log>>,
+        /// Whether masking changed its standard output.
+        masked: bool,
     },
     /// The keeper's reply to a log request; `None` if it does not have the attempt.
     Log { request: Request, slice: Option<Slice> },
@@ -81,7 +83,7 @@ pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happ
             Err(error) => {
                 let end = End::Itself(exit::failure(FailureKind::NotStarted, error.to_string()));
                 surroundings.env.spawn(async move {
-                    let _ = happenings.send((attempt, Happening::Ended { end, log: None })).await; // the foreman may be gone
+                    let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await; // the foreman may be gone
                 });
                 Run::built_in(oneshot::channel().0)
             }
@@ -92,7 +94,7 @@ pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happ
             surroundings.env.spawn(async move {
                 let end = built_in::run(tool, &job, &around, StopSignal::new(stopped)).await;
                 // Without a foreman nobody wants to know.
-                let _ = happenings.send((attempt, Happening::Ended { end, log: None })).await;
+                let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await;
             });
             Run::built_in(stop)
         }

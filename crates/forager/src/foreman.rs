@@ -246,7 +246,7 @@ impl Foreman {
                 }
                 Ok(())
             }
-            Input::Happening(attempt, Happening::Ended { end, log }) => self.ended(attempt, end, log),
+            Input::Happening(attempt, Happening::Ended { end, log, masked }) => self.ended(attempt, end, log, masked),
             Input::Happening(attempt, Happening::Log { request, slice }) => {
                 match slice {
                     Some(slice) => self.send_log(request, Some(slice), true),

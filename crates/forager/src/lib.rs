@@ -37,7 +37,8 @@ mod take_over;
 pub use calls::Calls;
 pub use config::{
     ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, ForagerLogs, ForagerOptions,
-    ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, ProgramOptions, QueenAddress, Template, ToolProgram,
+    ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked, ProgramOptions, QueenAddress, Template,
+    ToolProgram,
 };
 pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};

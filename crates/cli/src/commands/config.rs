@@ -126,6 +126,8 @@ builtin_tools = true
 # Environment variables, and those whose values are read from files and masked in all output.
 # env = { TZ = "UTC" }
 # secret_env = { API_TOKEN = "/etc/antfarm/api-token" }
+# If masking changes the result: "warn" or "fail". (default "warn")
+# on_masked = "fail"
 # Exit statuses that fail the node without a retry.
 # no_retry_exit_codes = [2]
 "#;

@@ -248,7 +248,7 @@ mod tests {
     fn the_keys_beside_command_survive_printing() {
         let text = "allow_shell = true\nshell_cwd = 'jobs'\n[tools.plain]\ncommand = ['a']\n[tools.zip]\n\
                     command = ['gzip']\nargv = ['{{ file }}']\noutput = 'log'\ncwd = 'in'\nenv = { TZ = 'UTC' }\n\
-                    secret_env = { KEY = 'key' }\nno_retry_exit_codes = [2]";
+                    secret_env = { KEY = 'key' }\non_masked = 'fail'\nno_retry_exit_codes = [2]";
         let (config, options) = parse("", text).expect("it is valid");
         let printed = config.print_with_options(&options).expect("it is UTF-8");
         assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
@@ -272,6 +272,8 @@ mod tests {
             ("[tools]\nslots = 4", "tools.slots: must be a table"),
             ("env = { ANTFARM_FENCE = '1' }", "tools.t.env.ANTFARM_FENCE"),
             ("env = { A = '1' }\nsecret_env = { A = 'a' }", "also in secret_env"),
+            ("on_masked = 'ignore'", "`warn` or `fail`"),
+            ("on_masked = 'fail'", "tools.t.on_masked: has no effect"),
             ("no_retry_exit_codes = [0]", "not 0"),
             ("[tools.'antfarm.shell']\ncommand = ['a']", "reserved"),
         ] {

@@ -22,7 +22,7 @@ pub struct ProgramOptions {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub argv: Vec<Template>,
     /// How standard output becomes the result.
-    #[serde(skip_serializing_if = "is_json")]
+    #[serde(skip_serializing_if = "is_default")]
     pub output: OutputFormat,
     /// The working directory. Without it, each attempt gets an empty one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -33,14 +33,30 @@ pub struct ProgramOptions {
     /// Environment variables with the files that hold their values.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, PathBuf>,
+    /// What happens if masking one of those values changes the result.
+    #[serde(skip_serializing_if = "is_default")]
+    pub on_masked: OnMasked,
     /// Exit statuses after which the node fails without a retry.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub no_retry_exit_codes: Vec<i32>,
 }
 
+/// What happens to an attempt whose result is changed by masking a secret. Sent to the keeper: variants are appended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum OnMasked {
+    /// It succeeds with the masked result, and is marked.
+    #[default]
+    Warn,
+    /// It fails without a retry.
+    Fail,
+}
+
 impl ProgramOptions {
     /// The keys that it is read from.
-    pub(super) const KEYS: [&str; 6] = ["argv", "output", "cwd", "env", "secret_env", "no_retry_exit_codes"];
+    pub(super) const KEYS: [&str; 7] =
+        ["argv", "output", "cwd", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
 
     /// Resolves relative paths against `directory`, which is that of the file.
     pub fn resolve(&mut self, directory: &Path) {
@@ -64,6 +80,9 @@ impl ProgramOptions {
                 errors.push(format!("env.{name}: must be shorter than 128 KiB and contain no NUL character"));
             }
         }
+        if self.on_masked == OnMasked::Fail && self.secret_env.is_empty() {
+            errors.push("on_masked: has no effect, because only the values in secret_env are masked".to_owned());
+        }
         for code in self.no_retry_exit_codes.iter().filter(|code| !(1..=255).contains(*code)) {
             errors.push(format!("no_retry_exit_codes: a failure's exit status is from 1 to 255, not {code}"));
         }
@@ -83,9 +102,8 @@ fn ignore<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
     IgnoredAny::deserialize(deserializer).map(drop)
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_json(output: &OutputFormat) -> bool {
-    *output == OutputFormat::Json
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// The options of all tools in a forager's configuration. Other keys are ignored.

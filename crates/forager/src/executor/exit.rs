@@ -7,6 +7,7 @@ use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::config::OnMasked;
 use crate::executor::{End, Log, stack_trace};
 use crate::keeper::{Ended, Exit, SIGKILL};
 
@@ -21,6 +22,9 @@ const CHILD_KILLED: i32 = 128 + SIGKILL;
 
 const FOREIGN_KILL: &str =
     "not sent by Antfarm; the usual cause is that the machine or its control group ran out of memory";
+
+const MASKED_RESULT: &str = "the program succeeded, but masking replaced a secret in its result and the tool sets \
+    `on_masked = \"fail\"`; do not print the secret, or use one that does not occur in ordinary output";
 
 /// So much of the end of the log is in a failure's message.
 const MESSAGE_BYTES: usize = 4 << 10;
@@ -65,6 +69,9 @@ fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
     let is_foreign = ended.stopped.is_none();
     let (kind, mut what) = match &ended.exit {
         Exit::Code(0) => match result(ended, rules, result_bytes) {
+            Ok(_) if ended.masked == Some(OnMasked::Fail) => {
+                return failure(FailureKind::BadResult, MASKED_RESULT.to_owned());
+            }
             Ok(result) => return Outcome::Succeeded { result },
             Err((kind, what)) => return failure(kind, with_tail(what, &ended.log)),
         },

@@ -56,6 +56,7 @@ pub(super) fn prepare(
                 cwd: options.cwd.as_ref().map(absolute),
                 secret_variables: options.secret_env.keys().cloned().collect(),
                 rules: ExitRules { output: options.output, no_retry_exit_codes, is_shell: false },
+                on_masked: options.on_masked,
             }
         }
         Program::Shell { cwd } => {
@@ -64,7 +65,7 @@ pub(super) fn prepare(
             let output = call.output.unwrap_or(OutputFormat::Log);
             start.command = SHELL.map(str::to_owned).into_iter().chain([call.run]).collect();
             let rules = ExitRules { output, no_retry_exit_codes: Vec::new(), is_shell: true };
-            StartOptions { cwd: cwd.as_ref().map(absolute), secret_variables: Vec::new(), rules }
+            StartOptions { cwd: cwd.as_ref().map(absolute), rules, ..StartOptions::default() }
         }
     };
     Ok((start, options))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use antfarm_model::{FeatureLevel, Manifest, Name};
 
-use crate::config::{ForagerConfig, ForagerOptions, ProgramOptions};
+use crate::config::{ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
 use crate::executor::built_in::{BUILT_IN, BuiltIn};
 
 /// A tool, found.
@@ -31,6 +31,9 @@ impl Program {
     /// The keeper level that it needs. The forager alone handles `argv` and `env`.
     fn keeper_level(&self) -> FeatureLevel {
         let Self::Configured { options, .. } = self else { return FeatureLevel::V2 };
+        if options.on_masked == OnMasked::Fail {
+            return FeatureLevel::V3;
+        }
         let mut rest = options.clone();
         rest.argv.clear();
         rest.env.clear();

@@ -140,7 +140,7 @@ impl Going<'_> {
     /// How it ends, and what it has written to its standard error.
     pub(super) async fn end(&mut self) -> (End, String) {
         loop {
-            if let Happening::Ended { end, log } = self.trial.next().await {
+            if let Happening::Ended { end, log, .. } = self.trial.next().await {
                 return (end, log.map_or_else(String::new, |log| String::from_utf8_lossy(&log.bytes()).into_owned()));
             }
         }

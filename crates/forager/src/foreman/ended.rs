@@ -14,7 +14,13 @@ use crate::report::Report;
 
 impl Foreman {
     /// A run has ended, and nothing of it is left. The keeper may forget it once the journal has its end.
-    pub(super) fn ended(&mut self, attempt: AttemptRef, end: End, log: Option<Arc<Log>>) -> Result<(), StorageError> {
+    pub(super) fn ended(
+        &mut self,
+        attempt: AttemptRef,
+        end: End,
+        log: Option<Arc<Log>>,
+        masked: bool,
+    ) -> Result<(), StorageError> {
         let running = self.parts.holdings.finish(&attempt);
         let is_success = matches!(end, End::Itself(Outcome::Succeeded { .. }));
         let snapshot = log.map(|log| log.buffer().snapshot(0)).filter(|snapshot| !snapshot.is_empty());
@@ -39,6 +45,10 @@ impl Foreman {
             End::Stopped { cause: StopCause::Cancelled, .. } => Report::cancelled(attempt, true),
             End::Stopped { cause: StopCause::Interrupted, .. } => Report::result(attempt, Outcome::Interrupted),
         };
+        let report = report.with_masked(masked);
+        if report.is_masked() {
+            tracing::warn!(%attempt, "masking replaced a secret in a result");
+        }
         self.close(report, running.effects)
     }
 

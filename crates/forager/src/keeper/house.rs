@@ -248,6 +248,9 @@ impl House {
             Order::Start(start) => self.start(start, StartOptions::default(), Span(0)),
             Order::StartWithGrace { start, grace_ms } => self.start(start, StartOptions::default(), Span(grace_ms)),
             Order::StartWithOptions { start, grace_ms, options } => self.start(start, options, Span(grace_ms)),
+            Order::StartWithMasking { start, grace_ms, options, on_masked } => {
+                self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
+            }
             Order::Stop { attempt, grace_ms, cause } => {
                 let due = Due::within(Duration::from_millis(grace_ms), self.env.boot_time());
                 if let Some(kept) = self.attempts.get_mut(&attempt) {

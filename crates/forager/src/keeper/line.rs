@@ -14,6 +14,7 @@ use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
+use crate::config::OnMasked;
 use crate::executor::{ExitRules, Happening, Happenings, ResultLimit, StopCause, end_of};
 use crate::keeper::wire::{Ended, Exit, Order, Start, StartOptions, Tale};
 use crate::keeper::{Due, Keeping};
@@ -275,10 +276,15 @@ impl Line {
         let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None, rules };
         let Some(connection) = &mut self.connection else { return };
         let order = if options != StartOptions::default() {
-            if connection.inventory.level < FeatureLevel::V2 {
+            let (grace_ms, on_masked) = (grace.0, options.on_masked);
+            let needed = if on_masked == OnMasked::Fail { FeatureLevel::V3 } else { FeatureLevel::V2 };
+            if connection.inventory.level < needed {
                 return self.never_began(attempt, "the keeper is too old for this tool".to_owned()).await;
             }
-            Order::StartWithOptions { start, grace_ms: grace.0, options }
+            match on_masked {
+                OnMasked::Warn => Order::StartWithOptions { start, grace_ms, options },
+                OnMasked::Fail => Order::StartWithMasking { start, grace_ms, options, on_masked },
+            }
         } else if grace > Span(0) && connection.inventory.level >= FeatureLevel::V2 {
             Order::StartWithGrace { start, grace_ms: grace.0 }
         } else {
@@ -317,9 +323,9 @@ impl Line {
                 }
                 self.happens(attempt, Happening::Process(process)).await;
             }
-            Tale::Ended { attempt, ended } => {
-                let rules = self.programs.remove(&attempt).map(|program| program.rules).unwrap_or_default();
-                self.ended(attempt, &ended, &rules).await;
+            Tale::Ended { attempt, ended } => self.program_ended(attempt, &ended).await,
+            Tale::EndedMasked { attempt, ended, on_masked } => {
+                self.program_ended(attempt, &Ended { masked: Some(on_masked), ..ended }).await;
             }
             Tale::Log { request, text } => {
                 if let Some(asked) = self.logs.remove(&request) {
@@ -343,12 +349,17 @@ impl Line {
         }
     }
 
+    async fn program_ended(&mut self, attempt: AttemptRef, ended: &Ended) {
+        let rules = self.programs.remove(&attempt).map(|program| program.rules).unwrap_or_default();
+        self.ended(attempt, ended, &rules).await;
+    }
+
     async fn ended(&mut self, attempt: AttemptRef, ended: &Ended, rules: &ExitRules) {
         let (end, log) = end_of(ended, rules, self.around.result_bytes.bytes());
         if let Some(start) = self.log_start.take() {
             log.buffer().prepend(start);
         }
-        self.happens(attempt, Happening::Ended { end, log: Some(log) }).await;
+        self.happens(attempt, Happening::Ended { end, log: Some(log), masked: ended.masked.is_some() }).await;
     }
 
     async fn answer(&mut self, asked: Asked, slice: Option<Slice>) {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
+use crate::config::OnMasked;
 use crate::executor::{ExitRules, StopCause};
 use crate::keeper::Due;
 use crate::logs::{Slice, Snapshot};
@@ -64,6 +65,8 @@ pub(crate) enum Order {
     ReadLog { request: u64, attempt: AttemptRef, offset: u64 },
     /// Like `StartWithGrace`, for a program with options. Needs level 2.
     StartWithOptions { start: Start, grace_ms: u64, options: StartOptions },
+    /// Like `StartWithOptions`, with [`StartOptions::on_masked`]. Needs level 3.
+    StartWithMasking { start: Start, grace_ms: u64, options: StartOptions, on_masked: OnMasked },
 }
 
 /// A program to be run.
@@ -93,6 +96,9 @@ pub(crate) struct StartOptions {
     /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
     pub(crate) secret_variables: Vec<String>,
     pub(crate) rules: ExitRules,
+    /// Not part of the frozen encoding: [`Order::StartWithMasking`] carries it.
+    #[serde(skip)]
+    pub(crate) on_masked: OnMasked,
 }
 
 /// From a keeper to the forager that is attached.
@@ -140,6 +146,8 @@ pub(crate) enum Tale {
     LogStart(Snapshot),
     /// The rules of a held attempt that has other than the default ones, sent before `Attached`. Needs level 2.
     Rules { attempt: AttemptRef, rules: ExitRules },
+    /// Like `Ended`, with [`Ended::masked`]. Needs level 3.
+    EndedMasked { attempt: AttemptRef, ended: Ended, on_masked: OnMasked },
 }
 
 /// An attempt that a keeper has.
@@ -170,12 +178,16 @@ pub(crate) struct Ended {
     pub(crate) too_large: bool,
     /// The end of its standard error.
     pub(crate) log: Vec<u8>,
+    /// If masking changed `output`, what the tool asked for in that case. Not part of the frozen encoding:
+    /// [`Tale::EndedMasked`] carries it.
+    #[serde(skip)]
+    pub(crate) masked: Option<OnMasked>,
 }
 
 impl Ended {
     /// An end of which nobody has any output.
     pub(crate) fn silent(exit: Exit, stopped: Option<StopCause>) -> Self {
-        Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new() }
+        Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None }
     }
 
     /// It was not started, for this reason.
@@ -286,7 +298,21 @@ mod tests {
             &[Order::StartWithGrace { start: start.clone(), grace_ms: 12 }],
             &["140000000108010203040a01010161010162016301640b0c"],
         );
-        let options = StartOptions { cwd: Some("/w".into()), secret_variables: vec!["b".into()], rules: rules() };
+        let options = StartOptions {
+            cwd: Some("/w".into()),
+            secret_variables: vec!["b".into()],
+            rules: rules(),
+            on_masked: OnMasked::Warn,
+        };
+        check(
+            &[Order::StartWithMasking {
+                start: start.clone(),
+                grace_ms: 12,
+                options: options.clone(),
+                on_masked: OnMasked::Fail,
+            }],
+            &["20000000010b010203040a01010161010162016301640b0c01022f770101620201040101"],
+        );
         check(
             &[Order::StartWithOptions { start: start.clone(), grace_ms: 12, options }],
             &[golden::START_WITH_OPTIONS],
@@ -308,7 +334,7 @@ mod tests {
     #[test]
     fn what_a_keeper_says_keeps_its_golden_bytes() {
         let held = Held { attempt: attempt(), mark: 10, guarded: true, program: Some(program()), has_ended: false };
-        let ended = |exit| Ended { exit, stopped: None, output: vec![1], too_large: false, log: vec![2] };
+        let ended = |exit| Ended { exit, stopped: None, output: vec![1], too_large: false, log: vec![2], masked: None };
         let stopped = Ended { stopped: Some(StopCause::Interrupted), too_large: true, ..ended(Exit::Unseen) };
         let tales = [
             Tale::Holds(held),
@@ -322,6 +348,10 @@ mod tests {
             Tale::Pong,
         ];
         check(&tales, &golden::TALES);
+        check(
+            &[Tale::EndedMasked { attempt: attempt(), ended: ended(Exit::Code(3)), on_masked: OnMasked::Fail }],
+            &["0f000000010c01020304000600010100010201"],
+        );
         check(&[Tale::Rules { attempt: attempt(), rules: rules() }], &[golden::RULES]);
         check(
             &[Tale::Level(2), Tale::Grace { attempt: attempt(), grace_ms: 12 }],

@@ -33,8 +33,8 @@ use crate::keeper::descriptors::{DESCRIPTORS, send_with};
 use crate::keeper::frame::{encode, read};
 use crate::keeper::wire::{Ended, Environment, Exit, SIGKILL, SentryOrder, SentryTale, Start, StartOptions};
 use crate::process::ProcessMark;
-use mask::Secrets;
-use pipes::{Output, Pipes};
+use mask::{Secrets, StreamEnd};
+use pipes::{Captured, Output, Pipes};
 
 /// So much of an output is kept at most, whatever a forager asks for: it has to fit into a frame.
 const MAX_OUTPUT_BYTES: usize = 4 << 20;
@@ -129,9 +129,10 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
         Ok(sentry) => sentry,
         Err(error) => return (Ended::never_began(format!("its sentry could not be started: {error}"), None), None),
     };
-    let mut output = Output::new(usize::try_from(start.output_bytes).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES));
     let secrets = start.environment.iter().filter(|(name, _)| attended.options.secret_variables.contains(name));
     let secrets = Secrets::new(secrets.map(|(_, value)| value.as_str()));
+    let limit = usize::try_from(start.output_bytes).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES);
+    let mut output = Output::new(limit, attended.options.rules.output, &secrets);
     let (gone, is_gone) = oneshot::channel();
     let watch = async {
         let last = watch(&mut sentry, ends, start, folder, &attended).await;
@@ -161,9 +162,10 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
     let Last { exit, stopped } = last.unwrap_or(Last { exit: Exit::Unseen, stopped: was_due });
     // The keeper or the forager may have killed the program while its sentry was paused.
     let stopped = stopped || (was_due && exit == Exit::Signal(SIGKILL));
-    let too_large = output.too_large;
-    let (output, log) = (output.into_bytes(), attended.log.bytes());
-    (Ended { exit, stopped: stopped.then(|| until.cause()), output, too_large, log }, spare)
+    let end = if exit == Exit::Code(0) { StreamEnd::Complete } else { StreamEnd::MaybeCut };
+    let Captured { bytes: output, too_large, masked } = output.finish(end);
+    let (masked, log) = (masked.then_some(attended.options.on_masked), attended.log.bytes());
+    (Ended { exit, stopped: stopped.then(|| until.cause()), output, too_large, log, masked }, spare)
 }
 
 /// Starts a sentry.

@@ -44,6 +44,10 @@ impl Kept {
         let log = self.log.buffer();
         let has_start = !self.runs() && level >= FeatureLevel::V2 && log.kept_bytes() > LARGEST_LOG_BYTES;
         let start = has_start.then(|| Tale::LogStart(log.snapshot(LARGEST_LOG_BYTES)));
-        start.into_iter().chain(self.ended.clone().map(|ended| Tale::Ended { attempt, ended }))
+        let end = self.ended.clone().map(|ended| match ended.masked {
+            Some(on_masked) if level >= FeatureLevel::V3 => Tale::EndedMasked { attempt, ended, on_masked },
+            Some(_) | None => Tale::Ended { attempt, ended },
+        });
+        start.into_iter().chain(end)
     }
 }

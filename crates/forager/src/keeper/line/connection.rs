@@ -265,6 +265,7 @@ async fn attach(mail: &mut Mail<Tale>) -> Option<Inventory> {
             Tale::Attached { lease } => return Some(Inventory { lease, ..inventory }),
             Tale::Started { .. }
             | Tale::Ended { .. }
+            | Tale::EndedMasked { .. }
             | Tale::Log { .. }
             | Tale::LogSlice { .. }
             | Tale::LogCheckpoint { .. }

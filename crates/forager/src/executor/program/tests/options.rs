@@ -106,6 +106,24 @@ async fn a_secret_is_read_for_each_attempt_and_masked() {
 }
 
 #[tokio::test]
+async fn a_masked_result_stays_json_unless_the_tool_chooses_to_fail() {
+    let folder = Script::new("2718281828");
+    let keys = "secret_env = { PIN = 't' }";
+    assert_eq!(run(&folder, keys, "echo [1, $PIN]", "null").await.0, r#"[1, "***"]"#);
+    assert!(run(&folder, keys, "echo pin $PIN", "null").await.0.contains(r#""pin ***\n" is not one JSON value"#));
+    let killed = run(&folder, keys, "printf %.9s $PIN; printf %.9s $PIN >&2; kill $$", "null").await;
+    assert_eq!(killed.1, "***\n--- standard output ---\n***");
+
+    let keys = format!("{keys}\non_masked = 'fail'");
+    let (message, log) = run(&folder, &keys, "echo [$PIN]", "null").await;
+    assert!(message.contains("on_masked") && log == "[\"***\"]\n", "{message}: {log}");
+    assert_eq!(run(&folder, &keys, "echo $PIN >&2; echo 1", "null").await.0, "1");
+    assert_eq!(run(&folder, &keys, "echo $PIN; exit 1", "null").await.0, "failed: exit code 1: ***");
+    assert_eq!(run(&folder, &format!("{keys}\noutput = 'log'"), "echo $PIN", "null").await.0, "null");
+    folder.trial.over().await;
+}
+
+#[tokio::test]
 async fn a_foreign_kill_mentions_memory_and_programs_are_the_first_victims() {
     let folder = Script::new("");
     for script in ["kill -9 $$", "sh -c 'kill -9 $$'; exit $?"] {

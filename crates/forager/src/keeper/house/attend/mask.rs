@@ -1,125 +1,147 @@
 //! Replaces secrets in a stream of bytes, wherever the reads split it.
+//!
+//! ```text
+//! bytes ─┬─────────────────────────────────▶ automaton ─┐
+//!        ├─ decode \… ─┬───────────────────▶ automaton ─┼─▶ ranges of the stream ─▶ ***
+//!        │             └─ decode %… ─ … ───▶ automaton ─┤
+//!        └─ decode %…, &…; ─ … ────────────▶ automaton ─┘
+//! ```
+//!
+//! Escapes can be mixed freely, so they are decoded before the search. Spellings with few forms, such as Base64, are patterns.
+
+mod automaton;
+mod escape;
+mod json;
+mod patterns;
+mod scanner;
+#[cfg(test)]
+mod tests;
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
-use serde_json::Value;
+use automaton::Automaton;
+use scanner::{Scanner, Search, Symbol};
 
 const MASK: &[u8] = b"***";
 
-/// Shorter lines of a multi-line secret, such as a lone brace, are not masked on their own.
-const MIN_LINE_BYTES: usize = 8;
-
-/// The byte strings to mask, indexed by their first byte. Empty if there are none.
-pub(super) struct Secrets(Vec<Vec<Vec<u8>>>);
+/// The secrets of one attempt, compiled for searching.
+pub(super) struct Secrets(Option<Automaton>);
 
 impl Secrets {
-    /// Masks each value, each line of it, and their forms inside a JSON string.
     pub(super) fn new<'a>(values: impl Iterator<Item = &'a str>) -> Self {
-        let lines = |value: &'a str| value.lines().map(str::trim).filter(|line| line.len() >= MIN_LINE_BYTES);
-        let texts = values.flat_map(|value| lines(value).chain([value.trim()]));
-        let mut table: Vec<Vec<Vec<u8>>> = Vec::new();
-        for pattern in texts.flat_map(spellings).map(String::into_bytes) {
-            let Some(first) = pattern.first() else { continue };
-            table.resize(256, Vec::new());
-            let bucket = &mut table[usize::from(*first)];
-            if !bucket.contains(&pattern) {
-                bucket.push(pattern);
+        let patterns: Vec<Vec<u8>> = values.flat_map(patterns::of).collect();
+        Self((!patterns.is_empty()).then(|| Automaton::new(&patterns)))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Masks a whole JSON text so that it stays valid. Returns `None` if it is not JSON, or if a secret in it consists only of
+    /// JSON's punctuation.
+    pub(super) fn mask_json(&self, text: &[u8]) -> Option<Vec<u8>> {
+        let mut masker = Masker::new(self);
+        masker.scan(text);
+        masker.scan_end(StreamEnd::Complete);
+        let mut ranges: Vec<Range<usize>> = Vec::new();
+        for (start, end) in masker.found {
+            let (start, end) = (usize::try_from(start).ok()?, usize::try_from(end).ok()?);
+            match ranges.last_mut().filter(|last| start < last.end) {
+                Some(last) => last.end = last.end.max(end),
+                None => ranges.push(start..end),
             }
         }
-        Self(table)
+        json::mask(text, &ranges)
     }
 }
 
-/// The text itself, escaped for JSON, and escaped to ASCII as Python's `json` module does it.
-fn spellings(text: &str) -> [String; 3] {
-    let quoted = Value::from(text).to_string();
-    let escaped = &quoted[1..quoted.len() - 1];
-    let mut ascii = String::new();
-    for unit in escaped.encode_utf16() {
-        match u8::try_from(unit) {
-            Ok(byte) if byte.is_ascii() => ascii.push(byte.into()),
-            _ => drop(write!(ascii, "\\u{unit:04x}")),
-        }
-    }
-    [text.to_owned(), escaped.to_owned(), ascii]
+/// How a stream ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StreamEnd {
+    Complete,
+    /// The program may have died halfway through a secret, so the beginning of one is masked too.
+    MaybeCut,
 }
 
-/// Masks one stream. It holds back only an end that may be the start of a secret.
+/// Masks one stream in linear time. It holds back only an end that may be the start of a secret.
 pub(super) struct Masker<'a> {
     secrets: &'a Secrets,
-    pending: Vec<u8>,
-    /// The bytes at the start of `pending` that a mask already stands for. Secrets may overlap.
-    covered: usize,
+    scanner: Scanner,
+    /// The end of the stream, which has been neither returned nor replaced.
+    pending: VecDeque<u8>,
+    /// The number of bytes received.
+    length: u64,
+    /// The start and end of each match that has not been replaced yet.
+    found: BTreeMap<u64, u64>,
+    /// Where the last mask ends. A match that starts before it extends that mask.
+    masked_until: u64,
 }
 
 impl<'a> Masker<'a> {
     pub(super) fn new(secrets: &'a Secrets) -> Self {
-        Self { secrets, pending: Vec::new(), covered: 0 }
+        let (scanner, pending, found) = (Scanner::new(), VecDeque::new(), BTreeMap::new());
+        Self { secrets, scanner, pending, length: 0, found, masked_until: 0 }
     }
 
     /// Returns the bytes that are now safe to keep.
     pub(super) fn push<'b>(&mut self, bytes: &'b [u8]) -> Cow<'b, [u8]> {
-        if self.secrets.0.is_empty() {
+        if self.secrets.is_empty() {
             return Cow::Borrowed(bytes);
         }
-        self.pending.extend_from_slice(bytes);
-        Cow::Owned(self.release(false))
+        self.pending.extend(bytes);
+        self.scan(bytes);
+        Cow::Owned(self.release(self.scanner.undecided_from().unwrap_or(self.length)))
     }
 
     /// Returns the rest when the stream has ended.
-    pub(super) fn finish(mut self) -> Vec<u8> {
-        self.release(true)
+    pub(super) fn finish(&mut self, end: StreamEnd) -> Vec<u8> {
+        self.scan_end(end);
+        self.release(self.length)
     }
 
-    fn release(&mut self, is_end: bool) -> Vec<u8> {
-        let mut safe = Vec::with_capacity(self.pending.len());
-        let mut at = 0;
-        while let rest @ [first, ..] = &self.pending[at..] {
-            let patterns = &self.secrets.0[usize::from(*first)];
-            if !is_end && patterns.iter().any(|pattern| pattern.len() > rest.len() && pattern.starts_with(rest)) {
-                break;
-            }
-            let length = patterns.iter().filter(|pattern| rest.starts_with(pattern)).map(Vec::len).max();
-            if at >= self.covered {
-                safe.extend_from_slice(if length.is_some() { MASK } else { &rest[..1] });
-            }
-            self.covered = self.covered.max(at + length.unwrap_or(0));
-            at += 1;
+    /// Whether it has replaced anything.
+    pub(super) fn has_masked(&self) -> bool {
+        self.masked_until > 0
+    }
+
+    fn scan(&mut self, bytes: &[u8]) {
+        let Some(automaton) = &self.secrets.0 else { return };
+        let mut search = Search { automaton, found: &mut self.found };
+        for &byte in bytes {
+            self.scanner.push(Symbol { byte, start: self.length, end: self.length + 1 }, &mut search);
+            self.length += 1;
         }
-        self.pending.drain(..at);
-        self.covered = self.covered.saturating_sub(at);
+    }
+
+    fn scan_end(&mut self, end: StreamEnd) {
+        let Some(automaton) = &self.secrets.0 else { return };
+        let mut search = Search { automaton, found: &mut self.found };
+        if let Some(start) = self.scanner.fragment_start().filter(|_| end == StreamEnd::MaybeCut) {
+            search.record(start, self.length);
+        }
+        self.scanner.finish(&mut search);
+    }
+
+    /// Returns the masked bytes before `until`, where no further match can start.
+    fn release(&mut self, until: u64) -> Vec<u8> {
+        let mut safe = Vec::with_capacity(self.pending.len());
+        while let Some(first) = self.found.first_entry().filter(|first| *first.key() < until) {
+            let (start, end) = first.remove_entry();
+            if start >= self.masked_until {
+                safe.extend(self.take_before(start));
+                safe.extend_from_slice(MASK);
+            }
+            self.masked_until = self.masked_until.max(end);
+            drop(self.take_before(end));
+        }
+        safe.extend(self.take_before(until));
         safe
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn secrets_are_masked_wherever_reads_split_them() {
-        let key = "-----BEGIN-----\nfirst+line\n}\nsecond+line";
-        let cases: [(&[&str], &str, &str); 9] = [
-            (&[], "hunter2", "hunter2"),
-            (&["hunter2"], "a hunter2 hunhunter2hunter2 hunter", "a *** hun****** hunter"),
-            (&["abab"], "xabababx", "x***x"),
-            (&["abcd", "cdef"], "abcdef abcd cdef", "*** *** ***"),
-            (&["abcd", "abcdefgh"], "abcdefgh abcdefg", "*** ***efg"),
-            (&["bcde", "abcdefgh"], "abcdef", "a***f"),
-            (&["pä\"ss"], r#"pä"ss pä\"ss p\u00e4\"ss"#, "*** *** ***"),
-            (&[key], &format!("<{key}>"), "<***>"),
-            (&[key], "1: first+line\n2: }", "1: ***\n2: }"),
-        ];
-        for (values, input, expected) in cases {
-            let secrets = Secrets::new(values.iter().copied());
-            for size in 1..=input.len() {
-                let mut masker = Masker::new(&secrets);
-                let mut output: Vec<u8> =
-                    input.as_bytes().chunks(size).flat_map(|it| masker.push(it).into_owned()).collect();
-                output.extend(masker.finish());
-                assert_eq!(String::from_utf8_lossy(&output), expected, "{input:?} in reads of {size}");
-            }
-        }
+    fn take_before(&mut self, position: u64) -> impl Iterator<Item = u8> {
+        let kept = usize::try_from(self.length - position).unwrap_or(usize::MAX);
+        self.pending.drain(..self.pending.len().saturating_sub(kept))
     }
 }

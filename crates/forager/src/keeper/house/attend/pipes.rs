@@ -3,10 +3,11 @@
 use std::io;
 use std::os::fd::OwnedFd;
 
+use antfarm_model::OutputFormat;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 
-use super::mask::{Masker, Secrets};
+use super::mask::{Masker, Secrets, StreamEnd};
 use crate::executor::Log;
 use crate::keeper::descriptors::DESCRIPTORS;
 
@@ -15,6 +16,9 @@ const FIRST_CHUNK_BYTES: usize = 1 << 10;
 
 /// What is read at a time of one that writes much.
 const CHUNK_BYTES: usize = 16 << 10;
+
+/// By how much JSON output may exceed its limit before masking, which can shorten it.
+const MAX_MASKED_BYTES: usize = 1 << 20;
 
 /// The keeper's ends of a program's standard output and standard error.
 pub(super) struct Pipes {
@@ -34,42 +38,83 @@ impl Pipes {
     }
 
     /// Reads to the end, also beyond the limits, so that a full pipe does not block the program.
-    pub(super) async fn read(self, secrets: &Secrets, output: &mut Output, log: &Log) {
+    pub(super) async fn read(self, secrets: &Secrets, output: &mut Output<'_>, log: &Log) {
         let stdout = async {
             if let Some(stdout) = self.stdout {
-                read(stdout, secrets, |bytes| output.push(bytes)).await;
+                read(stdout, |bytes| output.push(bytes)).await;
             }
         };
-        tokio::join!(stdout, read(self.stderr, secrets, |bytes| log.push(bytes)));
+        let stderr = async {
+            let mut masker = Masker::new(secrets);
+            read(self.stderr, |bytes| log.push(&masker.push(bytes))).await;
+            log.push(&masker.finish(StreamEnd::MaybeCut));
+        };
+        tokio::join!(stdout, stderr);
     }
 }
 
 /// A program's standard output. Of one that exceeds the limit, the end is kept for the log.
-pub(super) struct Output {
+pub(super) struct Output<'a> {
+    secrets: &'a Secrets,
+    masker: Masker<'a>,
     bytes: Vec<u8>,
+    /// JSON output before masking, from which the result is masked again once its syntax is known.
+    unmasked: Option<Vec<u8>>,
     tail: Log,
     limit: usize,
-    /// It wrote more than `limit`.
-    pub(super) too_large: bool,
+    too_large: bool,
 }
 
-impl Output {
-    pub(super) fn new(limit: usize) -> Self {
-        Self { bytes: Vec::new(), tail: Log::default(), limit, too_large: false }
+/// The masked standard output of a program that has ended.
+pub(super) struct Captured {
+    pub(super) bytes: Vec<u8>,
+    /// It exceeded the limit, and `bytes` is only its end.
+    pub(super) too_large: bool,
+    /// Masking changed it.
+    pub(super) masked: bool,
+}
+
+impl<'a> Output<'a> {
+    pub(super) fn new(limit: usize, format: OutputFormat, secrets: &'a Secrets) -> Self {
+        let unmasked = (format == OutputFormat::Json && !secrets.is_empty()).then(Vec::new);
+        let (masker, tail) = (Masker::new(secrets), Log::default());
+        Self { secrets, masker, bytes: Vec::new(), unmasked, tail, limit, too_large: false }
+    }
+
+    pub(super) fn finish(mut self, end: StreamEnd) -> Captured {
+        let rest = self.masker.finish(end);
+        self.keep(&rest);
+        let masked = self.masker.has_masked();
+        let unmasked = self.unmasked.take().filter(|_| masked && end == StreamEnd::Complete);
+        if let Some(json) = unmasked.and_then(|unmasked| self.secrets.mask_json(&unmasked)) {
+            self.bytes.clear();
+            self.keep(&json);
+        }
+        Captured {
+            bytes: if self.too_large { self.tail.bytes() } else { self.bytes },
+            too_large: self.too_large,
+            masked,
+        }
     }
 
     fn push(&mut self, bytes: &[u8]) {
+        if let Some(unmasked) = &mut self.unmasked {
+            unmasked.extend_from_slice(bytes);
+            self.too_large |= unmasked.len() > self.limit + MAX_MASKED_BYTES;
+        }
+        let safe = self.masker.push(bytes);
+        self.keep(&safe);
+    }
+
+    fn keep(&mut self, bytes: &[u8]) {
         self.too_large |= self.bytes.len() + bytes.len() > self.limit;
         if self.too_large {
+            self.unmasked = None;
             self.tail.push(&std::mem::take(&mut self.bytes));
             self.tail.push(bytes);
         } else {
             self.bytes.extend_from_slice(bytes);
         }
-    }
-
-    pub(super) fn into_bytes(self) -> Vec<u8> {
-        if self.too_large { self.tail.bytes() } else { self.bytes }
     }
 }
 
@@ -78,14 +123,12 @@ fn pipe() -> io::Result<(Receiver, OwnedFd)> {
     Ok((Receiver::from_owned_fd(reads.into())?, writes.into()))
 }
 
-async fn read(mut pipe: Receiver, secrets: &Secrets, mut take: impl FnMut(&[u8])) {
-    let mut masker = Masker::new(secrets);
+async fn read(mut pipe: Receiver, mut take: impl FnMut(&[u8])) {
     let mut chunk = vec![0; FIRST_CHUNK_BYTES];
     while let Ok(count @ 1..) = pipe.read(&mut chunk).await {
-        take(&masker.push(&chunk[..count]));
+        take(&chunk[..count]);
         if count == chunk.len() {
             chunk.resize(CHUNK_BYTES, 0);
         }
     }
-    take(&masker.finish());
 }

@@ -1,0 +1,80 @@
+//! The byte strings that stand for a secret once escapes are decoded.
+
+use std::fmt::Write as _;
+
+/// Shorter lines of a multi-line secret, such as a lone brace, are not masked on their own.
+const MIN_LINE_BYTES: usize = 8;
+
+/// A longer secret is not used as a password in an HTTP header.
+const MAX_PASSWORD_BYTES: usize = 1 << 10;
+
+/// A quote inside quotes: in shells (two ways), in SQL and YAML, and in CSV.
+const QUOTES: [(char, &str); 4] = [('\'', r"'\''"), ('\'', r#"'"'"'"#), ('\'', "''"), ('"', r#""""#)];
+
+/// The letters and digits of both Base64 alphabets.
+const BASE64: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+
+/// The last two characters of the standard and of the URL-safe alphabet.
+const BASE64_SYMBOLS: [[u8; 2]; 2] = [*b"+/", *b"-_"];
+
+/// All patterns of one secret. Their total length is linear in its own.
+pub(super) fn of(value: &str) -> Vec<Vec<u8>> {
+    let value = value.trim();
+    let lines = value.lines().map(str::trim).filter(|line| line.len() >= MIN_LINE_BYTES);
+    let mut patterns = Vec::new();
+    for text in lines.chain([value]) {
+        let quoted = QUOTES.iter().map(|(quote, spelling)| text.replace(*quote, spelling).into_bytes());
+        patterns.extend(quoted.chain([text.into(), latin_1(text)]));
+    }
+    patterns.extend(base64(value.as_bytes()));
+    if value.len() <= MAX_PASSWORD_BYTES {
+        // In `Authorization: Basic`, some clients send Latin-1, and those of OAuth 2 encode the secret as a form value.
+        patterns.extend(base64(&latin_1(value)).into_iter().chain(base64(form_encoded(value).as_bytes())));
+    }
+    patterns.retain(|pattern| !pattern.is_empty());
+    patterns.sort_unstable();
+    patterns.dedup();
+    patterns
+}
+
+/// One byte for each character that has one, as in HTTP headers and in Python's `\xe4`; UTF-8 for the others.
+fn latin_1(text: &str) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(text.len());
+    for character in text.chars() {
+        match u8::try_from(character) {
+            Ok(byte) => bytes.push(byte),
+            Err(_) => bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
+        }
+    }
+    bytes
+}
+
+fn form_encoded(text: &str) -> String {
+    let mut encoded = String::new();
+    for byte in text.bytes() {
+        match byte {
+            b' ' => encoded.push('+'),
+            _ if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) => encoded.push(byte.into()),
+            _ => drop(write!(encoded, "%{byte:02X}")),
+        }
+    }
+    encoded
+}
+
+/// For each alphabet and each position in a group of three bytes: the characters that depend on `bytes` alone. If the data
+/// ends with them, so does the last character, which gives a second pattern.
+fn base64(bytes: &[u8]) -> Vec<Vec<u8>> {
+    let (mut patterns, bits) = (Vec::new(), 8 * bytes.len());
+    let byte = |index: usize| usize::from(bytes.get(index).copied().unwrap_or(0));
+    let sextet = |bit: usize| ((byte(bit / 8) << 8 | byte(bit / 8 + 1)) >> (10 - bit % 8)) & 63;
+    for symbols in BASE64_SYMBOLS {
+        let character = |value: usize| BASE64.get(value).copied().unwrap_or_else(|| symbols[value - BASE64.len()]);
+        // These bits of the first byte share a character with the byte before it.
+        for shared in [0, 2, 4].into_iter().filter(|shared| *shared < bits) {
+            let at_end: Vec<u8> = (shared..bits).step_by(6).map(sextet).map(character).collect();
+            patterns.push(at_end[..(bits - shared) / 6].to_vec());
+            patterns.push(at_end);
+        }
+    }
+    patterns
+}

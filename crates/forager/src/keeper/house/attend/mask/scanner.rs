@@ -1,0 +1,199 @@
+//! Searches a stream as it is, and under every nesting of escape schemes.
+//!
+//! Each scheme is decoded in a branch of its own, so a secret that contains `%41` is still found in JSON. A branch exists only
+//! from its first escape until no match is under way; otherwise it would equal its parent. Creating one copies no more than was
+//! read since then, which keeps the total time linear.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::automaton::{Automaton, State};
+use super::escape::{Decoded, MAX_ESCAPE_BYTES, decode};
+
+/// How many encodings may be nested, as in a URL in JSON in a JSON string.
+const MAX_NESTING: u8 = 3;
+
+/// The first byte of each scheme's escapes.
+const INTRODUCERS: [u8; 3] = *b"\\%&";
+
+/// Base64 encoders wrap their lines at 60, 64 or 76 characters.
+const MIN_WRAPPED_LINE_BYTES: usize = 60;
+
+/// A shorter beginning of a secret is left at the end of a stream, because ordinary text can end with it.
+const MIN_FRAGMENT_BYTES: usize = 8;
+
+/// A decoded byte, and the range of the stream that it came from.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Symbol {
+    pub(super) byte: u8,
+    pub(super) start: u64,
+    pub(super) end: u64,
+}
+
+/// What to look for, and the end of the longest match at each start.
+pub(super) struct Search<'a> {
+    pub(super) automaton: &'a Automaton,
+    pub(super) found: &'a mut BTreeMap<u64, u64>,
+}
+
+impl Search<'_> {
+    pub(super) fn record(&mut self, start: u64, end: u64) {
+        let longest = self.found.entry(start).or_default();
+        *longest = end.max(*longest);
+    }
+}
+
+pub(super) struct Scanner {
+    state: State,
+    /// Where each byte that `state` stands for starts in the stream.
+    starts: VecDeque<u64>,
+    /// The number of bytes since the last white space.
+    word_bytes: usize,
+    /// Whether the last byte was the `\r` of a wrapped line.
+    in_line_break: bool,
+    /// How many more encodings may be removed.
+    nesting: u8,
+    branches: Vec<Branch>,
+}
+
+struct Branch {
+    scheme: Scheme,
+    /// The beginning of an escape.
+    held: Vec<Symbol>,
+    scanner: Scanner,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scheme {
+    /// Escapes that start with this byte.
+    Escapes(u8),
+    /// Line breaks in a long word.
+    Wrapping,
+}
+
+impl Scanner {
+    pub(super) fn new() -> Self {
+        let (starts, branches) = (VecDeque::new(), Vec::new());
+        Self { state: State::START, starts, word_bytes: 0, in_line_break: false, nesting: MAX_NESTING, branches }
+    }
+
+    pub(super) fn push(&mut self, symbol: Symbol, search: &mut Search<'_>) {
+        let wraps = self.is_wrap(symbol.byte);
+        if INTRODUCERS.contains(&symbol.byte) {
+            self.open(Scheme::Escapes(symbol.byte));
+        } else if wraps && self.state != State::START {
+            self.open(Scheme::Wrapping);
+        }
+        self.advance(symbol, search);
+        for branch in &mut self.branches {
+            if !(wraps && branch.scheme == Scheme::Wrapping) {
+                branch.push(symbol, search);
+            }
+        }
+        if self.state == State::START && self.branches.iter().all(Branch::is_idle) {
+            self.branches.clear();
+        }
+    }
+
+    /// Treats unfinished escapes as plain text.
+    pub(super) fn finish(&mut self, search: &mut Search<'_>) {
+        for branch in &mut self.branches {
+            while !branch.held.is_empty() {
+                branch.reject(search);
+            }
+            branch.scanner.finish(search);
+        }
+    }
+
+    /// The first position at which a later byte may still complete a match.
+    pub(super) fn undecided_from(&self) -> Option<u64> {
+        let held = self.branches.iter().filter_map(|branch| Some(branch.held.first()?.start));
+        let nested = self.branches.iter().filter_map(|branch| branch.scanner.undecided_from());
+        held.chain(nested).chain(self.starts.front().copied()).min()
+    }
+
+    /// Where the stream's end starts to spell the beginning of a secret, if enough of it.
+    pub(super) fn fragment_start(&self) -> Option<u64> {
+        let own = self.starts.front().copied().filter(|_| self.starts.len() >= MIN_FRAGMENT_BYTES);
+        self.branches.iter().filter_map(|branch| branch.scanner.fragment_start()).chain(own).min()
+    }
+
+    /// Whether the next byte is part of a line break after a long word.
+    fn is_wrap(&mut self, byte: u8) -> bool {
+        let is_long = self.word_bytes >= MIN_WRAPPED_LINE_BYTES;
+        let wraps = (is_long && matches!(byte, b'\r' | b'\n')) || (self.in_line_break && byte == b'\n');
+        self.in_line_break = wraps && byte == b'\r';
+        self.word_bytes = if byte.is_ascii_whitespace() { 0 } else { self.word_bytes.saturating_add(1) };
+        wraps
+    }
+
+    fn advance(&mut self, symbol: Symbol, search: &mut Search<'_>) {
+        self.state = search.automaton.next(self.state, symbol.byte);
+        if self.state == State::START {
+            return self.starts.clear();
+        }
+        let depth = search.automaton.depth(self.state);
+        self.starts.push_back(symbol.start);
+        while self.starts.len() > depth {
+            self.starts.pop_front();
+        }
+        if let matched @ 1.. = search.automaton.matched(self.state) {
+            search.record(self.starts[depth - matched], symbol.end);
+        }
+    }
+
+    fn open(&mut self, scheme: Scheme) {
+        if self.nesting > 0 && self.branches.iter().all(|branch| branch.scheme != scheme) {
+            let nesting = if scheme == Scheme::Wrapping { 0 } else { self.nesting - 1 };
+            let mut scanner = self.copy(nesting);
+            scanner.word_bytes = scanner.word_bytes.saturating_sub(1); // it has not received the current byte yet
+            self.branches.push(Branch { scheme, held: Vec::new(), scanner });
+        }
+    }
+
+    /// A copy without the branches deeper than `nesting`.
+    fn copy(&self, nesting: u8) -> Self {
+        let branches = self.branches.iter().filter(|_| nesting > 0).map(|branch| Branch {
+            scheme: branch.scheme,
+            held: branch.held.clone(),
+            scanner: branch.scanner.copy(branch.scanner.nesting.min(nesting - 1)),
+        });
+        Self { starts: self.starts.clone(), nesting, branches: branches.collect(), ..*self }
+    }
+}
+
+impl Branch {
+    fn is_idle(&self) -> bool {
+        self.held.is_empty() && self.scanner.state == State::START && self.scanner.branches.is_empty()
+    }
+
+    fn push(&mut self, symbol: Symbol, search: &mut Search<'_>) {
+        if self.held.is_empty() && self.scheme != Scheme::Escapes(symbol.byte) {
+            return self.scanner.push(symbol, search);
+        }
+        self.held.push(symbol);
+        let mut bytes = [0; MAX_ESCAPE_BYTES];
+        bytes.iter_mut().zip(&self.held).for_each(|(byte, held)| *byte = held.byte);
+        let mut buffer = [0; 4];
+        let decoded: &[u8] = match decode(&bytes[..self.held.len()]) {
+            Decoded::Incomplete => return,
+            Decoded::Invalid => return self.reject(search),
+            Decoded::Byte(byte) => &[byte],
+            Decoded::Character(character) => character.encode_utf8(&mut buffer).as_bytes(),
+        };
+        let start = self.held[0].start;
+        self.held.clear();
+        for &byte in decoded {
+            self.scanner.push(Symbol { byte, start, end: symbol.end }, search);
+        }
+    }
+
+    /// Passes on the first held byte as it is. The others may contain another escape.
+    fn reject(&mut self, search: &mut Search<'_>) {
+        let held = std::mem::take(&mut self.held);
+        let Some((first, rest)) = held.split_first() else { return };
+        self.scanner.push(*first, search);
+        for symbol in rest {
+            self.push(*symbol, search);
+        }
+    }
+}

@@ -299,6 +299,18 @@ fn pointers() {
 }
 
 #[test]
+fn item_digests() {
+    let digest = |bytes: &[u8]| std::str::from_utf8(bytes).ok().map(crate::item_digest);
+    Target::new(FOLDER, "item_digests")
+        .sample(r#"{"rows": [10, {"a/b": "\u00e4"}], "x": null}"#)
+        .tokens(TOKENS)
+        // An element of two bytes takes a pointer and a length in a list that grows.
+        .takes(8 * GROWTH)
+        .dense(|elements| many("[", "1,", "1]", elements))
+        .run(digest, |bytes, found| assert_eq!(digest(&[b" ", bytes, b"\n"].concat()), Some(found)));
+}
+
+#[test]
 fn names_times_and_spans() {
     fn again<T: std::str::FromStr<Err: std::fmt::Display> + ToString + PartialEq>(text: &str) -> Option<bool> {
         let value: T = text.parse().inspect_err(|why: &T::Err| drop(why.to_string())).ok()?;

@@ -11,6 +11,7 @@ mod roots;
 mod shares;
 mod throttle;
 mod timers;
+mod unproven;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,7 @@ pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
 use throttle::Throttle;
 pub(crate) use timers::{Timer, Timers};
+use unproven::Unproven;
 
 use crate::limiter::ToolUsage;
 use crate::memory::{of_map, of_set};
@@ -56,7 +58,7 @@ pub(crate) struct Index {
 impl Index {
     /// Derives all indexes from the state. O(n log n).
     pub(crate) fn rebuild(core: &Core) -> Self {
-        let mut index = Self { schedules: ScheduleIndex::rebuild(core), ..Self::default() };
+        let mut index = Self::default();
         for (no, tool) in &core.tools {
             index.tools.insert(tool.name.clone(), *no);
         }
@@ -82,6 +84,7 @@ impl Index {
             index.ready.add_graph(graph);
             index.timers.add_graph(graph);
         }
+        index.count_lingering(core);
         index.count_usage(core, core.limiters.keys().copied());
         index.follow_order(core);
         index.settle(core, core.limiters.keys().copied().collect(), core.graphs.keys().copied().collect());
@@ -92,6 +95,17 @@ impl Index {
             index.timers.at_elapsed(tombstone.until, Timer::Tombstone(name.clone()));
         }
         index
+    }
+
+    /// Derives what depends on [`Core::counts_lingering`]. The caller must settle all limited tools and graphs.
+    pub(crate) fn count_lingering(&mut self, core: &Core) {
+        self.schedules = ScheduleIndex::rebuild(core, |graph| self.holding.open_of(graph) > 0);
+        self.throttle.unproven = Unproven::rebuild(core);
+    }
+
+    /// What counts against a graph's `max_parallel`.
+    pub(crate) fn parallel(&self, graph: GraphNo) -> u32 {
+        self.holding.open_of(graph) + self.throttle.unproven.of_graph(graph)
     }
 
     /// Counts the attempts of tools that have just got limits. O(open attempts).
@@ -122,19 +136,20 @@ impl Index {
 
     /// Updates what only decisions read, after the attempts or limits of these tools and graphs have changed.
     pub(crate) fn settle(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
-        let Self { ready, throttle, holding, shares, .. } = self;
-        tools.extend(throttle.due(core.elapsed));
+        tools.extend(self.throttle.due(core.elapsed));
         for tool in tools {
-            if throttle.refresh_tool(tool, core.limiters.get(&tool).map(AsRef::as_ref), core.elapsed) {
-                ready.touch_tool(tool);
+            if self.throttle.refresh_tool(tool, core.limiters.get(&tool).map(AsRef::as_ref), core.elapsed) {
+                self.ready.touch_tool(tool);
             }
         }
         for &graph in &graphs {
             let most = core.graphs.get(&graph).and_then(|graph| graph.shape().max_parallel());
-            if throttle.refresh_graph(graph, most.is_some_and(|most| holding.open_of(graph) >= most)) {
-                ready.touch_graph(graph);
+            let is_held = most.is_some_and(|most| self.parallel(graph) >= most);
+            if self.throttle.refresh_graph(graph, is_held) {
+                self.ready.touch_graph(graph);
             }
         }
+        let Self { ready, throttle, holding, shares, .. } = self;
         if let Some(shares) = shares {
             graphs.extend(&ready.changed);
             for graph in graphs {
@@ -149,7 +164,9 @@ impl Index {
         let graphs = of_map(&self.graphs) + of_set(&self.finished) + self.schedules.bytes();
         let foragers =
             of_map(&self.foragers) + of_map(&self.changed.of) + of_set(&self.changed.order) + self.free.bytes();
-        let limits = of_map(&self.throttle.usage) + self.shares.as_ref().map_or(0, Shares::bytes);
+        let limits = of_map(&self.throttle.usage)
+            + self.throttle.unproven.bytes()
+            + self.shares.as_ref().map_or(0, Shares::bytes);
         graphs + foragers + limits + self.holding.bytes() + self.ready.bytes() + self.timers.bytes()
     }
 }

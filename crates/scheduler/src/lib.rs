@@ -8,6 +8,7 @@ mod access;
 mod apply;
 mod arguments;
 mod backlog;
+mod blocker;
 mod chunked;
 mod cluster_uid;
 mod codec;
@@ -28,6 +29,7 @@ mod index;
 mod instance;
 mod instances;
 mod invariants;
+mod item_keys;
 mod lease;
 mod limiter;
 mod memo;
@@ -50,6 +52,7 @@ mod tombstone;
 mod turns;
 
 pub use access::{AccessCommand, AccessEvent, Stamp, Token};
+pub use blocker::{Blocker, BlockerState};
 pub use chunked::Chunked;
 pub use cluster_uid::ClusterUid;
 pub use codec::CodecError;
@@ -70,6 +73,7 @@ pub use instance::{
     AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt, Story,
 };
 pub use instances::{AttemptId, Attempts, InstanceId, Instances};
+pub use item_keys::ItemKeys;
 pub use lease::{LeaseCommand, LeaseTerms, stall};
 pub use limiter::{LimitedTool, ToolUsage};
 pub use outcome::{Outcome, Refusal, Reply};

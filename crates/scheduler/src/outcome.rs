@@ -239,6 +239,17 @@ pub enum Refusal {
     /// Cancelled attempts of the graph may still be running.
     #[error("cancelled attempts of the graph are still stopping: try again when they have ended")]
     AttemptsStopping,
+    /// The graph is a run of a schedule that forbids overlap, and another run is active.
+    #[error(
+        "the schedule {schedule} does not allow runs to overlap, and {blocker}: retry when that run has ended; \
+         `antfarm schedule pause {schedule}` keeps the next one from starting"
+    )]
+    RunsWouldOverlap {
+        /// The schedule.
+        schedule: Name,
+        /// The other run.
+        blocker: Box<crate::Blocker>,
+    },
     /// The request names a run that has not begun.
     #[error("there is no such run: the graph is in run {current}")]
     UnknownRun {

@@ -54,7 +54,8 @@ impl State {
 
     /// The unfinished graphs of a schedule, or of a deleted one with the same id, in submission order.
     pub fn unfinished_runs(&self, id: &Name) -> impl Iterator<Item = GraphNo> + use<'_> {
-        self.index.schedules.unfinished_of(id)
+        let is_unfinished = |graph: &GraphNo| self.graph(*graph).is_some_and(|graph| graph.finished_at.is_none());
+        self.index.schedules.active_of(id).filter(is_unfinished)
     }
 
     /// The earliest time at which the leader must advance a schedule. O(log n).
@@ -73,11 +74,16 @@ impl State {
         self.index.schedules.startable.iter().filter_map(|(_, id)| self.pending_schedule(id))
     }
 
+    /// Whether [`State::startable_schedules`] has any.
+    pub fn has_startable_run(&self) -> bool {
+        !self.index.schedules.startable.is_empty()
+    }
+
     fn pending_schedule(&self, id: &Name) -> Option<PendingSchedule> {
         let record = Arc::clone(self.core.schedules.records.get(id)?);
         Some(PendingSchedule {
+            blocking: self.index.schedules.blocking(&record).collect(),
             record,
-            is_running: self.index.schedules.is_running(id),
             restored_at: self.restored_at(),
         })
     }

@@ -79,6 +79,8 @@ fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
             | Reason::ToolAtLimit { .. }
             | Reason::RateLimited { .. }
             | Reason::GraphAtLimit { .. }
+            | Reason::ToolBlocked { .. }
+            | Reason::GraphBlocked { .. }
             | Reason::PinNotMet { obstacle: Obstacle::Full, .. }
     ) || (is_assigning && *reason == Reason::AboutToBeAssigned)
 }

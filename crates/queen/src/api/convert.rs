@@ -43,7 +43,8 @@ to_api! {
     antfarm_scheduler::VerdictKind => Verdict { Retry, Succeed, Fail }
     antfarm_scheduler::RejectReason => RejectReason { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch }
     antfarm_scheduler::Reason => Reason {
-        WaitsFor, WaitsForEnd, ToolAtLimit, RateLimited, GraphAtLimit, NoForagerWithLabels, FairShare,
+        WaitsFor, WaitsForEnd, ToolAtLimit | ToolBlocked, RateLimited, GraphAtLimit | GraphBlocked,
+        NoForagerWithLabels, FairShare,
         NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
         PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,

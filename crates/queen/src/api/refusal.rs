@@ -68,6 +68,7 @@ impl From<Refusal> for Problem {
             | Refusal::DrillNotRunning(_)
             | Refusal::TokenNameTaken(_)
             | Refusal::TokenSecretUsed
+            | Refusal::RunsWouldOverlap { .. }
             | Refusal::ScheduleChanged(_)
             | Refusal::ScheduleQueueFull { .. }
             | Refusal::TooManySchedules(_)

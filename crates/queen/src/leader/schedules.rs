@@ -32,6 +32,7 @@ const COMMAND_BYTES: usize = 128;
 
 /// Fires schedules until it is dropped.
 pub(super) struct Schedules {
+    context: Context,
     changed: Arc<Notify>,
     _stop: oneshot::Sender<()>,
 }
@@ -40,7 +41,7 @@ impl Schedules {
     pub(super) fn start(context: Context) -> Self {
         let (stop, stopped) = oneshot::channel();
         let changed = Arc::new(Notify::new());
-        let notified = Arc::clone(&changed);
+        let (notified, own) = (Arc::clone(&changed), context.clone());
         context.shared.env.clone().spawn(async move {
             tokio::select! {
                 biased;
@@ -48,13 +49,15 @@ impl Schedules {
                 () = run(&context, &notified) => {}
             }
         });
-        Self { changed, _stop: stop }
+        Self { context: own, changed, _stop: stop }
     }
 
     /// Wakes the task if an applied entry may have made a schedule due or a run startable.
     pub(super) fn on_applied<'a>(&self, mut commands: impl Iterator<Item = &'a Command>, events: &[Event]) {
         if commands.any(|command| matches!(command, Command::Schedule(_)))
             || events.iter().any(|event| matches!(event, Event::Graph { finished: true, .. }))
+            || self.context.read(State::has_startable_run)
+        // closing an attempt emits no event
         {
             self.changed.notify_one();
         }

@@ -78,7 +78,8 @@ impl Step<'_> {
                     && instance.open.iter().all(|open| open.fence != fence && open.forager != forager)
             })
         });
-        let waits = self.state.restore_wait(instances.first(), self.elapsed()).is_some();
+        let waits = self.state.restore_wait(instances.first(), self.elapsed()).is_some()
+            || self.state.graph_restore_wait(instances.graph, self.elapsed()).is_some();
         if ready && running && !expired && !waits { Ok(()) } else { Err(Refusal::NotReady) }
     }
 }

@@ -176,6 +176,7 @@ impl Step<'_> {
             }
             AttemptOutcome::Cancelled { started: true } => last.ending = Ending::Cancelled,
         }
+        self.recount_unproven(&Instances::one(id.instance));
         true
     }
 

@@ -104,6 +104,9 @@ impl Step<'_> {
         // The graph's counts have changed without a transition, so watchers must read them again.
         let state = record.state();
         self.tell(Event::Graph { graph, state, finished: false });
+        if each.state == InstanceState::NeedsDecision {
+            self.recount_unproven(&Instances { graph, node, start: 0, len: count });
+        }
     }
 
     /// Fails one instance if its item lacks a part that the arguments use, or makes them too large.

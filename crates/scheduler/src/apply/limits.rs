@@ -33,7 +33,7 @@ impl Step<'_> {
         let (index, tool) = (&self.state.index, shape.tool(instances.node).tool);
         let of_tool =
             self.state.limiter(tool).map(|limiter| limiter.permits(index.throttle.usage(tool), self.elapsed()));
-        let of_graph = shape.max_parallel().map(|most| most.saturating_sub(index.holding.open_of(instances.graph)));
+        let of_graph = shape.max_parallel().map(|most| most.saturating_sub(index.parallel(instances.graph)));
         let is_over = of_tool.into_iter().chain(of_graph).any(|permits| permits < instances.len);
         if is_over { Err(Refusal::AtLimit) } else { Ok(()) }
     }
@@ -63,6 +63,23 @@ impl Step<'_> {
 
     pub(super) fn meter_close(&mut self, shape: &Shape, instances: &Instances) {
         self.meter(shape, instances, |_, usage| usage.open -= instances.len);
+    }
+
+    /// Must follow every change of an instance that needs a decision, needed one before, or has had its end reported.
+    pub(super) fn recount_unproven(&mut self, instances: &Instances) {
+        let State { core, index, .. } = &mut *self.state;
+        let Some(graph) = core.graphs.get(&instances.graph).filter(|_| core.counts_lingering()) else { return };
+        index.throttle.unproven.recount(graph, instances);
+        self.metered_tools.insert(graph.shape.tool(instances.node).tool);
+        self.metered_graphs.insert(instances.graph);
+    }
+
+    /// Starts to count the programs that were lost or cancelled at a lower feature level. O(graphs).
+    pub(super) fn count_lingering(&mut self) {
+        let State { core, index, .. } = &mut *self.state;
+        index.count_lingering(core);
+        self.metered_tools.extend(core.limiters.keys());
+        self.metered_graphs.extend(core.graphs.keys());
     }
 
     fn meter(&mut self, shape: &Shape, instances: &Instances, change: impl FnOnce(&mut Limiter, &mut ToolUsage)) {

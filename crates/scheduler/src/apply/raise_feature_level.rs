@@ -10,11 +10,14 @@ use crate::outcome::Reply;
 
 impl Step<'_> {
     pub(super) fn raise_feature_level(&mut self, level: FeatureLevel) -> Reply {
-        let was_budgeted = self.is_budgeted();
+        let (was_budgeted, counted_lingering) = (self.is_budgeted(), self.state.core.counts_lingering());
         self.state.core.feature_level = self.state.core.feature_level.max(level);
         if self.is_budgeted() && !was_budgeted {
             self.reset_checkpoints();
             self.begin_phase();
+        }
+        if self.state.core.counts_lingering() && !counted_lingering {
+            self.count_lingering();
         }
         Reply::Done
     }

@@ -41,6 +41,7 @@ impl Step<'_> {
         if self.state.open_attempts(retry.graph).next().is_some() {
             return Err(Refusal::AttemptsStopping);
         }
+        self.check_overlap(retry.graph)?;
         let plan = record.retry_plan(retry.from);
         if !retry.repeat_irrevocable {
             self.state.check_no_repeats(record, &plan)?;

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, LogIndex, Name, Schedule, WallTime};
+use antfarm_model::{FeatureLevel, GraphNo, LogIndex, Name, Schedule, WallTime};
+use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
@@ -151,8 +152,8 @@ impl Step<'_> {
         if is_early || advance.next.is_some_and(|next| next <= last.unwrap_or(record.cursor)) {
             return Err(Refusal::InvalidRunTimes);
         }
-        let is_running = self.state.index.schedules.is_running(id);
-        self.record_runs(id, |record| record.advance(advance, is_running));
+        let blocking: Vec<GraphNo> = self.state.index.schedules.blocking(record).collect();
+        self.record_runs(id, |record| record.advance(advance, &blocking));
         Ok(Reply::Done)
     }
 
@@ -192,7 +193,8 @@ impl Step<'_> {
     pub(super) fn update_run(&mut self, no: GraphNo) {
         let (Some(id), Some(graph)) = (self.state.schedule_of(no).cloned(), self.state.graph(no)) else { return };
         let ended = graph.finished_at.map(|(wall, _)| (graph.state(), wall));
-        self.state.index.schedules.set_unfinished(&id, no, ended.is_none());
+        let State { core, index, .. } = &mut *self.state;
+        index.schedules.update(core, &id, no, index.holding.open_of(no) > 0);
         self.change_schedule(&id, |record| {
             for entry in &mut record.history {
                 if let RunOutcome::Started { graph, end, .. } = &mut entry.outcome
@@ -202,6 +204,24 @@ impl Step<'_> {
                 }
             }
         });
+    }
+
+    /// Lets the next run start once a finished graph has no open attempt left.
+    pub(super) fn release_run(&mut self, no: GraphNo) {
+        let has_finished = self.state.graph(no).is_some_and(|graph| graph.finished_at.is_some());
+        if has_finished && self.state.index.holding.open_of(no) == 0 {
+            self.update_run(no);
+        }
+    }
+
+    /// Refuses to run a finished graph again beside another run of its schedule, unless the schedule allows that.
+    pub(super) fn check_overlap(&self, no: GraphNo) -> Result<(), Refusal> {
+        let is_checked = self.state.feature_level() >= FeatureLevel::V3 && !planted(Bug::RetryIgnoresOverlap);
+        let Some(id) = self.state.schedule_of(no).filter(|_| is_checked) else { return Ok(()) };
+        match self.state.schedule_blockers(id).into_iter().next() {
+            Some(blocker) => Err(Refusal::RunsWouldOverlap { schedule: id.clone(), blocker: Box::new(blocker) }),
+            None => Ok(()),
+        }
     }
 
     fn known_schedule(&self, id: &Name) -> Result<&ScheduleRecord, Refusal> {

@@ -190,6 +190,9 @@ impl<'a> Step<'a> {
         }
         let has_gates = graph.shape.has_conditions();
         self.tell(Event::Instances { instances: *instances, from: before, state: next, attempt });
+        if [before, next].contains(&InstanceState::NeedsDecision) {
+            self.recount_unproven(instances);
+        }
         if has_gates {
             self.note_if_ended(instances);
         }
@@ -311,6 +314,7 @@ impl<'a> Step<'a> {
         if shape.has_conditions() {
             self.note_if_ended(&instances);
         }
+        self.release_run(instances.graph);
         Some(attempt)
     }
 

@@ -56,6 +56,7 @@ impl Frozen<Command> for CommandV3 {
 #[derive(Serialize, Deserialize)]
 pub(super) enum RecordV3 {
     Requests(request::RequestsRecordV3),
+    ItemKeys,
     Restore(restore::RestoreV3),
     RestoredGraph(restore::RestoredRecordV3),
     Instances(Vec<instance::InstanceV3>),
@@ -69,6 +70,7 @@ impl Frozen<Record> for RecordV3 {
             Record::Restore(restore) => Self::Restore(Frozen::freeze(restore)),
             Record::Workflow(WorkflowRecord::Restored(record)) => Self::RestoredGraph(Frozen::freeze(record)),
             Record::Requests(record) => Self::Requests(Frozen::freeze(record)),
+            Record::Workflow(WorkflowRecord::ItemKeys) => Self::ItemKeys,
             Record::Instances(instances) => Self::Instances(Frozen::freeze(instances)),
             Record::Workflow(WorkflowRecord::Expanded { node, instances }) => {
                 Self::Expanded { node: node.0, instances: Frozen::freeze(instances) }
@@ -82,6 +84,7 @@ impl Frozen<Record> for RecordV3 {
             Self::Restore(restore) => Record::Restore(restore.thaw()),
             Self::RestoredGraph(record) => Record::Workflow(WorkflowRecord::Restored(record.thaw())),
             Self::Requests(record) => Record::Requests(record.thaw()),
+            Self::ItemKeys => Record::Workflow(WorkflowRecord::ItemKeys),
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {
                 Record::Workflow(WorkflowRecord::Expanded { node: node.thaw(), instances: instances.thaw() })

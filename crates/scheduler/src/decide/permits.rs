@@ -70,7 +70,8 @@ impl<'a> Permits<'a> {
         if !self.of_graphs.contains_key(&graph) {
             let most = self.state.graph(graph).and_then(|graph| graph.shape().max_parallel()).unwrap_or(0);
             let open = CostClass::ALL.into_iter().map(|class| self.open_in(graph, class)).sum();
-            self.of_graphs.insert(graph, most.saturating_sub(open));
+            let unproven = self.state.index.throttle.unproven.of_graph(graph);
+            self.of_graphs.insert(graph, most.saturating_sub(open).saturating_sub(unproven));
         }
         self.of_graphs.entry(graph).or_default()
     }

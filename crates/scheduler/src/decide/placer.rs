@@ -134,6 +134,9 @@ impl<'a> Placer<'a> {
         if self.state.restore_wait(id, self.now.elapsed).is_some() {
             return Place::Full; // the rest of the lane uses the same tool, so it waits too
         }
+        if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() {
+            return Place::NotThisNode;
+        }
         let Some(first) = self.first_place(class, lane) else { return Place::Full };
         let from = |start| self.candidates(self.wanted, class, Some(lane.tool), start);
         let place = match (self.policy, self.last) {

@@ -29,7 +29,9 @@ impl View<'_> {
         let (Some(node), Some(name)) = (shape.node(self.id.node), self.state.tool_name(tool.tool)) else {
             return Reason::AboutToBeAssigned;
         };
-        if let Some(left) = self.state.restore_wait(self.id, self.now.elapsed) {
+        let now = self.now.elapsed;
+        if let Some(left) = self.state.restore_wait(self.id, now).max(self.state.graph_restore_wait(self.id.graph, now))
+        {
             return Reason::PreviousCluster { left };
         }
         let placement = match node.pin {
@@ -50,13 +52,24 @@ impl View<'_> {
 
     fn limit(&self, name: &Name, tool: ToolNo) -> Option<Reason> {
         let (index, now) = (&self.state.index, self.now.elapsed);
-        let open = index.holding.open_of(self.id.graph);
+        let open = index.parallel(self.id.graph);
         if let Some(limit) = self.graph.shape().max_parallel().filter(|limit| open >= *limit) {
-            return Some(Reason::GraphAtLimit { limit });
+            let blockers = self.state.limit_blockers(|graph, _| graph == self.id.graph);
+            return Some(if blockers.is_empty() {
+                Reason::GraphAtLimit { limit }
+            } else {
+                Reason::GraphBlocked { limit, blockers }
+            });
         }
         let (limiter, usage) = (self.state.limiter(tool)?, index.throttle.usage(tool));
         if let Some(limit) = limiter.limits.max_concurrent.filter(|limit| usage.open >= *limit) {
-            return Some(Reason::ToolAtLimit { tool: name.clone(), limit });
+            let uses_tool = |graph, node| self.state.graph(graph).is_some_and(|it| it.shape().tool(node).tool == tool);
+            let (tool, blockers) = (name.clone(), self.state.limit_blockers(uses_tool));
+            return Some(if blockers.is_empty() {
+                Reason::ToolAtLimit { tool, limit }
+            } else {
+                Reason::ToolBlocked { tool, limit, blockers }
+            });
         }
         let rate = limiter.limits.rate.filter(|_| limiter.due(usage.unstarted, now) == 0)?;
         Some(Reason::RateLimited { tool: name.clone(), rate, left: limiter.next_permit(usage).map(|at| at.since(now)) })

@@ -2,6 +2,7 @@
 
 use antfarm_model::{CostClass, EffectClass, Fence, Labels, Name, Rate, Span, WallTime, When};
 
+use crate::blocker::Blocker;
 use crate::command::RejectReason;
 use crate::forager::CancelReason;
 use crate::instance::InstanceState;
@@ -194,6 +195,22 @@ pub enum Reason {
         /// The graph's `max_parallel`.
         limit: u32,
     },
+    /// Like `ToolAtLimit`, where programs count that may or may not still run.
+    ToolBlocked {
+        /// The tool.
+        tool: Name,
+        /// Its `max_concurrent`.
+        limit: u32,
+        /// The first of those programs.
+        blockers: Vec<Blocker>,
+    },
+    /// Like `GraphAtLimit`, where programs count that may or may not still run.
+    GraphBlocked {
+        /// The graph's `max_parallel`.
+        limit: u32,
+        /// The first of those programs.
+        blockers: Vec<Blocker>,
+    },
     /// Foragers have the tool, but none of them has the required labels.
     NoForagerWithLabels {
         /// The tool.
@@ -292,9 +309,9 @@ impl Reason {
             Self::NoForagerAvailable { .. } => "no_forager_available",
             Self::NoFreeSlot { .. } => "no_free_slot",
             Self::InQueue { .. } => "in_queue",
-            Self::ToolAtLimit { .. } => "tool_at_limit",
+            Self::ToolAtLimit { .. } | Self::ToolBlocked { .. } => "tool_at_limit",
             Self::RateLimited { .. } => "rate_limited",
-            Self::GraphAtLimit { .. } => "graph_at_limit",
+            Self::GraphAtLimit { .. } | Self::GraphBlocked { .. } => "graph_at_limit",
             Self::NoForagerWithLabels { .. } => "no_forager_with_labels",
             Self::FairShare { .. } => "fair_share",
             Self::AboutToBeAssigned => "about_to_be_assigned",
@@ -332,6 +349,8 @@ impl Reason {
             | Self::ToolAtLimit { .. }
             | Self::RateLimited { .. }
             | Self::GraphAtLimit { .. }
+            | Self::ToolBlocked { .. }
+            | Self::GraphBlocked { .. }
             | Self::NoForagerWithLabels { .. }
             | Self::FairShare { .. }
             | Self::AboutToBeAssigned

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
-use antfarm_model::{EffectClass, Name, SHELL_TOOL, Span, When};
+use antfarm_model::{EffectClass, Fence, Name, SHELL_TOOL, Span, When};
 
 use super::words::{Many, Rough};
 use super::{Cause, Explanation, Obstacle, Reason};
+use crate::blocker::{Blocker, BlockerState};
 use crate::forager::CancelReason;
 use crate::instance::InstanceState;
 
@@ -55,6 +56,10 @@ impl fmt::Display for Reason {
                 write!(f, "the tool {tool} is at its rate of {} per {}", rate.count, rate.per)
             }
             Self::GraphAtLimit { limit } => write!(f, "its graph is at its max_parallel of {limit}"),
+            Self::ToolBlocked { tool, limit, blockers } => {
+                blocked(f, &Self::ToolAtLimit { tool: tool.clone(), limit: *limit }, blockers)
+            }
+            Self::GraphBlocked { limit, blockers } => blocked(f, &Self::GraphAtLimit { limit: *limit }, blockers),
             Self::NoForagerWithLabels { tool, requires } => {
                 write!(f, "no forager with the tool {tool} has the required labels:")?;
                 requires.iter().try_for_each(|(name, value)| write!(f, " {name}={value:?}"))
@@ -153,6 +158,7 @@ impl Explanation {
             }
             Reason::RateLimited { left: None, .. } => "the tool's assigned attempts start, and a period passes".into(),
             Reason::GraphAtLimit { .. } => "an attempt of the graph ends".into(),
+            Reason::ToolBlocked { blockers, .. } | Reason::GraphBlocked { blockers, .. } => release(blockers.first()?),
             Reason::NoForagerWithLabels { .. } => {
                 "set them under `[labels]` on a forager with the tool and restart it".into()
             }
@@ -166,16 +172,32 @@ impl Explanation {
                 format!("it continues if the forager returns; otherwise it is reissued in {}", Rough(*left))
             }
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
-            Reason::NeedsDecision { fence, proven, .. } => {
-                let assume = if *proven { "" } else { " (retry also needs --assume-ended)" };
-                let path = if self.path.contains('[') { format!("'{}'", self.path) } else { self.path.clone() };
-                format!("`antfarm node decide {path} retry|succeed|fail --fence {fence} --why TEXT`{assume}")
-            }
+            Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
             Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_)) => return None,
             Reason::Failed { .. } | Reason::Expired { .. } | Reason::Cancelled(_) | Reason::Skipped(_) => {
                 format!("`antfarm graph retry {graph}` runs it again and keeps what succeeded")
             }
         })
+    }
+}
+
+fn decide_command(path: &str, fence: Fence, is_proven: bool) -> String {
+    let assume = if is_proven { "" } else { " (retry also needs --assume-ended)" };
+    let quote = if path.contains('[') { "'" } else { "" };
+    format!("`antfarm node decide {quote}{path}{quote} retry|succeed|fail --fence {fence} --why TEXT`{assume}")
+}
+
+fn blocked(f: &mut fmt::Formatter<'_>, limit: &Reason, blockers: &[Blocker]) -> fmt::Result {
+    write!(f, "{limit}")?;
+    blockers.iter().try_for_each(|blocker| write!(f, "; {blocker}"))
+}
+
+/// What makes a blocker stop counting.
+fn release(blocker: &Blocker) -> String {
+    if let BlockerState::Undecided(fence) = blocker.state {
+        format!("its forager reports the end, or {}", decide_command(&blocker.path(), fence, false))
+    } else {
+        "that forager reports the end, or its lease and any disconnect grace expire".into()
     }
 }
 
@@ -243,7 +265,9 @@ impl fmt::Display for Obstacle {
             Self::LacksLabels => f.write_str("lacks a label that the node requires"),
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
-            Self::Outdated => f.write_str("is too old for a disconnect_grace or for arguments over 1 MiB"),
+            Self::Outdated => {
+                f.write_str("is too old for a disconnect_grace, arguments over 1 MiB or the keys of for_each items")
+            }
             Self::Suspect => f.write_str("has missed heartbeats"),
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use antfarm_model::{Elapsed, GraphNo, ToolNo};
 
 use super::lanes::Lane;
+use super::unproven::Unproven;
 use crate::limiter::{Limiter, ToolUsage};
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Throttle {
     /// Has an entry for every limited tool.
     pub(crate) usage: BTreeMap<ToolNo, ToolUsage>,
+    pub(crate) unproven: Unproven,
     /// Tools without a permit, and the time at which they get one if nothing else happens.
     tools: BTreeMap<ToolNo, Option<Elapsed>>,
     by_time: BTreeSet<(Elapsed, ToolNo)>,
@@ -18,8 +20,10 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
+    /// What counts against a tool's limits: its open attempts, and closed ones whose programs may still run.
     pub(crate) fn usage(&self, tool: ToolNo) -> ToolUsage {
-        self.usage.get(&tool).copied().unwrap_or_default()
+        let usage = self.usage.get(&tool).copied().unwrap_or_default();
+        ToolUsage { open: usage.open + self.unproven.of_tool(tool), ..usage }
     }
 
     /// Whether the lane's tool or graph had no permit when the last entry was applied.

@@ -150,8 +150,11 @@ impl State {
 
     /// Whether an instance needs a higher protocol level than the forager has.
     pub(crate) fn is_too_old_for(&self, forager: ForagerNo, id: InstanceId) -> bool {
-        (self.disconnect_grace(id).is_some() || self.has_large_arguments(id))
-            && self.forager_level(forager) < FeatureLevel::V2
+        match self.forager_level(forager) {
+            level if level >= FeatureLevel::V3 => false,
+            _ if self.graph(id.graph).is_some_and(|graph| graph.needs_item_keys(id.node)) => true,
+            level => level < FeatureLevel::V2 && (self.disconnect_grace(id).is_some() || self.has_large_arguments(id)),
+        }
     }
 
     /// Whether the arguments of an instance exceeded [`MAX_ARGS_BYTES`](crate::GraphRecord::MAX_ARGS_BYTES) when it

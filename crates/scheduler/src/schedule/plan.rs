@@ -3,7 +3,7 @@
 use std::iter::successors;
 use std::sync::Arc;
 
-use antfarm_model::{CatchUp, Overlap, Schedule, Span, Timing, WallTime};
+use antfarm_model::{CatchUp, GraphNo, Overlap, Schedule, Span, Timing, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::command::{Advance, ScheduleCommand};
@@ -20,8 +20,8 @@ const MAX_STARTS: usize = 16;
 #[derive(Debug, Clone)]
 pub struct PendingSchedule {
     pub(super) record: Arc<ScheduleRecord>,
-    /// One of its graphs is unfinished.
-    pub(super) is_running: bool,
+    /// The graphs that its next run must not overlap, in order.
+    pub(super) blocking: Vec<GraphNo>,
     pub(super) restored_at: Option<WallTime>,
 }
 
@@ -47,11 +47,11 @@ impl PendingSchedule {
         let advance = is_due.then(|| Timeline { record: &self.record, next_after }.advance(now, self.restored_at));
         let mut record = Arc::clone(&self.record);
         if let Some(advance) = &advance {
-            Arc::make_mut(&mut record).advance(advance, self.is_running);
+            Arc::make_mut(&mut record).advance(advance, &self.blocking);
         }
         let starts = match record.definition.overlap {
             Overlap::Allow => record.queue().take(MAX_STARTS).collect(),
-            Overlap::Skip | Overlap::Queue => record.startable(self.is_running).into_iter().collect(),
+            Overlap::Skip | Overlap::Queue => record.startable(!self.blocking.is_empty()).into_iter().collect(),
         };
         SchedulePlan { advance: advance.map(ScheduleCommand::Advance), starts }
     }

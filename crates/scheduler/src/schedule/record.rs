@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use antfarm_model::{LogIndex, Overlap, Schedule, Span, WallTime};
+use antfarm_model::{GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::command::Advance;
@@ -196,7 +196,7 @@ impl ScheduleRecord {
     }
 
     /// Moves the cursor, and queues or skips the times that it passes. Returns the new history entries.
-    pub(crate) fn advance(&mut self, advance: &Advance, is_running: bool) -> Vec<RunRecord> {
+    pub(crate) fn advance(&mut self, advance: &Advance, blocking: &[GraphNo]) -> Vec<RunRecord> {
         let mut skipped = Vec::new();
         for &(times, reason) in &advance.skipped {
             skipped.push(RunRecord { times, kind: RunKind::Scheduled, outcome: RunOutcome::Skipped(reason) });
@@ -204,7 +204,7 @@ impl ScheduleRecord {
         }
         // Times that are due together do not skip each other: none of them was running when the next one came.
         let skips = self.definition.overlap == Overlap::Skip;
-        let overlaps = skips && self.has_unfinished_besides_backfill(is_running);
+        let overlaps = skips && self.has_run_besides_backfill(blocking);
         for &time in &advance.due {
             let run = Run { time, kind: RunKind::Scheduled };
             let after = std::mem::replace(&mut self.cursor, time);
@@ -230,12 +230,13 @@ impl ScheduleRecord {
         self.record_all(skipped)
     }
 
-    fn has_unfinished_besides_backfill(&self, is_running: bool) -> bool {
-        let mut unfinished =
-            self.history.iter().filter(|run| matches!(run.outcome, RunOutcome::Started { end: None, .. }));
+    fn has_run_besides_backfill(&self, blocking: &[GraphNo]) -> bool {
+        let mut active = self.history.iter().filter(
+            |run| matches!(&run.outcome, RunOutcome::Started { graph, .. } if blocking.binary_search(graph).is_ok()),
+        );
         let only_backfill_runs =
-            unfinished.next().is_some_and(|run| run.kind == RunKind::Backfill) && unfinished.next().is_none();
-        (is_running && !only_backfill_runs) || self.queue().any(|run| run.kind != RunKind::Backfill)
+            active.next().is_some_and(|run| run.kind == RunKind::Backfill) && active.next().is_none();
+        (!blocking.is_empty() && !only_backfill_runs) || self.queue().any(|run| run.kind != RunKind::Backfill)
     }
 
     /// Empties the queue. Returns the new history entries.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, Name, Schedule, WallTime};
+use antfarm_model::{GraphNo, Name, Overlap, Schedule, WallTime};
 
 use super::history::{RunKind, RunOutcome, RunRecord, SkipReason};
 use super::record::{Next, Pause, Queued, ScheduleRecord};
@@ -30,7 +30,8 @@ pub(crate) struct ScheduleIndex {
     pub(super) due: BTreeSet<(WallTime, Name)>,
     /// The schedules whose first queued run may start, by that run's time.
     pub(super) startable: BTreeSet<(WallTime, Name)>,
-    unfinished: BTreeSet<(Name, GraphNo)>,
+    /// The graphs that hold back other runs: unfinished ones and, from feature level 3, those with open attempts.
+    active: BTreeSet<(Name, GraphNo)>,
 }
 
 impl Schedules {
@@ -100,10 +101,10 @@ impl ScheduleRecord {
 }
 
 impl ScheduleIndex {
-    pub(crate) fn rebuild(core: &Core) -> Self {
+    pub(crate) fn rebuild(core: &Core, has_attempts: impl Fn(GraphNo) -> bool) -> Self {
         let mut index = Self::default();
         for (graph, id) in core.schedules.owners.iter() {
-            index.set_unfinished(id, *graph, core.graphs.get(graph).is_some_and(|graph| graph.finished_at.is_none()));
+            index.update(core, id, *graph, has_attempts(*graph));
         }
         core.schedules.records.iter().for_each(|(_, record)| index.insert(record));
         index
@@ -126,24 +127,31 @@ impl ScheduleIndex {
     }
 
     /// The caller must index the schedule again.
-    pub(crate) fn set_unfinished(&mut self, id: &Name, graph: GraphNo, is_unfinished: bool) {
-        if is_unfinished {
-            self.unfinished.insert((id.clone(), graph));
+    pub(crate) fn update(&mut self, core: &Core, id: &Name, graph: GraphNo, has_attempts: bool) {
+        let is_unfinished = core.graphs.get(&graph).is_some_and(|graph| graph.finished_at.is_none());
+        if is_unfinished || (has_attempts && core.counts_lingering()) {
+            self.active.insert((id.clone(), graph));
         } else {
-            self.unfinished.remove(&(id.clone(), graph));
+            self.active.remove(&(id.clone(), graph));
         }
     }
 
-    pub(super) fn unfinished_of(&self, id: &Name) -> impl Iterator<Item = GraphNo> + use<'_> {
-        self.unfinished.range((id.clone(), GraphNo(0))..=(id.clone(), GraphNo(u64::MAX))).map(|(_, graph)| *graph)
+    pub(crate) fn active_of(&self, id: &Name) -> impl Iterator<Item = GraphNo> + use<'_> {
+        self.active.range((id.clone(), GraphNo(0))..=(id.clone(), GraphNo(u64::MAX))).map(|(_, graph)| *graph)
     }
 
     pub(crate) fn is_running(&self, id: &Name) -> bool {
-        self.unfinished_of(id).next().is_some()
+        self.active_of(id).next().is_some()
+    }
+
+    /// The active graphs that a schedule's next run must not overlap, in order.
+    pub(crate) fn blocking(&self, record: &ScheduleRecord) -> impl Iterator<Item = GraphNo> + use<'_> {
+        let excludes = record.definition.overlap != Overlap::Allow;
+        self.active_of(&record.definition.id).take_while(move |_| excludes)
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        of_set(&self.due) + of_set(&self.startable) + of_set(&self.unfinished)
+        of_set(&self.due) + of_set(&self.startable) + of_set(&self.active)
     }
 }
 

@@ -39,9 +39,7 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     hash.update((graph.progress.len() as u64).to_le_bytes());
     graph.progress.digests(|chunk| sha256(&codec::progress_bytes(chunk))).for_each(|digest| hash.update(digest));
     add_instances(hash, &graph.instances);
-    if let Some(retried) = WorkflowRecord::retried(graph) {
-        add_record(hash, &Record::Workflow(retried));
-    }
+    WorkflowRecord::of_head(graph).for_each(|record| add_record(hash, &Record::Workflow(record)));
     WorkflowRecord::restored(graph).for_each(|record| add_record(hash, &record));
     for (node, instances) in graph.expanded.iter() {
         hash.update(node.0.to_le_bytes());

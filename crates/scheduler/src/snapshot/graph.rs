@@ -48,12 +48,15 @@ pub(crate) enum WorkflowRecord {
     Gates(Vec<Gate>),
     MaxParallel(u32),
     Requires(Vec<(NodeNo, Arc<Labels>)>),
+    ItemKeys,
     Restored(RestoredRecord),
 }
 
 impl WorkflowRecord {
-    pub(super) fn retried(graph: &GraphRecord) -> Option<Self> {
-        graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at })
+    /// The records that extend a graph's head.
+    pub(super) fn of_head(graph: &GraphRecord) -> impl Iterator<Item = Self> {
+        let retried = graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at });
+        retried.into_iter().chain(graph.item_keys.then_some(Self::ItemKeys))
     }
 
     pub(super) fn restored(graph: &GraphRecord) -> impl Iterator<Item = Record> + use<> {
@@ -70,7 +73,7 @@ pub(super) fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record>
         .chain(node_records(&graph.shape))
         .chain(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress))
         .chain(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances))
-        .chain(WorkflowRecord::retried(graph).into_iter().chain(expanded).chain(gates).map(Record::Workflow))
+        .chain(WorkflowRecord::of_head(graph).chain(expanded).chain(gates).map(Record::Workflow))
         .chain(WorkflowRecord::restored(graph))
         .chain(std::iter::once(Record::GraphEnd))
 }
@@ -140,6 +143,7 @@ pub(super) struct Partial {
     retried: Option<(u32, WallTime)>,
     expanded: BTreeMap<NodeNo, Chunked<Instance>>,
     gates: Chunked<Gate>,
+    item_keys: bool,
     restored: Vec<RestoredRecord>,
 }
 
@@ -147,12 +151,25 @@ impl Partial {
     pub(super) fn new(head: GraphHead) -> Self {
         let (nodes, progress, instances, controls, constraints, retried, expanded, gates, restored) =
             Default::default();
-        Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates, restored }
+        Self {
+            head,
+            nodes,
+            progress,
+            instances,
+            controls,
+            constraints,
+            retried,
+            expanded,
+            gates,
+            item_keys: false,
+            restored,
+        }
     }
 
     pub(super) fn add(&mut self, record: WorkflowRecord) {
         match record {
             WorkflowRecord::Controls(controls) => self.controls.extend(controls),
+            WorkflowRecord::ItemKeys => self.item_keys = true,
             WorkflowRecord::MaxParallel(most) => self.constraints.max_parallel = Some(most),
             WorkflowRecord::Requires(requires) => self.constraints.requires.extend(requires),
             WorkflowRecord::Retried { run, at } => self.retried = Some((run, at)),
@@ -168,7 +185,19 @@ impl Partial {
 
     /// Returns `None` if the records do not fit together.
     pub(super) fn complete(self, core: &Core) -> Option<GraphRecord> {
-        let Self { head, nodes, progress, instances, controls, constraints, retried, expanded, gates, restored } = self;
+        let Self {
+            head,
+            nodes,
+            progress,
+            instances,
+            controls,
+            constraints,
+            retried,
+            expanded,
+            gates,
+            item_keys,
+            restored,
+        } = self;
         let (restored, waived_until) = RestoredGraph::load(restored);
         let graph = Graph { id: head.id, on_failure: head.on_failure, on_deadline: head.on_deadline, nodes };
         let workflow = Workflow { graph, controls, constraints };
@@ -203,6 +232,7 @@ impl Partial {
             expanded: SharedMap::default(),
             gates,
             run: retried.map_or(1, |(run, _)| run),
+            item_keys,
             restored,
         };
         for (node, instances) in expanded {

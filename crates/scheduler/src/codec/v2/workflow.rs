@@ -51,5 +51,5 @@ frozen! {
         MaxParallel(most: u32),
         Requires(requires: Vec<(u32, Box<LabelsV2>)>),
     }
-    except WorkflowRecord::Restored(_)
+    except WorkflowRecord::ItemKeys | WorkflowRecord::Restored(_)
 }

@@ -1,0 +1,153 @@
+//! Names what holds back a schedule's next run, or a place under a concurrency limit.
+
+use std::fmt;
+
+use antfarm_model::{EffectClass, Elapsed, FeatureLevel, Fence, GraphNo, Name, NodeNo, Overlap, Span};
+use antfarm_planted::{Bug, planted};
+
+use crate::forager::Forager;
+use crate::graph_record::{GraphPhase, GraphRecord};
+use crate::instances::InstanceId;
+use crate::lease::LeaseTerms;
+use crate::state::{Core, State};
+
+/// The most blockers that are named.
+const MAX_NAMED: usize = 8;
+
+/// A graph, or a program of it, that other work waits for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Blocker {
+    /// The graph's id.
+    pub graph: Name,
+    /// The instance, such as `pay[3]`; `None` for the whole graph.
+    pub node: Option<String>,
+    /// The forager of its attempt, if it is known.
+    pub forager: Option<Name>,
+    /// Why it still counts.
+    pub state: BlockerState,
+}
+
+/// Why a [`Blocker`] still counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BlockerState {
+    /// The graph has not finished.
+    Unfinished,
+    /// The graph is paused.
+    Paused,
+    /// The attempt was cancelled, and its end is not reported yet.
+    Stopping,
+    /// The attempt is open on a forager that is suspect, or lost and within the disconnect grace.
+    Unreachable,
+    /// The end of this irrevocable attempt was neither reported nor decided.
+    Undecided(Fence),
+}
+
+impl Blocker {
+    /// `graph/node`, or the graph's id alone.
+    pub fn path(&self) -> String {
+        self.node.as_ref().map_or_else(|| self.graph.to_string(), |node| format!("{}/{node}", self.graph))
+    }
+}
+
+impl fmt::Display for Blocker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = self.path();
+        let on = self.forager.as_ref().map(|forager| format!(" on forager {forager}")).unwrap_or_default();
+        match self.state {
+            BlockerState::Unfinished => write!(f, "{path} has not finished"),
+            BlockerState::Paused => write!(f, "{path} is paused"),
+            BlockerState::Stopping => write!(f, "{path} is still stopping{on}"),
+            BlockerState::Unreachable => write!(f, "{path} may still run{on}, which does not respond"),
+            BlockerState::Undecided(_) => write!(f, "{path} may still run{on} and needs a decision"),
+        }
+    }
+}
+
+impl Core {
+    /// Whether limits and `overlap` count programs that may outlive their attempt or their graph.
+    pub(crate) fn counts_lingering(&self) -> bool {
+        self.feature_level >= FeatureLevel::V3 && !planted(Bug::LostProgramNotCounted)
+    }
+}
+
+impl State {
+    /// What keeps a schedule from starting a run now: one blocker for each of its first few active graphs.
+    pub fn schedule_blockers(&self, id: &Name) -> Vec<Blocker> {
+        let blocking = self.schedule(id).into_iter().flat_map(|record| self.index.schedules.blocking(record));
+        blocking.take(MAX_NAMED).filter_map(|graph| self.run_blocker(self.graph(graph)?)).collect()
+    }
+
+    /// The first few programs of the selected nodes that count against a limit while nobody knows whether they run.
+    pub(crate) fn limit_blockers(&self, includes: impl Fn(GraphNo, NodeNo) -> bool + Copy) -> Vec<Blocker> {
+        let foragers = self.foragers().filter(|forager| is_unreachable(forager));
+        let unreachable = foragers
+            .flat_map(|forager| forager.attempts().map(move |(id, _)| (id.instance, forager)))
+            .filter(|(id, _)| includes(id.graph, id.node))
+            .filter_map(|(id, forager)| self.open_blocker(id, forager));
+        let undecided = self.index.throttle.unproven.instances(includes).filter_map(|id| self.undecided_blocker(id));
+        undecided.chain(unreachable).take(MAX_NAMED).collect()
+    }
+
+    /// How long all nodes of a graph still wait after a restore, because its `max_parallel` or its schedule's `overlap`
+    /// counts guarded programs that the previous cluster may be running.
+    pub(crate) fn graph_restore_wait(&self, no: GraphNo, now: Elapsed) -> Option<Span> {
+        let activated = self.activated().filter(|_| self.core.counts_lingering())?;
+        let shape = self.graph(no)?.shape();
+        let schedule = self.schedule_of(no).and_then(|id| self.schedule(id));
+        let is_limited = (shape.max_parallel().is_some() && no.0 < activated.base)
+            || schedule.is_some_and(|record| record.definition().overlap != Overlap::Allow);
+        if !is_limited {
+            return None;
+        }
+        let leases = &self.core.leases;
+        let guarded = shape.tools().iter().filter(|used| used.effects == EffectClass::Guarded);
+        let graces = guarded.map(|used| {
+            let of_graph = leases.graph_graces.get(&no).and_then(|graces| graces.get(&used.tool));
+            of_graph.max(leases.tool_graces.get(&used.tool)).copied().unwrap_or_default()
+        });
+        let drift_percent = self.settings().map_or(0, |settings| settings.policy.drift_percent);
+        let until = activated.leases_end.plus(LeaseTerms { ttl: graces.max()?, drift_percent }.patience());
+        (now <= until).then(|| until.since(now))
+    }
+
+    fn run_blocker(&self, graph: &GraphRecord) -> Option<Blocker> {
+        if let Some(id) = self.index.throttle.unproven.instances(|no, _| no == graph.no).next() {
+            return self.undecided_blocker(id);
+        }
+        let state = match graph.phase {
+            GraphPhase::Running => BlockerState::Unfinished,
+            GraphPhase::Paused => BlockerState::Paused,
+            GraphPhase::Stopped(_) => match self.open_attempts(graph.no).next() {
+                Some((id, forager)) => return self.open_blocker(id.instance, self.forager(forager)?),
+                None => BlockerState::Unfinished,
+            },
+        };
+        Some(Blocker { graph: graph.shape().graph().id.clone(), node: None, forager: None, state })
+    }
+
+    fn open_blocker(&self, id: InstanceId, forager: &Forager) -> Option<Blocker> {
+        let state = if is_unreachable(forager) { BlockerState::Unreachable } else { BlockerState::Stopping };
+        self.instance_blocker(id, Some(forager), state)
+    }
+
+    fn undecided_blocker(&self, id: InstanceId) -> Option<Blocker> {
+        let last = self.instance(id)?.1.closed.last()?;
+        self.instance_blocker(id, self.forager(last.forager), BlockerState::Undecided(last.fence))
+    }
+
+    fn instance_blocker(&self, id: InstanceId, forager: Option<&Forager>, state: BlockerState) -> Option<Blocker> {
+        let graph = self.graph(id.graph)?;
+        let index = graph.array_len(id.node).map(|_| format!("[{}]", id.index)).unwrap_or_default();
+        Some(Blocker {
+            graph: graph.shape().graph().id.clone(),
+            node: Some(format!("{}{index}", graph.shape().node(id.node)?.id)),
+            forager: forager.map(|forager| forager.name.clone()),
+            state,
+        })
+    }
+}
+
+fn is_unreachable(forager: &Forager) -> bool {
+    forager.lost || forager.suspect
+}

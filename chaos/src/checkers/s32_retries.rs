@@ -1,12 +1,14 @@
 //! S32: a retry keeps succeeded results and idempotency keys, reruns the rest, and starts at most one run.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 
 use anyhow::ensure;
+use serde_json::Value;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, RunEnd, Step, What, WorkflowEvent};
+use crate::history::{Evidence, Items, Line, RunEnd, Step, What, WorkflowEvent, WorkflowHistory};
 
 const PROPERTY: &str = "S32 retries";
 
@@ -33,13 +35,54 @@ fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A key belongs to one node, and within a run to one instance. Between runs it follows the item if the graph was submitted
+/// at level 3. A graph that may be older can keep the index instead, but then in all its runs.
 fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
+    let mut owners = BTreeMap::new();
+    for (line, key) in keyed(evidence.ledger.iter()) {
+        let node = (&line.graph, &line.node);
+        ensure!(*owners.entry(key).or_insert(node) == node, "{node:?} shares the key {key}");
+    }
+    for (id, workflow) in &evidence.workflows {
+        let starts = || keyed(evidence.ledger.iter().filter(|line| line.graph == *id));
+        for run in 0..workflow.runs.len() {
+            let of_run = starts().filter(|(line, _)| workflow.run_at(line.fence) == run);
+            one_to_one(of_run.map(|(line, key)| (line.instance(), key)))?;
+        }
+        let by_index = one_to_one(starts().map(|(line, key)| (line.instance(), key)));
+        let is_new = evidence.records.iter().any(
+            |record| matches!(&record.what, What::Workflow { graph, event: WorkflowEvent::KeysFollowItems } if graph == id),
+        );
+        if is_new || by_index.is_err() {
+            one_to_one(starts().filter_map(|(line, key)| Some(((id, &line.node, item(workflow, line)?), key))))?;
+        }
+    }
+    Ok(())
+}
+
+fn keyed<'a>(lines: impl Iterator<Item = &'a Line>) -> impl Iterator<Item = (&'a Line, &'a str)> {
+    lines.filter_map(|line| Some((line, line.invocation.as_ref()?.idempotency_key.as_str())))
+}
+
+/// The item of a start, or null, and the number of equal items before it. `None` if nobody read its list.
+fn item(workflow: &WorkflowHistory, line: &Line) -> Option<(String, usize)> {
+    let items = match &workflow.spec.step(&line.node)?.for_each {
+        None => return Some((Value::Null.to_string(), 0)),
+        Some(Items::Literal(items)) => items,
+        Some(Items::From(source)) => {
+            workflow.ends().nth(workflow.run_at(line.fence))?.results.get(source)?["list"].as_array()?
+        }
+    };
+    let (item, before) = items.get(..=line.index as usize)?.split_last()?;
+    Some((item.to_string(), before.iter().filter(|other| *other == item).count()))
+}
+
+fn one_to_one<'a, T: Ord + Clone + Debug>(pairs: impl Iterator<Item = (T, &'a str)>) -> anyhow::Result<()> {
     let (mut keys, mut owners) = (BTreeMap::new(), BTreeMap::new());
-    for line in &evidence.ledger {
-        let Some(invocation) = &line.invocation else { continue };
-        let (instance, key) = (line.instance(), &invocation.idempotency_key);
-        ensure!(*keys.entry(instance).or_insert(key) == key, "the key of {instance:?} changed to {key}");
-        ensure!(*owners.entry(key).or_insert(instance) == instance, "{instance:?} shares the key {key}");
+    for (work, key) in pairs {
+        ensure!(*keys.entry(work.clone()).or_insert(key) == key, "the key of {work:?} changed to {key}");
+        let owner = owners.entry(key).or_insert_with(|| work.clone());
+        ensure!(*owner == work, "{work:?} shares the key {key} with {owner:?}");
     }
     Ok(())
 }

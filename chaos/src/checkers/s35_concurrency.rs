@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antfarm_model::GraphNo;
+
 use super::{Fact, Violation};
 use crate::history::{Evidence, Line, Tool};
 use crate::work::limits::MAX_CONCURRENT;
@@ -42,15 +44,23 @@ fn at_most<'a>(most: usize, limit: &str, lines: impl Iterator<Item = &'a Line> +
 }
 
 /// For the core simulation, in whose runs with limits all attempts that may not overlap belong to one limited tool.
-pub(crate) fn check_facts(facts: &[Fact]) -> Result<(), Violation> {
+/// That tool is irrevocable in some runs, so its programs outlive their forager's lease.
+pub(crate) fn check_facts(facts: &[Fact], max_parallel: &BTreeMap<GraphNo, u32>) -> Result<(), Violation> {
     let mut running = BTreeSet::new();
     for fact in facts {
         match fact {
             Fact::Started { attempt, may_overlap: false, at, .. } => {
                 running.insert(attempt);
-                if running.len() > MAX_CONCURRENT {
-                    let what = format!("max_concurrent is {MAX_CONCURRENT}, but at {at} ms these ran: {running:?}");
-                    return Err(Violation::new(PROPERTY, what));
+                let graph = attempt.instance.graph;
+                let of_graph = running.iter().filter(|other| other.instance.graph == graph).count();
+                let most_of_graph = max_parallel.get(&graph).map_or(usize::MAX, |most| *most as usize);
+                for (limit, most, count) in
+                    [("max_concurrent", MAX_CONCURRENT, running.len()), ("max_parallel", most_of_graph, of_graph)]
+                {
+                    if count > most {
+                        let what = format!("{limit} is {most}, but at {at} ms these ran: {running:?}");
+                        return Err(Violation::new(PROPERTY, what));
+                    }
                 }
             }
             Fact::Ended { attempt, .. } => drop(running.remove(attempt)),

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{Epoch, Incarnation};
+use antfarm_model::{EffectClass, Epoch, Incarnation};
 use antfarm_scheduler::AttemptId;
 
 /// A message of a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ToForager {
-    Assign { attempt: AttemptId, may_overlap: bool },
+    Assign { attempt: AttemptId, effects: EffectClass },
     Cancel { attempt: AttemptId },
     Lease { until: u64 },
 }
@@ -45,8 +45,7 @@ pub(super) struct Forager {
     pub(super) incarnation: Option<Incarnation>,
     pub(super) epoch_seen: Epoch,
     pub(super) lease_until: u64,
-    /// Whether each attempt may overlap.
-    pub(super) running: BTreeMap<AttemptId, bool>,
+    pub(super) running: BTreeMap<AttemptId, EffectClass>,
     /// Started, cancelled or ended before: never started again. Stands for the journal.
     pub(super) known: BTreeSet<AttemptId>,
     /// Ends that no leader has confirmed: whether the attempt succeeded, or was interrupted.
@@ -79,12 +78,12 @@ impl Forager {
     }
 
     /// Whether an assigned attempt starts now.
-    pub(super) fn starts(&mut self, attempt: AttemptId, may_overlap: bool, now: u64) -> bool {
-        let unleased = self.rules.lease && !may_overlap && now >= self.lease_until;
+    pub(super) fn starts(&mut self, attempt: AttemptId, effects: EffectClass, now: u64) -> bool {
+        let unleased = self.rules.lease && !effects.may_overlap() && now >= self.lease_until;
         if unleased || (!self.known.insert(attempt) && self.rules.journal) {
             return false;
         }
-        self.running.insert(attempt, may_overlap);
+        self.running.insert(attempt, effects);
         true
     }
 
@@ -98,9 +97,13 @@ impl Forager {
         ran
     }
 
-    /// What must be killed because the lease is over.
+    /// What must be killed because the lease is over. An irrevocable program runs on.
     pub(super) fn unleased(&self, now: u64) -> Vec<AttemptId> {
         let over = self.rules.lease && now >= self.lease_until;
-        self.running.iter().filter(|(_, may_overlap)| over && !**may_overlap).map(|(id, _)| *id).collect()
+        self.running
+            .iter()
+            .filter(|(_, effects)| over && **effects == EffectClass::Guarded)
+            .map(|(id, _)| *id)
+            .collect()
     }
 }

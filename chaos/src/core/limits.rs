@@ -8,10 +8,10 @@ use antfarm_scheduler::{Command, GraphSource, LimitedTool, Policy, Settings};
 use crate::random::Random;
 use crate::work::limits::MAX_CONCURRENT;
 
-/// Limits the guarded tool `write`.
-pub(super) fn cap() -> Command {
+/// Limits the tool `write`, which must not overlap.
+pub(super) fn cap(effects: EffectClass) -> Command {
     let max_concurrent = u32::try_from(MAX_CONCURRENT).ok();
-    put_tool("write", EffectClass::Guarded, ToolLimits { max_concurrent, rate: None })
+    put_tool("write", effects, ToolLimits { max_concurrent, rate: None })
 }
 
 /// Changes the policies, or the limits of the tool `pure`, while graphs run.

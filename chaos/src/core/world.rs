@@ -1,18 +1,16 @@
 //! Replicas, leaders, foragers and messages on their way; each step lets one of them do something.
 
+mod operator;
+
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{
-    CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Span,
-};
-use antfarm_scheduler::{
-    AttemptOutcome, Command, GraphRecord, GraphSource, LeaseCommand, LoadError, Registration, Reply, Retry, State,
-};
+use antfarm_model::{CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name};
+use antfarm_scheduler::{AttemptOutcome, Command, LeaseCommand, LoadError, Registration, Reply, State};
 
 use super::Summary;
 use super::applied::Applied;
 use super::forager::{Forager, Rules, ToForager};
-use super::graphs::{plain_graph, workflow};
 use super::leader::Leader;
 use super::limits;
 use super::log::Log;
@@ -28,9 +26,6 @@ const RIVALS: usize = 2;
 
 /// Messages that are on their way at most; more are lost.
 const MAX_MESSAGES: usize = 64;
-
-/// For how long the id of a removed graph stays taken: longer than any history.
-const DEDUPE_WINDOW: Span = Span::from_secs(7 * 24 * 3_600);
 
 const TOOLS: [(&str, EffectClass); 3] =
     [("pure", EffectClass::Pure), ("write", EffectClass::Guarded), ("pay", EffectClass::Irrevocable)];
@@ -57,6 +52,8 @@ pub(super) struct World {
     has_workflows: bool,
     /// Whether it has limits, labels and changing policies.
     has_limits: bool,
+    /// The `max_parallel` of each graph that has had one.
+    max_parallel: BTreeMap<GraphNo, u32>,
     facts: Vec<Fact>,
     applied: Applied,
     summary: Summary,
@@ -79,6 +76,7 @@ impl World {
             submitted: 0,
             has_workflows: seed % 8 >= 6,
             has_limits: matches!(seed % 16, 2 | 3),
+            max_parallel: BTreeMap::new(),
             facts: Vec::new(),
             applied: Applied::default(),
             summary: Summary::default(),
@@ -89,20 +87,20 @@ impl World {
         world.elect();
         let manifests = TOOLS.map(|(tool, effects)| Manifest { effects, ..Manifest::new(name(tool), CostClass::Cpu) });
         let mut commands = manifests.map(Command::PutTool).to_vec();
+        let level = if (seed / 16).is_multiple_of(3) { FeatureLevel::V2 } else { FeatureLevel::LATEST };
         if world.has_limits {
+            // Below level 3, a lost irrevocable program stops counting.
+            let effects = if seed / 16 % 3 == 1 { EffectClass::Irrevocable } else { EffectClass::Guarded };
             // In the same entry, so that an election cannot keep the tool and lose its limit.
-            commands.extend([Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, limits::cap()]);
+            commands.extend([Command::RaiseFeatureLevel { level }, limits::cap(effects)]);
         }
         world.propose(0, &commands);
         if seed % 8 == 6 {
-            world.propose(0, &[Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+            world.propose(0, &[Command::RaiseFeatureLevel { level }]);
         }
         if seed % 4 == 3 {
             let units = 1 << (seed / 4 % 7);
-            world.propose(
-                0,
-                &[Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }],
-            );
+            world.propose(0, &[Command::RaiseFeatureLevel { level }, Command::SetWorkBudget { units }]);
         }
         world
     }
@@ -116,6 +114,8 @@ impl World {
             36..40 => self.cancel(),
             40..44 => self.remove(),
             44..56 => self.register(),
+            969 if self.has_workflows || self.has_limits => self.upgrade(),
+            970..990 if self.has_limits => self.decide(),
             990.. if self.has_workflows => self.retry(),
             990.. if self.has_limits => {
                 let command = limits::change(&mut self.random);
@@ -140,7 +140,7 @@ impl World {
         }
         check_facts(&self.facts)?;
         if self.has_limits {
-            check_concurrency(&self.facts)?;
+            check_concurrency(&self.facts, &self.max_parallel)?;
         }
         self.applied.check()?;
         check_replicas(&self.replicas)
@@ -169,51 +169,6 @@ impl World {
         self.leaders.push(Leader::new(term, replica, self.now));
         while self.apply_one(replica) {}
         self.summary.elections += 1;
-    }
-
-    /// A graph appears, or is submitted once more.
-    fn submit(&mut self) {
-        let again = self.random.percent(20) && self.submitted > 0;
-        let number = if again { 1 + self.random.below(self.submitted) } else { self.submitted + 1 };
-        self.submitted = number.max(self.submitted);
-        let tool = TOOLS[usize::try_from(number).unwrap_or(0) % TOOLS.len()].0;
-        let source = if self.has_limits {
-            limits::graph(number)
-        } else if self.has_workflows {
-            workflow(number, tool)
-        } else {
-            plain_graph(number, tool)
-        };
-        let command = Command::Submit(GraphSource::Inline(source.into()));
-        self.propose_anywhere(&[command]);
-    }
-
-    fn cancel(&mut self) {
-        if let Some(graph) = self.any_graph(|_| true) {
-            self.propose_anywhere(&[Command::CancelGraph { graph }]);
-        }
-    }
-
-    /// The run may be outdated, like that of a resent request.
-    fn retry(&mut self) {
-        if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
-            let (run, from) = (1 + u32::from(self.random.percent(40)), self.random.percent(30).then_some(NodeNo(0)));
-            self.propose_anywhere(&[Command::RetryGraph(Retry { graph, run, from, repeat_irrevocable: true })]);
-        }
-    }
-
-    /// Forgets a graph that has ended, as leaders do after the retention.
-    fn remove(&mut self) {
-        if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
-            self.propose_anywhere(&[Command::RemoveGraph { graph, dedupe_window: DEDUPE_WINDOW }]);
-        }
-    }
-
-    fn any_graph(&mut self, is_meant: impl Fn(&GraphRecord) -> bool) -> Option<GraphNo> {
-        let replica = self.random.pick(REPLICAS)?;
-        let graphs = self.replicas[replica].graphs_from(GraphNo(0)).filter(|graph| is_meant(graph));
-        let graphs: Vec<_> = graphs.map(|graph| graph.no).collect();
-        self.random.pick(graphs.len()).map(|place| graphs[place])
     }
 
     fn propose_anywhere(&mut self, commands: &[Command]) {
@@ -319,10 +274,9 @@ impl World {
             for (attempt, open) in forager.attempts() {
                 let effects =
                     state.graph(attempt.instance.graph).map(|graph| graph.shape().tool(attempt.instance.node).effects);
-                let may_overlap = effects.is_some_and(EffectClass::may_overlap);
                 let body = match open.cancel {
                     Some(_) => ToForager::Cancel { attempt: *attempt },
-                    None => ToForager::Assign { attempt: *attempt, may_overlap },
+                    None => ToForager::Assign { attempt: *attempt, effects: effects.expect("its graph exists") },
                 };
                 let committed = attempt.fence.0 <= self.log.committed();
                 self.facts.push(Fact::Dispatched { epoch, attempt: *attempt, committed });
@@ -353,6 +307,10 @@ impl World {
         let outcome = state.apply(position, entry);
         self.applied.note(&entry.commands, &outcome);
         for answer in outcome.answers {
+            if let Ok(Reply::Submitted { graph, .. }) = answer {
+                let most = state.graph(graph).and_then(|record| record.shape().max_parallel());
+                self.max_parallel.extend(most.map(|most| (graph, most)));
+            }
             if let Ok(Reply::Registered { forager, incarnation }) = answer
                 && let Some(process) = state.forager(forager).and_then(|record| record.process)
                 && let Some(own) = self.foragers.iter_mut().find(|own| own.process == process)
@@ -387,8 +345,9 @@ impl World {
         }
         self.facts.push(Fact::EpochSeen { forager: to, epoch });
         match body {
-            ToForager::Assign { attempt, may_overlap } => {
-                if forager.starts(attempt, may_overlap, self.now) {
+            ToForager::Assign { attempt, effects } => {
+                if forager.starts(attempt, effects, self.now) {
+                    let may_overlap = effects.may_overlap();
                     self.summary.starts += 1;
                     self.facts.push(Fact::Started { forager: to, epoch, attempt, may_overlap, at: self.now });
                 }
@@ -456,6 +415,12 @@ impl World {
         if self.has_limits && !lost && self.replicas[replica].forager_labels(no).is_none() {
             let labels = limits::labels(self.foragers[which].name);
             commands.push(Command::Lease(LeaseCommand::SetLabels { forager: no, incarnation, labels }));
+        }
+        // The first forager runs an older version.
+        let level = if self.foragers[which].name == 0 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
+        let state = &self.replicas[replica];
+        if !lost && state.feature_level() >= FeatureLevel::V3 && state.forager_level(no) != level {
+            commands.push(Command::Lease(LeaseCommand::SetLevel { forager: no, incarnation, level }));
         }
         if !commands.is_empty() {
             self.propose(to, &commands);

@@ -67,6 +67,8 @@ pub(crate) enum WorkflowEvent {
         new: bool,
     },
     Finished(RunEnd),
+    /// The cluster was at feature level 3 before the first submission.
+    KeysFollowItems,
 }
 
 /// A finished run, as linearizable reads showed it.
@@ -198,7 +200,7 @@ impl WorkflowHistory {
             match event {
                 WorkflowEvent::Retrying { from, confirmed } => (run.from, run.confirmed) = (from.clone(), *confirmed),
                 WorkflowEvent::Finished(end) => run.end = Some((record.at_us, end.clone())),
-                WorkflowEvent::Submitting(_) | WorkflowEvent::Retried { .. } => {}
+                WorkflowEvent::Submitting(_) | WorkflowEvent::Retried { .. } | WorkflowEvent::KeysFollowItems => {}
             }
         }
         all

@@ -81,7 +81,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::ReportSettlesUnknownList, 100),
     sim(Bug::RestoreIgnoresOrder, 100),
     sim(Bug::RetryIgnoresOverlap, 100),
-    sim(Bug::LostProgramNotCounted, 100),
+    core(Bug::LostProgramNotCounted, 500),
     sim(Bug::KeyFollowsIndex, 100),
 ];
 

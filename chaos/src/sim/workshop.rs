@@ -67,13 +67,23 @@ impl Workshop for Programs {
                     return ProgramEnd { code: 1, output: String::new() };
                 }
                 output["args"] = args;
-                output["list"] = (0..end.fence % 5).map(|position| format!("{}.{position}", end.fence)).collect();
+                output["list"] = list(end.fence);
             }
             let output = output.to_string();
             sink.write(end);
             ProgramEnd { code: 0, output }
         })
     }
+}
+
+/// Up to four items. Between attempts they move, repeat and change, and no two neighbors are equal.
+fn list(fence: u64) -> Value {
+    let item = |position| match (fence / 5 + position) % 4 {
+        1 => fence.to_string(),
+        3 => "b".to_owned(),
+        _ => "a".to_owned(),
+    };
+    (0..fence % 5).map(item).collect()
 }
 
 /// `None` unless the program is a [step](crate::history::Step) of a workflow.

@@ -134,11 +134,11 @@ nodes:
 }
 
 #[test]
-#[ignore = "needs the 0.1.0 binary in ANTFARM_RELEASED_BIN"]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
 fn with_two_builds_a_busy_keeper_and_level_1_get_only_what_they_understand() {
-    let old = std::env::var_os("ANTFARM_RELEASED_BIN").expect("ANTFARM_RELEASED_BIN is set");
+    let old = crate::two_builds::V0_1_0.binary();
     let busy = ["sh", "-c", "echo busy >&2; exec sleep 600"];
-    let cluster = Cluster::spec().binary(Path::new(&old)).foragers(1).program("busy", &busy).start();
+    let cluster = Cluster::spec().binary(&old).foragers(1).program("busy", &busy).start();
     for tool in ["busy", "old", "words"] {
         cluster.put_tool(tool, MANIFEST);
     }

@@ -29,11 +29,7 @@ fn survive(engine: &str, failovers: usize) {
     let mut dice = Dice::named("schedule_failover");
     let settings = format!("[storage]\nengine = \"{engine}\"\n");
     let cluster = Cluster::spec().default_timeouts().queen_settings(&settings).start();
-    let ledger = cluster.ledger();
-    let graph = json!({"nodes": {"only": {"tool": "append", "args": append(&ledger, 0)}}});
-    let schedule = json!({"id": "tick", "every": "1s", "overlap": "allow", "catch_up": "all", "graph": graph});
-    let file = cluster.scratch().write("tick.json", &schedule.to_string());
-    let _ = cluster.antfarm(&["schedule", "apply", file.to_str().expect("the path is UTF-8")]).exits(0);
+    start_ticking(&cluster);
 
     for failover in 0..failovers {
         // Half of the faults come within milliseconds of a due time, while its entry is in flight.
@@ -54,23 +50,40 @@ fn survive(engine: &str, failovers: usize) {
         }
         catches_up(&cluster);
     }
+    let expected = stop_ticking(&cluster);
+    let ran: BTreeSet<String> = cluster.ledger().attempts().into_keys().map(|(graph, ..)| graph).collect();
+    assert_eq!(ran, expected);
+    println!("{failovers} failovers, {} scheduled times, one graph and one attempt each", expected.len());
+    cluster.agrees();
+}
+
+/// Applies a schedule that appends to the ledger every second.
+pub(crate) fn start_ticking(cluster: &Cluster) {
+    let file = cluster.scratch().write("tick.json", &schedule(cluster, "1s"));
+    let _ = cluster.antfarm(&["schedule", "apply", file.to_str().expect("the path is UTF-8")]).exits(0);
+}
+
+/// Stops the schedule, asserts that each of its times ran exactly once, and returns the ids of their graphs.
+pub(crate) fn stop_ticking(cluster: &Cluster) -> BTreeSet<String> {
     // A pause would skip queued runs. A timing that is far away stops the schedule without that.
-    let never = json!({"id": "tick", "every": "3650d", "overlap": "allow", "catch_up": "all", "graph": graph});
-    let stopped = cluster.request(|http| http.put("/v1/schedules/tick", &never.to_string())).and_then(|it| it.ok());
+    let never = schedule(cluster, "3650d");
+    let stopped = cluster.request(|http| http.put("/v1/schedules/tick", &never)).and_then(|it| it.ok());
     let stopped = stopped.expect("the schedule is valid");
     let seconds = millis(&stopped["created_at"]) / 1_000 + 1..=millis(&stopped["updated_at"]) / 1_000;
     let expected: BTreeSet<String> = seconds.map(graph_id).collect();
 
     for id in &expected {
         cluster.wait_for_success(id, GRAPH_WITHIN);
-        ledger.each_node_started_exactly_once(id, ["only"]);
+        cluster.ledger().each_node_started_exactly_once(id, ["only"]);
     }
-    let ran: BTreeSet<String> = ledger.attempts().into_keys().map(|(graph, ..)| graph).collect();
-    assert_eq!(ran, expected);
-    let totals = &show(&cluster).expect("it exists")["totals"];
+    let totals = &show(cluster).expect("it exists")["totals"];
     assert_eq!(*totals, json!({"started": expected.len(), "skipped": 0, "refused": 0}));
-    println!("{failovers} failovers, {} scheduled times, one graph and one attempt each", expected.len());
-    cluster.agrees();
+    expected
+}
+
+fn schedule(cluster: &Cluster, every: &str) -> String {
+    let graph = json!({"nodes": {"only": {"tool": "append", "args": append(&cluster.ledger(), 0)}}});
+    json!({"id": "tick", "every": every, "overlap": "allow", "catch_up": "all", "graph": graph}).to_string()
 }
 
 /// Returns at this wall time. `wait_until` is too coarse for that, so the last milliseconds are a busy wait.

@@ -1,24 +1,31 @@
-//! Random histories recorded by Antfarm 0.1.0 replay to the same states. A failure means that a change to `apply` or to a
-//! format needs to depend on the feature level. Never regenerate the fixture.
+//! Histories recorded by each release replay to the same states. A failure means that a change to `apply` or to a format
+//! needs to depend on the feature level. Never regenerate the fixtures.
 
 use antfarm_model::LogIndex;
 use antfarm_scheduler::{Entry, LoadError, Position, State};
-
-const HISTORIES: &[u8] = include_bytes!("../../../../tests/fixtures/0.1.0/histories.bin");
 
 /// A log entry's term, its payload unless it is blank, and the first bytes of the state digest after it.
 type Step = (u64, Option<Vec<u8>>, [u8; 4]);
 
 #[test]
-fn released_entries_and_snapshots_keep_their_bytes_and_meaning() {
-    let histories: Vec<(Vec<Step>, Vec<Vec<u8>>)> = antfarm_binary::decode(HISTORIES).expect("the fixture is intact");
-    assert_eq!(histories.len(), 30);
+fn entries_and_snapshots_of_0_1_0_keep_their_bytes_and_meaning() {
+    replay(include_bytes!("../../../../tests/fixtures/0.1.0/histories.bin"), 30);
+}
+
+#[test]
+fn entries_and_snapshots_of_0_1_1_keep_their_bytes_and_meaning() {
+    replay(include_bytes!("../../../../tests/fixtures/0.1.1/histories.bin"), 156);
+}
+
+fn replay(fixture: &[u8], count: usize) {
+    let histories: Vec<(Vec<Step>, Vec<Vec<u8>>)> = antfarm_binary::decode(fixture).expect("the fixture is intact");
+    assert_eq!(histories.len(), count);
     for (number, (steps, records)) in histories.into_iter().enumerate() {
         let mut state = State::new(0);
         for (index, (term, payload, digest)) in (1..).zip(steps) {
             let position = Position { index: LogIndex(index), term };
             if let Some(bytes) = payload {
-                let entry = Entry::decode(&bytes).expect("version 1 is readable");
+                let entry = Entry::decode(&bytes).expect("released formats are readable");
                 assert_eq!(entry.encode(), bytes, "history {number}, entry {index}");
                 state.apply(position, &entry);
             } else {
@@ -27,7 +34,7 @@ fn released_entries_and_snapshots_keep_their_bytes_and_meaning() {
             assert_eq!(state.snapshot().digest()[..4], digest, "history {number}, entry {index}");
         }
         assert_eq!(state.snapshot().records().collect::<Vec<_>>(), records, "history {number}");
-        let loaded = State::load(records.into_iter().map(Ok::<_, LoadError>)).expect("version 1 is readable");
+        let loaded = State::load(records.into_iter().map(Ok::<_, LoadError>)).expect("released formats are readable");
         assert_eq!(loaded.snapshot().digest(), state.snapshot().digest(), "history {number}");
     }
 }

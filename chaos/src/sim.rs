@@ -44,6 +44,7 @@ mod settings;
 #[cfg(test)]
 mod shell;
 mod sink;
+mod site;
 mod slow;
 #[cfg(test)]
 mod tests;

@@ -38,7 +38,7 @@ pub(super) fn settle(field: &Field<'_>, scribe: &mut Scribe<'_>) -> bool {
     field.known().graphs.push(fresh.clone());
     let mut asker = field.recorder.scribe("closing-client");
     goal(scribe, Goal::FreshSubmission, leader, || submit(field, &mut asker, field.cluster.queens()[0], &fresh));
-    if goal(scribe, Goal::AllFinal, leader, || all_final(field)).is_some() {
+    if goal(scribe, Goal::AllFinal, leader, || operators_rest(field).and_then(|()| all_final(field))).is_some() {
         let mut looker = field.recorder.scribe("closing-poll");
         goal(scribe, Goal::Settled, Instant::now(), || settled(field, &mut looker));
     }
@@ -118,6 +118,12 @@ pub(super) fn fresh_graph(id: &str) -> GraphSpec {
 pub(super) fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, graph: &GraphSpec) -> anyhow::Result<()> {
     let came = field.ask(scribe, queen, &Call::Submit { graph: graph.clone() });
     ensure!(matches!(came, Came::Done), "a fresh submission is not acknowledged");
+    Ok(())
+}
+
+/// No operator will retry a graph or resume a schedule any more.
+fn operators_rest(field: &Field<'_>) -> anyhow::Result<()> {
+    ensure!(field.working.is_closed(), "{} operators have requests under way", field.working.receiver_count());
     Ok(())
 }
 

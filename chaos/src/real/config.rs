@@ -3,7 +3,10 @@
 use std::fmt::Write as _;
 
 use super::cluster::Cluster;
-use crate::work::{PROGRAMS, Program};
+use super::workload::wall_ms;
+use crate::history::Tool;
+use crate::work::limits::zone_of;
+use crate::work::{LIMITED_PROGRAMS, PROGRAMS, Program};
 
 pub(super) const FORAGERS: u16 = 3;
 
@@ -66,32 +69,64 @@ pub(super) fn forager(name: &str, cluster: &Cluster) -> String {
     let Cluster { network, folder, ledger, .. } = cluster;
     let queens: Vec<String> = cluster.queens().iter().map(|id| format!("\"http://{}\"", network.http(*id))).collect();
     let mut text = format!(
-        "name = \"{name}\"\nqueens = [{}]\ndata_dir = \"{}\"\nslots = {SLOTS}\nkill_grace = \"{KILL_GRACE}\"\n\n[class_slots]\nmodel = {MODEL_SLOTS}\n",
+        "name = \"{name}\"\nqueens = [{}]\ndata_dir = \"{}\"\nslots = {SLOTS}\nkill_grace = \"{KILL_GRACE}\"\n\n[class_slots]\nmodel = {MODEL_SLOTS}\n\n[labels]\nzone = \"{}\"\n",
         queens.join(", "),
         folder.join(name).display(),
+        zone_of(name),
     );
-    for program in PROGRAMS {
-        let script = script(&program, name, ledger);
+    for program in PROGRAMS.iter().chain(&LIMITED_PROGRAMS) {
+        let script = script(program, name, ledger);
         // A String takes all.
         let _ = write!(text, "\n[tools.{}]\ncommand = [\"/bin/sh\", \"-c\", '''\n{script}''']\n", program.name);
     }
     text
 }
 
-/// A shell script that leaves marks in the ledger while it runs.
+/// A shell script that leaves marks in the ledger while it runs. It behaves like the simulator's programs.
 fn script(program: &Program, forager: &str, ledger: &str) -> String {
     let again = if program.asks_again {
         "if [ \"$ANTFARM_ATTEMPT\" = 1 ]; then mark end ',\"exit\":75'; exit 75; fi\n"
     } else {
         ""
     };
+    // A rate limits when processes start, and a busy machine can take longer than its margin to reach the first line.
+    // Field 22 is the start in hundredths of a second since the boot.
+    let started = if program.name == Tool::Paced.name() {
+        format!("read -r stat < /proc/$$/stat; set -- $stat; started=$(({} + ${{22}} * 10))\n", boot_wall_ms())
+    } else {
+        String::new()
+    };
     format!(
-        r#"mark() {{ printf '{{"event":"%s","graph":"%s","node":"%s","index":%s,"fence":%s,"epoch":%s,"forager":"{forager}","at":%s%s}}\n' "$1" "$ANTFARM_GRAPH" "$ANTFARM_NODE" "${{ANTFARM_ARRAY_INDEX:-0}}" "$ANTFARM_FENCE" "$ANTFARM_EPOCH" "$(date +%s%3N)" "$2" >> "{ledger}"; }}
-mark start ''
+        r#"mark() {{ printf '{{"event":"%s","graph":"%s","node":"%s","index":%s,"fence":%s,"epoch":%s,"forager":"{forager}","at":%s%s}}\n' "$1" "$ANTFARM_GRAPH" "$ANTFARM_NODE" "${{ANTFARM_ARRAY_INDEX:-0}}" "$ANTFARM_FENCE" "$ANTFARM_EPOCH" "${{3:-$(date +%s%3N)}}" "$2" >> "{ledger}"; }}
+{started}{READ_STEP}
+mark start "$invocation" "$started"
 left={ticks}; while [ "$left" -gt 0 ]; do sleep 0.1; mark tick ''; left=$((left - 1)); done
-{again}mark end ''
-printf '{{"fence":%s}}' "$ANTFARM_FENCE"
+{again}{END_STEP}
+mark end ''
+printf '{{"fence":%s%s}}' "$ANTFARM_FENCE" "$result"
 "#,
         ticks = program.ticks,
     )
+}
+
+/// Sets `invocation` and `failing` if the program is a [step](crate::history::Step) of a workflow. The arguments can
+/// contain those of earlier steps, but keys are sorted, so the first `failing_attempts` is the step's own.
+const READ_STEP: &str = r#"read -r args
+case $args in *'"failing_attempts":'*)
+  invocation=",\"invocation\":{\"args\":$args,\"idempotency_key\":\"$ANTFARM_IDEMPOTENCY_KEY\"}"
+  failing=${args#*'"failing_attempts":'}; failing=${failing%%[!0-9]*}
+esac"#;
+
+/// Lets a step fail, or sets the rest of its `result`.
+const END_STEP: &str = r#"if [ -n "$invocation" ]; then
+  if [ $((${ANTFARM_ARRAY_INDEX:-0} % 2)) = 0 ] && [ "$ANTFARM_ATTEMPT" -le "$failing" ]; then mark end ',"exit":1'; exit 1; fi
+  set -- a "$ANTFARM_FENCE" a b a "$ANTFARM_FENCE" a b; shift $((ANTFARM_FENCE / 5 % 4))
+  left=$((ANTFARM_FENCE % 5)); while [ $left -gt 0 ]; do list="$list${list:+,}\"$1\""; shift; left=$((left - 1)); done
+  result=",\"args\":$args,\"list\":[$list]"
+fi"#;
+
+/// The wall time at which the machine booted.
+fn boot_wall_ms() -> u64 {
+    let uptime = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    wall_ms() - (uptime.tv_sec * 1_000 + uptime.tv_nsec / 1_000_000).unsigned_abs()
 }

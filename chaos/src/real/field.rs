@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_testkit::Answer;
+use tokio::sync::watch;
 
 use super::cluster::Cluster;
 use crate::history::{Call, GraphShown, Phase, Recorder, Scribe, What};
@@ -22,6 +23,8 @@ pub(super) struct Field<'a> {
     ///
     /// A queen shows the voters of the last entry that it has appended, which may be ahead of its applied index.
     pub(super) voters_stable_from: AtomicU64,
+    /// Its receivers are the operators that have requests under way.
+    pub(super) working: watch::Sender<()>,
     ops: AtomicU64,
     phase: AtomicU8,
     known: Mutex<Known>,
@@ -30,7 +33,15 @@ pub(super) struct Field<'a> {
 impl<'a> Field<'a> {
     pub(super) fn new(cluster: &'a Cluster, recorder: &'a Recorder) -> Self {
         let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
-        Self { cluster, recorder, voters_stable_from: AtomicU64::new(0), ops, phase, known }
+        Self {
+            cluster,
+            recorder,
+            voters_stable_from: AtomicU64::new(0),
+            working: watch::Sender::new(()),
+            ops,
+            phase,
+            known,
+        }
     }
 
     /// A part of the run begins.
@@ -60,11 +71,17 @@ impl<'a> Field<'a> {
         queens[random.pick(queens.len()).unwrap_or(0)]
     }
 
+    /// Records that a call is about to be sent, and returns its number.
+    pub(super) fn invoke(&self, scribe: &mut Scribe<'_>, queen: u16, call: &Call) -> u64 {
+        let op = self.ops.fetch_add(1, Ordering::Relaxed);
+        scribe.write(What::Invoke { op, queen, call: call.clone() });
+        op
+    }
+
     /// Asks a queen for something, and writes down that it was asked and what came of it.
     pub(super) fn ask(&self, scribe: &mut Scribe<'_>, queen: u16, call: &Call) -> Came {
-        let op = self.ops.fetch_add(1, Ordering::Relaxed);
         let life = self.cluster.life_of_queen(queen);
-        scribe.write(What::Invoke { op, queen, call: call.clone() });
+        let op = self.invoke(scribe, queen, call);
         let answer = self.send(queen, call);
         let life = Some(life).filter(|life| *life == self.cluster.life_of_queen(queen));
         match answer {

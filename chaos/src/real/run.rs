@@ -33,18 +33,22 @@ const CLOCK_ERROR_MS: u64 = 100;
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(30);
 
-/// How long the parts of a run take.
+/// How long the parts of a run take, and whether it has operators.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tempo {
     calm: Duration,
     faults: Duration,
+    /// Workflows, schedules and limits add load, and need a full run to cover their properties.
+    has_operators: bool,
 }
 
 impl Tempo {
-    pub(super) const FULL: Self = Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20) };
-    pub(super) const QUICK: Self = Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12) };
+    pub(super) const FULL: Self =
+        Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20), has_operators: true };
+    pub(super) const QUICK: Self =
+        Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12), has_operators: false };
     /// Each move of the scenario once.
-    pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO };
+    pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO, has_operators: false };
 }
 
 /// A run that is to be.
@@ -108,6 +112,9 @@ impl Run {
             threads.spawn(move || workload::disturb(field, disturbing));
             threads.spawn(move || watch::watch_memory(field));
             threads.spawn(move || watch::watch_waits(field));
+            if self.tempo.has_operators {
+                workload::start_operators(threads, field, self.seed);
+            }
             let ended = self.direct(field, &mut scribe, &mut random);
             // Whatever came of it, the others must see that it is over: their queens go away.
             field.enter(Phase::Closing, &mut scribe);

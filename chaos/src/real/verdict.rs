@@ -7,7 +7,7 @@ use std::path::Path;
 use super::occurrence::occurrences;
 use super::tally::Tally;
 use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizability};
-use crate::history::{Call, Evidence, Mark, Phase, What};
+use crate::history::{Call, Evidence, Line, Mark, Phase, Step, Tool, What, When};
 
 /// This many submissions must be acknowledged before the first fault, so that it has something to break.
 pub(super) const LEAST_CALM_SUBMISSIONS: usize = 12;
@@ -58,7 +58,8 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
             "{calm} submissions before the first fault, and at least {LEAST_CALM_SUBMISSIONS} are wanted"
         ));
     }
-    let subjects = subjects(evidence).into_iter().filter(|(_, number)| *number == 0);
+    let subjects =
+        subjects(evidence).into_iter().chain(operators_subjects(evidence)).filter(|(_, number)| *number == 0);
     missing.extend(subjects.map(|(subject, _)| format!("there is no {subject}, so nothing was shown about it")));
     if agreement.witnessed == 0 {
         missing.push("there is no graph for which both checks of linearizability had something to say".to_owned());
@@ -89,6 +90,33 @@ fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
         ("stale read", successes(|call| matches!(call, Call::Read { stale: true, .. }))),
         ("irrevocable attempt", irrevocable.count()),
         ("entry that readers of events saw", evidence.log.entries.len()),
+    ]
+}
+
+/// The same for S30 to S37, in a run with operators.
+fn operators_subjects(evidence: &Evidence) -> Vec<(&'static str, usize)> {
+    let schedules = evidence.schedules();
+    if schedules.is_empty() {
+        return Vec::new();
+    }
+    let starts = |wanted: &dyn Fn(&Line) -> bool| {
+        evidence.ledger.iter().filter(|line| line.event == Mark::Start && wanted(line)).count()
+    };
+    let of_step =
+        |wanted: fn(&Step) -> bool| starts(&|line| evidence.step(&line.graph, &line.node).is_some_and(wanted));
+    let of_tool = |tool: Tool| starts(&|line| evidence.tool(&line.graph, &line.node) == Some(&tool));
+    let zone = |line: &Line| evidence.graphs.get(&line.graph)?.node(&line.node)?.zone.as_ref();
+    let closed = schedules.iter().filter(|schedule| schedule.end.is_some());
+    let exclusive = closed.clone().filter(|schedule| schedule.overlap != "allow" && schedule.graphs.len() > 1);
+    vec![
+        ("attempt of a for_each", of_step(|step| step.for_each.is_some())),
+        ("attempt of a conditional node", of_step(|step| step.when != When::Success)),
+        ("retried run that finished", evidence.workflows.values().filter(|one| one.ends().count() > 1).count()),
+        ("final read of a schedule", closed.count()),
+        ("second run of a schedule that forbids overlap", exclusive.count()),
+        ("attempt under max_concurrent", of_tool(Tool::Capped)),
+        ("attempt under a rate", of_tool(Tool::Paced)),
+        ("attempt that requires a label", starts(&|line| zone(line).is_some())),
     ]
 }
 

@@ -1,15 +1,17 @@
-//! The work under which a cluster is broken: clients that submit, submit again, cancel and read, one who decides, and one
-//! who sends noise.
+//! The work under which a cluster is broken: clients that submit, submit again, cancel and read, one who decides, one
+//! who sends noise, and the operators of workflows, schedules and limits.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 mod client;
 mod decider;
 mod hostile;
+mod operators;
 
 pub(super) use client::work;
 pub(super) use decider::decide;
 pub(super) use hostile::disturb;
+pub(super) use operators::start_operators;
 
 /// The wall time, in milliseconds since 1970.
 pub(super) fn wall_ms() -> u64 {

@@ -1,156 +1,19 @@
-//! Operators who apply a schedule each, and change, pause, trigger and backfill it during the faults.
+//! Starts the operators of schedules.
 
-use std::time::Duration;
+use antfarm_model::Overlap;
 
-use antfarm_client::api::requests::BackfillRequest;
-use antfarm_client::views::{RunView, ScheduleDetails};
-use antfarm_client::{Client, ClientError};
-use antfarm_model::{CatchUp, Overlap, WallTime};
-use serde_json::json;
-use tokio::time::sleep;
-
-use super::chronicle::Pen;
 use super::features::Feature;
-use super::field::{Field, PATIENCE};
+use super::field::Field;
 use super::plan::Plan;
-use crate::history::{GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
+use super::site::SimulatedSite;
 use crate::random::Random;
-
-const MAX_PAUSE_MS: u64 = 3_000;
-const MAX_RUN_MS: u64 = 2_000;
-const MAX_BACKFILL_MS: u64 = 8_000;
-const RETRY_DELAY: Duration = Duration::from_millis(500);
-
-/// Tries of each closing request. If they all fail, the cluster is down, which other checkers report.
-const CLOSING_TRIES: usize = 20;
+use crate::work::ScheduleOperator;
 
 /// Starts one operator for each overlap policy.
 pub(super) fn start(field: &Field, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xc207);
     for (overlap, _) in Overlap::NAMED.into_iter().filter(|_| plan.has(Feature::Schedules)) {
-        let operator = Operator {
-            field: field.clone(),
-            client: field.client(&field.queen_ids(), PATIENCE),
-            pen: field.chronicle.pen(format!("scheduler-{overlap}")),
-            id: format!("{overlap}.schedule"),
-            every_ms: 1_000 * (1 + random.below(2)),
-            overlap,
-            random: Random::new(random.next()),
-        };
-        field.clients.spawn(Box::pin(operator.work()));
+        let site = SimulatedSite::new(field, format!("scheduler-{overlap}"));
+        field.clients.spawn(Box::pin(ScheduleOperator::new(site, overlap, &mut random).work()));
     }
-}
-
-struct Operator {
-    field: Field,
-    client: Client,
-    pen: Pen,
-    random: Random,
-    id: String,
-    every_ms: u64,
-    overlap: &'static str,
-}
-
-impl Operator {
-    async fn work(mut self) {
-        let _working = self.field.begin_work();
-        self.record(ScheduleEvent::Applying { every_ms: self.every_ms, overlap: self.overlap.to_owned() });
-        self.pen.write(What::Template { graph: self.template(0) });
-        // It fails while the cluster is unavailable or at feature level 1.
-        while self.field.has_work() && self.apply().await.is_err() {
-            sleep(RETRY_DELAY).await;
-        }
-        while self.field.has_work() {
-            let _ = self.act().await; // any request may fail during faults
-            sleep(Duration::from_millis(self.random.below(MAX_PAUSE_MS))).await;
-        }
-        if let Some(end) = self.close().await {
-            self.record(ScheduleEvent::Closed(end));
-        }
-    }
-
-    async fn apply(&mut self) -> Result<(), ClientError> {
-        let (catch_up, _) = CatchUp::NAMED[self.random.pick(CatchUp::NAMED.len()).unwrap_or(0)];
-        let wait_ms = self.random.below(MAX_RUN_MS);
-        let mut graph = self.template(wait_ms).document("");
-        graph.as_object_mut().map(|graph| graph.remove("id"));
-        let document = json!({
-            "every": format!("{}ms", self.every_ms),
-            "overlap": self.overlap,
-            "catch_up": catch_up,
-            "graph": graph,
-        });
-        self.client.apply_schedule(&self.id, document.to_string(), "application/json").await.map(drop)
-    }
-
-    fn template(&self, wait_ms: u64) -> GraphSpec {
-        let nodes =
-            vec![NodeSpec::new("wait", Tool::Sleep { ms: wait_ms }, &[]), NodeSpec::new("work", Tool::Work, &["wait"])];
-        GraphSpec::new(self.id.clone(), nodes)
-    }
-
-    async fn act(&mut self) -> Result<(), ClientError> {
-        match self.random.below(10) {
-            0 => self.client.pause_schedule(&self.id).await.map(drop),
-            1 => self.apply().await,
-            2 => {
-                self.record(ScheduleEvent::Triggering);
-                let request = self.random.next();
-                let _ = self.client.trigger_schedule(&self.id, request).await; // it is resent whatever the outcome
-                self.client.trigger_schedule(&self.id, request).await.map(drop)
-            }
-            3 => {
-                let now = self.field.time.wall_ms();
-                let [from, to] = [now - self.random.below(MAX_BACKFILL_MS), now].map(|ms| WallTime(ms).to_string());
-                self.client.backfill_schedule(&self.id, &BackfillRequest { from, to, dry_run: false }).await.map(drop)
-            }
-            _ => self.client.resume_schedule(&self.id).await.map(drop),
-        }
-    }
-
-    /// Lets the leader account for all past times, then pauses the schedule so that the cluster can come to rest.
-    async fn close(&self) -> Option<ScheduleEnd> {
-        let (client, id) = (&self.client, self.id.as_str());
-        let resumed = insist(|| client.resume_schedule(id)).await?;
-        let due_until = millis(resumed.next.first()?) - self.every_ms;
-        insist(|| client.schedule(id)).await?;
-        sleep(RETRY_DELAY).await;
-        insist(|| client.pause_schedule(id)).await?;
-        let ScheduleDetails { schedule, history, .. } = insist(|| client.schedule(id)).await?;
-        let skipped = history.iter().filter(|run| run.state == "skipped");
-        let skip = |run: &RunView| Skip {
-            first: millis(&run.time),
-            last: millis(run.until.as_ref().unwrap_or(&run.time)),
-            reason: run.reason.clone().unwrap_or_default(),
-        };
-        Some(ScheduleEnd {
-            created_at: millis(&schedule.created_at),
-            due_until,
-            started: schedule.totals.started,
-            refused: schedule.totals.refused,
-            forgotten_skips: schedule.totals.skipped - skipped.clone().map(|run| run.count).sum::<u64>(),
-            // A time that a backfill queued first is skipped as a backfill.
-            skips: skipped.filter(|run| run.kind != "manual").map(skip).collect(),
-        })
-    }
-
-    fn record(&mut self, event: ScheduleEvent) {
-        self.pen.write(What::Schedule { id: self.id.clone(), event });
-    }
-}
-
-/// Returns `None` if the request is refused, as for a schedule that was never applied, or keeps failing.
-async fn insist<T, F: Future<Output = Result<T, ClientError>>>(request: impl Fn() -> F) -> Option<T> {
-    for _ in 0..CLOSING_TRIES {
-        match request().await {
-            Ok(response) => return Some(response),
-            Err(ClientError::Refused(problem)) if problem.status < 500 => return None,
-            Err(_) => sleep(RETRY_DELAY).await,
-        }
-    }
-    None
-}
-
-fn millis(time: &str) -> u64 {
-    time.parse::<WallTime>().expect("the API writes RFC 3339").0
 }

@@ -1,233 +1,25 @@
-//! Operators who submit workflows, cancel some, read each finished run and retry it.
-//!
-//! One operator owns each workflow and retries it only after reading it, so every fence belongs to a known run.
+//! Starts the operators of workflows.
 
-use std::time::Duration;
-
-use antfarm_client::api::requests::RetryRequest;
-use antfarm_client::views::{NodeView, RetriedGraph};
-use antfarm_client::{Answer, Ask, Client, ClientError, Page};
-use serde_json::Value;
-use tokio::time::sleep;
-
-use super::chronicle::Pen;
-use super::client::decide_all_in;
 use super::features::Feature;
-use super::field::{Field, PATIENCE, ask_for};
+use super::field::Field;
 use super::plan::Plan;
-use crate::history::{Call, InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
+use super::site::SimulatedSite;
+use crate::history::Workflow;
 use crate::random::Random;
-use crate::work::workflow;
+use crate::work::WorkflowOperator;
 
 const OPERATORS: u64 = 3;
-const MAX_RUNS: u32 = 4;
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-const MAX_CANCEL_DELAY_MS: u64 = 900;
 
 pub(super) fn start(field: &Field, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xf10e);
     for number in (1..=OPERATORS).filter(|_| plan.has(Feature::Workflows)) {
-        let operator = Operator::new(field, &number.to_string(), random.next());
-        field.clients.spawn(Box::pin(operator.work(number)));
+        let operator = WorkflowOperator::new(SimulatedSite::new(field, format!("operator-{number}")), random.next());
+        field.clients.spawn(Box::pin(operator.work(number, field.first_number())));
     }
 }
 
 /// Starts an operator for a workflow whose run `run` was unfinished in a backup.
 pub(super) fn adopt(field: &Field, spec: Workflow, run: u32, seed: u64) {
-    let mut operator = Operator { graph: spec.id.clone(), ..Operator::new(field, &spec.id, seed) };
-    field.clients.spawn(Box::pin(async move {
-        operator.follow(&spec, run).await;
-    }));
-}
-
-struct Operator {
-    field: Field,
-    client: Client,
-    pen: Pen,
-    random: Random,
-    /// The id of the current workflow.
-    graph: String,
-}
-
-impl Operator {
-    fn new(field: &Field, name: &str, seed: u64) -> Self {
-        Self {
-            field: field.clone(),
-            client: field.client(&field.queen_ids(), PATIENCE),
-            pen: field.chronicle.pen(format!("operator-{name}")),
-            random: Random::new(seed),
-            graph: String::new(),
-        }
-    }
-
-    async fn work(mut self, number: u64) {
-        let mut submitted = self.field.first_number();
-        while self.field.has_work() {
-            submitted += 1;
-            self.graph = format!("w{number}-{submitted}");
-            let spec = workflow(self.graph.clone(), &mut self.random);
-            self.operate(&spec).await;
-        }
-    }
-
-    /// Returns `None` if it gives up on the workflow.
-    async fn operate(&mut self, spec: &Workflow) -> Option<()> {
-        self.record(WorkflowEvent::Submitting(spec.clone()));
-        self.submit(spec).await?;
-        self.follow(spec, 1).await
-    }
-
-    /// Reads and retries the runs of a submitted workflow, starting with the unfinished run `first`.
-    async fn follow(&mut self, spec: &Workflow, first: u32) -> Option<()> {
-        let mut previous = None;
-        for run in first..=MAX_RUNS {
-            if self.random.percent(15) {
-                sleep(Duration::from_millis(self.random.below(MAX_CANCEL_DELAY_MS))).await;
-                let _ = self.call(&Call::Cancel { graph: self.graph.clone() }).await; // it may have finished
-            }
-            self.probe(spec).await;
-            let end = self.wait().await?;
-            self.probe(spec).await;
-            let has_succeeded = end.state == "succeeded";
-            self.record(WorkflowEvent::Finished(end));
-            if let Some(request) = &previous {
-                self.send(request).await; // the run that it started is over, so only its number makes it harmless
-            }
-            let from = self.random.pick(spec.steps.len()).filter(|_| self.random.percent(35));
-            if run == MAX_RUNS || (has_succeeded && from.is_none()) {
-                break;
-            }
-            let from = from.map(|position| spec.steps[position].id.clone());
-            previous = Some(self.retry(RetryRequest { run: Some(run), from, repeat_irrevocable: false }).await?);
-        }
-        Some(())
-    }
-
-    /// Keeps trying while the cluster is unavailable or at feature level 1.
-    async fn submit(&mut self, spec: &Workflow) -> Option<()> {
-        let _working = self.field.begin_work();
-        while self.field.has_work() {
-            match self.call(&Call::SubmitWorkflow { workflow: spec.clone() }).await {
-                Ok(_) => return Some(()),
-                Err(ClientError::Refused(problem)) if problem.status < 500 => {
-                    assert!(problem.detail.contains("cluster upgrade"), "{} was refused: {problem:?}", spec.id);
-                }
-                Err(_) => {}
-            }
-            sleep(4 * POLL_INTERVAL).await;
-        }
-        None
-    }
-
-    /// Returns the request that was acknowledged.
-    async fn retry(&mut self, mut request: RetryRequest) -> Option<RetryRequest> {
-        self.record(WorkflowEvent::Retrying { from: request.from.clone(), confirmed: false });
-        if self.send(&request).await? == Response::ConfirmationRequired {
-            self.random.percent(75).then_some(())?;
-            request.repeat_irrevocable = true;
-            self.record(WorkflowEvent::Retrying { from: request.from.clone(), confirmed: true });
-            self.send(&request).await?;
-        }
-        if self.random.percent(30) {
-            self.send(&request).await;
-        }
-        Some(request)
-    }
-
-    /// Sends a request until it gets a definite response.
-    async fn send(&mut self, request: &RetryRequest) -> Option<Response> {
-        let _working = self.field.begin_work();
-        while self.field.has_work() {
-            let (graph, from) = (self.graph.clone(), request.from.clone());
-            match self
-                .call(&Call::Retry { graph, run: request.run?, from, confirmed: request.repeat_irrevocable })
-                .await
-            {
-                Ok(answer) => {
-                    let view: RetriedGraph = answer.json().expect("a retry returns the graph");
-                    self.record(WorkflowEvent::Retried { retried: request.run?, run: view.run, new: view.new });
-                    return Some(Response::Accepted);
-                }
-                Err(ClientError::Refused(problem)) if problem.kind() == "confirmation-required" => {
-                    return Some(Response::ConfirmationRequired);
-                }
-                Err(_) => sleep(POLL_INTERVAL).await,
-            }
-        }
-        None
-    }
-
-    /// Reads or resubmits the workflow, so that S9, S10 and S12 have responses to compare.
-    async fn probe(&mut self, spec: &Workflow) {
-        let graph = self.graph.clone();
-        let call = match self.random.below(6) {
-            0 => Call::SubmitWorkflow { workflow: spec.clone() },
-            1 => Call::Conflict { graph },
-            other => Call::Read { graph, stale: other == 2 },
-        };
-        let _ = self.call(&call).await; // the checkers judge the response
-    }
-
-    /// Sends a request to a random queen, and records it with its outcome.
-    async fn call(&mut self, call: &Call) -> Result<Answer, ClientError> {
-        let queen = self.field.any_queen(&mut self.random);
-        let client = self.field.client(&[queen], PATIENCE);
-        self.field.exchange(&mut self.pen, queen, call, client.ask(&ask_for(call))).await
-    }
-
-    async fn wait(&mut self) -> Option<RunEnd> {
-        while self.field.is_open() {
-            if let Some(end) = self.poll().await {
-                return Some(end);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        None
-    }
-
-    async fn poll(&mut self) -> Option<RunEnd> {
-        let (index, graph) = self.read("").await?;
-        if graph["nodes"]["needs_decision"] != 0 && graph["state"] != "running" {
-            // The decider only looks at running graphs.
-            let queen = self.field.any_queen(&mut self.random);
-            decide_all_in(&self.field, &mut self.pen, queen, &self.graph, &mut self.random).await;
-        }
-        graph["finished_at"].as_str()?;
-        let instances = self.instances().await?;
-        let (_, page) = self.read("/results").await?;
-        let results = page["results"].as_array()?.iter();
-        let results = results.filter_map(|one| Some((one["id"].as_str()?.to_owned(), one["result"].clone()))).collect();
-        let (run, state) = (u32::try_from(graph["run"].as_u64()?).ok()?, graph["state"].as_str()?.to_owned());
-        Some(RunEnd { run, index, state, instances, results })
-    }
-
-    async fn instances(&self) -> Option<Vec<InstanceEnd>> {
-        let end = |NodeView { id, node, index, state, attempts, .. }| InstanceEnd { id, node, index, state, attempts };
-        let mut all = Vec::new();
-        for node in self.client.nodes(&self.graph, &Page::default()).await.ok()?.nodes {
-            let Some(counts) = node.instances else {
-                all.push(end(node));
-                continue;
-            };
-            for index in 0..counts.total {
-                all.push(end(self.client.node(&self.graph, &format!("{}[{index}]", node.id)).await.ok()?));
-            }
-        }
-        Some(all)
-    }
-
-    async fn read(&self, path: &str) -> Option<(u64, Value)> {
-        let answer = self.client.ask(&Ask::read(format!("/v1/graphs/{}{path}", self.graph))).await.ok()?;
-        Some((answer.index?, answer.json().ok()?))
-    }
-
-    fn record(&mut self, event: WorkflowEvent) {
-        self.pen.write(What::Workflow { graph: self.graph.clone(), event });
-    }
-}
-
-#[derive(PartialEq, Eq)]
-enum Response {
-    Accepted,
-    ConfirmationRequired,
+    let operator = WorkflowOperator::new(SimulatedSite::new(field, format!("operator-{}", spec.id)), seed);
+    field.clients.spawn(Box::pin(operator.adopt(spec, run)));
 }

@@ -44,7 +44,7 @@ pub(in crate::real) fn work(field: &Field<'_>, number: usize, guard: bool, mut r
 }
 
 /// Submits until somebody says yes or no, as the client library does.
-fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, first: u16, graph: &GraphSpec) {
+pub(super) fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in std::iter::successors(Some(first), |queen| Some(field.cluster.queen_after(*queen))).take(TRIES) {
         if field.ask(scribe, queen, &call) != Came::Unknown {

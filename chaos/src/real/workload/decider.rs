@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::history::Call;
+use crate::history::{Call, Scribe};
 use crate::random::Random;
 use crate::real::field::{Field, PATIENCE};
 use crate::work::verdict;
@@ -17,16 +17,21 @@ pub(in crate::real) fn decide(field: &Field<'_>, mut random: Random) {
     let mut scribe = field.recorder.scribe("decider");
     while field.is_open() {
         let queen = field.any_queen(&mut random);
-        for (graph, node) in undecided(field, queen) {
-            let (Some(id), Some(fence)) = (node["id"].as_str(), fence_of(field, queen, &graph, &node)) else {
-                continue;
-            };
-            let verdict = verdict(&mut random);
-            let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
-            let call = Call::Decide { graph, node: id.to_owned(), index, fence, verdict };
-            field.ask(&mut scribe, queen, &call);
+        for graph in undecided(field, queen) {
+            decide_all_in(field, &mut scribe, queen, &graph, &mut random);
         }
         std::thread::sleep(LOOK_EVERY);
+    }
+}
+
+/// Decides every instance of a graph that waits for it.
+pub(super) fn decide_all_in(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, graph: &str, random: &mut Random) {
+    let page = get(field, queen, &format!("/v1/graphs/{graph}/nodes?state=needs_decision"));
+    for node in page.and_then(|page| page["nodes"].as_array().cloned()).unwrap_or_default() {
+        let (Some(id), Some(fence)) = (node["id"].as_str(), fence_of(field, queen, graph, &node)) else { continue };
+        let verdict = verdict(random);
+        let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
+        field.ask(scribe, queen, &Call::Decide { graph: graph.to_owned(), node: id.to_owned(), index, fence, verdict });
     }
 }
 
@@ -34,18 +39,12 @@ fn get(field: &Field<'_>, queen: u16, path: &str) -> Option<Value> {
     field.cluster.http(queen).within(PATIENCE).get(path).ok()?.ok().ok()
 }
 
-/// Graphs with the nodes in them that wait for a decision.
-fn undecided(field: &Field<'_>, queen: u16) -> Vec<(String, Value)> {
+/// The running graphs that wait for a decision.
+fn undecided(field: &Field<'_>, queen: u16) -> Vec<String> {
     let Some(page) = get(field, queen, "/v1/graphs?state=running&limit=1000") else { return Vec::new() };
     let graphs = page["graphs"].as_array().cloned().unwrap_or_default();
     let waiting = graphs.iter().filter(|graph| graph["nodes"]["needs_decision"].as_u64() > Some(0));
-    let ids = waiting.filter_map(|graph| graph["id"].as_str());
-    let nodes = ids.flat_map(|id| {
-        let page = get(field, queen, &format!("/v1/graphs/{id}/nodes?state=needs_decision"));
-        let nodes = page.and_then(|page| page["nodes"].as_array().cloned()).unwrap_or_default();
-        nodes.into_iter().map(|node| (id.to_owned(), node)).collect::<Vec<_>>()
-    });
-    nodes.collect()
+    waiting.filter_map(|graph| graph["id"].as_str().map(str::to_owned)).collect()
 }
 
 /// The fence of the attempt that somebody must decide about: the last one.

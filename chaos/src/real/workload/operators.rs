@@ -1,0 +1,133 @@
+//! Runs the operators of workflows and schedules against real queens, and a client who submits graphs with limits.
+
+use std::thread::{self, Scope};
+use std::time::Duration;
+
+use antfarm_client::{Answer, Ask, Client, ClientError};
+use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
+use antfarm_model::Overlap;
+use serde_json::Value;
+use tokio::sync::watch;
+
+use super::client::submit;
+use super::decider::decide_all_in;
+use crate::history::{Call, GraphShown, Scribe, What};
+use crate::random::Random;
+use crate::real::field::{Field, PATIENCE};
+use crate::work::{ScheduleOperator, Site, WorkflowOperator, limits, request};
+
+const WORKFLOW_OPERATORS: u64 = 3;
+
+/// The longest pause between two graphs with limits. On average, they ask for about half of what the limits allow.
+const MAX_PAUSE_MS: u64 = 4_000;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Each operator gets a thread and a runtime of its own, because decisions use a blocking client.
+pub(in crate::real) fn start_operators<'scope>(
+    threads: &'scope Scope<'scope, '_>,
+    field: &'scope Field<'_>,
+    seed: u64,
+) {
+    let mut random = Random::new(seed ^ 0xf10e);
+    let site = move |name| RealSite { field, scribe: field.recorder.scribe(name) };
+    for number in 1..=WORKFLOW_OPERATORS {
+        let (site, seed) = (site(format!("operator-{number}")), random.next());
+        threads.spawn(move || block_on(async { WorkflowOperator::new(site, seed).work(number, 0).await }));
+    }
+    for (overlap, _) in Overlap::NAMED {
+        let (site, mut random) = (site(format!("scheduler-{overlap}")), Random::new(random.next()));
+        threads.spawn(move || block_on(async { ScheduleOperator::new(site, overlap, &mut random).work().await }));
+    }
+    let site = site("client-limits".to_owned());
+    threads.spawn(move || submit_limited(site, random));
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts").block_on(future)
+}
+
+fn submit_limited(mut site: RealSite<'_>, mut random: Random) {
+    let field = site.field;
+    for manifest in limits::manifests() {
+        let tool = serde_json::from_value(manifest).expect("it is a manifest");
+        while field.has_work() && block_on(async { site.client().define_tool(&tool).await }).is_err() {
+            thread::sleep(POLL_INTERVAL);
+        }
+    }
+    for number in (1..=u64::MAX).take_while(|_| field.has_work()) {
+        let graph = limits::graph(format!("limited-{number}"), &mut random);
+        field.known().graphs.push(graph.clone());
+        let working = site.begin_work();
+        submit(field, &mut site.scribe, field.any_queen(&mut random), &graph);
+        drop(working);
+        thread::sleep(Duration::from_millis(random.below(MAX_PAUSE_MS)));
+    }
+}
+
+struct RealSite<'a> {
+    field: &'a Field<'a>,
+    scribe: Scribe<'a>,
+}
+
+impl RealSite<'_> {
+    fn client_of(&self, queens: impl IntoIterator<Item = u16>) -> Client {
+        let servers: Vec<String> = queens.into_iter().map(|queen| self.field.cluster.http(queen).url()).collect();
+        let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
+        Client::new(env, net, &servers, None, PATIENCE).expect("these are addresses")
+    }
+}
+
+impl Site for RealSite<'_> {
+    /// It includes the spare queens, which may replace others.
+    fn client(&self) -> Client {
+        self.client_of(self.field.cluster.all_queens())
+    }
+
+    fn has_work(&self) -> bool {
+        self.field.has_work()
+    }
+
+    fn is_open(&self) -> bool {
+        self.field.is_open()
+    }
+
+    fn begin_work(&self) -> watch::Receiver<()> {
+        self.field.working.subscribe()
+    }
+
+    fn wall_ms(&self) -> u64 {
+        super::wall_ms()
+    }
+
+    fn write(&mut self, what: What) {
+        self.scribe.write(what);
+    }
+
+    async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError> {
+        let (cluster, queen) = (self.field.cluster, self.field.any_queen(random));
+        let ask = match request(call, &cluster.ledger) {
+            (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
+            (path, None) => Ask::read(path),
+        };
+        let life = cluster.life_of_queen(queen);
+        let op = self.field.invoke(&mut self.scribe, queen, call);
+        let response = self.client_of([queen]).ask(&ask).await;
+        self.scribe.write(match &response {
+            Ok(answer) => {
+                let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
+                let life = Some(life).filter(|life| *life == cluster.life_of_queen(queen));
+                What::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
+            }
+            Err(ClientError::Refused(problem)) if problem.status < 500 => {
+                What::Fail { op, status: problem.status, index: 0, problem: problem.kind().to_owned() }
+            }
+            Err(error) => What::Info { op, why: error.to_string() },
+        });
+        response
+    }
+
+    async fn decide_all_in(&mut self, graph: &str, random: &mut Random) {
+        decide_all_in(self.field, &mut self.scribe, self.field.any_queen(random), graph, random);
+    }
+}

@@ -1,0 +1,33 @@
+//! What an operator needs from the run that it takes part in, whether that is simulated or real.
+
+use antfarm_client::{Answer, Client, ClientError};
+use tokio::sync::watch;
+
+use crate::history::{Call, What};
+use crate::random::Random;
+
+/// One operator's access to a cluster and to its history.
+pub(crate) trait Site {
+    /// A client of all queens.
+    fn client(&self) -> Client;
+
+    /// Whether to start new work.
+    fn has_work(&self) -> bool;
+
+    /// Whether the run continues.
+    fn is_open(&self) -> bool;
+
+    /// The run does not expect the cluster to come to rest until this is dropped.
+    fn begin_work(&self) -> watch::Receiver<()>;
+
+    /// The true time, in milliseconds since 1970.
+    fn wall_ms(&self) -> u64;
+
+    fn write(&mut self, what: What);
+
+    /// Sends a request to a random queen, and records it with its outcome.
+    async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError>;
+
+    /// Decides every instance of a graph that waits for it.
+    async fn decide_all_in(&mut self, graph: &str, random: &mut Random);
+}

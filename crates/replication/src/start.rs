@@ -70,8 +70,7 @@ async fn assemble(
     let identity = Identity::establish(engine.as_ref(), &config, &env).await?;
     let files = SnapshotFiles::open(disk, snapshots)?;
     let feed = Feed::new(State::new(config.generation), config.outcomes_kept);
-    let tasks = Tasks::new(env.clone());
-    let removed = Removed::new();
+    let (tasks, removed) = (Tasks::new(env.clone()), Removed::new());
     let context = Arc::new(Context {
         env: env.clone(),
         net: net.clone(),

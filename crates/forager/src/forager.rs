@@ -16,6 +16,7 @@ use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
 use crate::executor::{self, ResultLimit, Run, StopCause, Tools};
 use crate::foreman::{Binding, Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
+use crate::history::History;
 use crate::host::Host;
 use crate::keeper::{self, Due, Keeper};
 use crate::logs::LogStore;
@@ -90,9 +91,11 @@ impl Forager {
         let folder = DataFolderLock::acquire(disk.as_ref(), &data)?;
         let Memory { epoch, mut journal, mut remembered } = Memory::open(&disk, &data)?;
         let binding = Binding::new(BindingFile::open(Arc::clone(&disk), data.join("cluster"))?);
+        let former = remembered.registered.as_ref().map(|registered| registered.incarnation);
         let identity = Identity::new(remembered.registered.take(), env.random(), Arc::clone(&host.boot_id));
         let found = keeper::find(&env, &host.keeper, &data).await?;
         take_over(&mut journal, &mut remembered, (&host.keeper, found.as_ref()), &data, identity.rebooted()).await?;
+        let history = History::open(&disk, &data.join("history"), (&remembered, former), env.wall_ms())?;
         let unwanted = unwanted(&remembered, found.as_ref());
         let work = data.join(keeper::WORK_FOLDER);
         let tidied = host.keeper.tidy(&work, found.as_ref()).await;
@@ -158,6 +161,7 @@ impl Forager {
             happenings,
             folder,
             journal,
+            history,
             epoch,
             binding,
             identity,

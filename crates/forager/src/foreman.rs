@@ -38,6 +38,7 @@ use crate::config::ForagerConfig;
 use crate::epoch_file::EpochFile;
 use crate::error::StopError;
 use crate::executor::{self, Happening, Happenings, Tools};
+use crate::history::History;
 use crate::journal::{Journal, Record};
 use crate::keeper::{Due, Keeping};
 use crate::logs::{LogStore, Stage};
@@ -97,6 +98,7 @@ pub(crate) struct Parts {
     pub(crate) happenings: Happenings,
     pub(crate) folder: DataFolderLock,
     pub(crate) journal: Journal,
+    pub(crate) history: History,
     pub(crate) epoch: EpochFile,
     pub(crate) binding: Binding,
     pub(crate) identity: Identity,
@@ -225,6 +227,7 @@ impl Foreman {
             Input::Event(Event::Opened { session, address, cluster, outgoing }) => {
                 if self.admit(session, &address, cluster) {
                     self.parts.sessions.opened(session, address, outgoing);
+                    self.report_longest_lease(session);
                     self.greet(session);
                 }
                 Ok(())
@@ -278,6 +281,7 @@ impl Foreman {
             self.parts.journal.compact(registered.into_iter().chain(self.parts.holdings.records()))?;
         }
         self.parts.journal.commit()?;
+        self.parts.history.commit()?;
         self.launch();
         self.forgets.append(&mut self.parts.logs.take_settled());
         if !self.forgets.is_empty() {

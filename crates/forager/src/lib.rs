@@ -22,6 +22,7 @@ mod forager;
 mod foreman;
 #[cfg(test)]
 mod fuzz;
+mod history;
 mod host;
 mod journal;
 mod keeper;

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
 use crate::bounds::{LARGEST_ARGS_BYTES, LARGEST_LOG_BYTES, MAX_ATTEMPTS, MAX_NAMES};
+use crate::history::{HistoryChunk, HistoryRead, LongestLease};
 use crate::json::Typed;
 use crate::json_text::JsonText;
 
@@ -46,6 +47,15 @@ pub enum Extension {
     /// From a forager.
     #[serde(rename = "forager.prefetch")]
     Prefetch(Prefetch),
+    /// From a leader.
+    #[serde(rename = "queen.history_read")]
+    HistoryRead(HistoryRead),
+    /// From a forager.
+    #[serde(rename = "forager.history_chunk")]
+    HistoryChunk(HistoryChunk),
+    /// From a forager.
+    #[serde(rename = "forager.lease")]
+    LongestLease(LongestLease),
     /// From a forager.
     #[serde(rename = "task.masked_result")]
     MaskedResult(MaskedResult),
@@ -171,7 +181,9 @@ impl Extension {
             | Self::UseArgs(_)
             | Self::LogRead(_)
             | Self::LogChunk(_) => FeatureLevel::V2,
-            Self::MaskedResult(_) => FeatureLevel::V3,
+            Self::HistoryRead(_) | Self::HistoryChunk(_) | Self::LongestLease(_) | Self::MaskedResult(_) => {
+                FeatureLevel::V3
+            }
         }
     }
 
@@ -212,6 +224,12 @@ impl Extension {
                 let chunk: Option<LogChunk> = serde_json::from_slice(frame).ok();
                 Self::LogChunk(chunk.filter(|chunk| chunk.text.len() <= 3 * LARGEST_LOG_BYTES)?)
             }
+            "queen.history_read" => Self::HistoryRead(serde_json::from_slice(frame).ok()?),
+            "forager.history_chunk" => {
+                let chunk: Option<HistoryChunk> = serde_json::from_slice(frame).ok();
+                Self::HistoryChunk(chunk.filter(|chunk| chunk.attempts.len() <= HistoryChunk::MAX_ATTEMPTS)?)
+            }
+            "forager.lease" => Self::LongestLease(serde_json::from_slice(frame).ok()?),
             _ => return None,
         };
         (extension.level() <= level).then_some(extension)
@@ -242,6 +260,19 @@ pub(crate) mod tests {
             let level = if text.contains("masked_result") { 3 } else { 2 };
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level)).expect(text).encode(), text);
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level - 1)), None);
+        }
+    }
+
+    #[test]
+    fn the_history_messages_keep_their_documented_bytes_and_need_level_3() {
+        for text in [
+            r#"{"type":"forager.lease","epoch":7,"lease_ms":9990}"#,
+            r#"{"type":"queen.history_read","request":5,"from":70,"before":9000,"after":null}"#,
+            r#"{"type":"forager.history_chunk","request":5,"irrevocable_since":1000,"others_since":1000,"attempts":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"effects":"irrevocable","start":{"at":2000,"graph":"payroll","node":"pay","array":false,"args":"[7]"},"end":{"at":3000,"outcome":"succeeded","result":"true"}}],"more":false}"#,
+        ] {
+            assert!(include_str!("../DESIGN.md").contains(text), "{text}");
+            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V3).expect(text).encode(), text);
+            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V2), None);
         }
     }
 

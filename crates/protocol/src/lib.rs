@@ -14,6 +14,7 @@ mod frame;
 #[cfg(test)]
 mod fuzz;
 pub mod headers;
+mod history;
 mod json;
 mod json_text;
 mod outcome;
@@ -37,6 +38,7 @@ pub use forager_message::{
     TaskResult,
 };
 pub use frame::Frame;
+pub use history::{HistoryChunk, HistoryRead, LongestLease, PastAttempt, PastEnd, PastOutcome, PastStart};
 pub use json_text::{InvalidJson, JsonText};
 pub use outcome::{FailureKind, Outcome};
 pub use queen_message::{

@@ -41,6 +41,7 @@ mod liveness;
 mod outages;
 mod outbox;
 mod planner;
+mod previous_lease;
 mod proposals;
 mod quorum_check;
 mod registration;

@@ -15,7 +15,9 @@ use std::time::Duration;
 
 use antfarm_model::{FeatureLevel, ForagerNo, Labels};
 use antfarm_planted::{Bug, planted};
-use antfarm_protocol::{Extension, ForagerMessage, Goodbye, LogChunk, MaskedResult, QueenMessage};
+use antfarm_protocol::{
+    Extension, ForagerMessage, Goodbye, HistoryChunk, HistoryRead, LogChunk, LongestLease, MaskedResult, QueenMessage,
+};
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -38,6 +40,9 @@ const MAX_UNSENT: usize = 1_024;
 
 /// How long a forager may take to reply to a log request.
 const LOG_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// How long a forager may take to reply to a history request.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A session of this queen's process; never used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +68,20 @@ pub(crate) enum SessionEvent {
     LogRequested(ForagerNo, AttemptId, u64, oneshot::Sender<ForagerLog>),
     /// The forager replied to a log read.
     LogChunk(SessionId, LogChunk, OwnedSemaphorePermit),
+    /// The forager reported its longest recent lease.
+    LongestLease(SessionId, LongestLease),
+    /// A client requested a part of a forager's history. The leader task sets the request's number.
+    HistoryRequested(ForagerNo, HistoryRead, oneshot::Sender<ForagerHistory>),
+    /// The forager replied to a history read.
+    HistoryChunk(SessionId, HistoryChunk, OwnedSemaphorePermit),
+}
+
+/// The reply to a history request.
+#[derive(Debug)]
+pub(crate) enum ForagerHistory {
+    Chunk(HistoryChunk),
+    /// Below protocol level 3, only the running attempts are known.
+    OnlyRunning(Vec<AttemptId>),
 }
 
 /// Messages for one session. The extensions are sent first.
@@ -132,6 +151,13 @@ impl Sessions {
         let (answer, log) = oneshot::channel();
         self.events.send(SessionEvent::LogRequested(forager, attempt, offset, answer)).await.ok()?;
         tokio::time::timeout(LOG_TIMEOUT, log).await.ok()?.ok()
+    }
+
+    /// Reads a chunk of a forager's history. Returns `None` if the forager is not connected or does not reply.
+    pub(crate) async fn forager_history(&self, forager: ForagerNo, read: HistoryRead) -> Option<ForagerHistory> {
+        let (answer, history) = oneshot::channel();
+        self.events.send(SessionEvent::HistoryRequested(forager, read, answer)).await.ok()?;
+        tokio::time::timeout(HISTORY_TIMEOUT, history).await.ok()?.ok()
     }
 
     /// Queues the messages of a frame of `bytes`, waiting for room. Returns false if the leader task has ended.

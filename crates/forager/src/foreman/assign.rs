@@ -174,6 +174,7 @@ impl Foreman {
         let attempt = assign.attempt;
         let Work { class, effects, .. } = *assign.work;
         let mark = self.parts.around.env.random();
+        self.parts.history.started(&assign, self.parts.around.env.wall_ms());
         self.parts.holdings.begin(assign, mark, self.now);
         self.starts.push(attempt);
         let record = Record::Started { attempt, mark, class, effects };

@@ -62,6 +62,7 @@ impl Foreman {
             self.parts.journal.note_end_durably(report.clone())?;
         }
         self.parts.sessions.report_to_leader(&report);
+        self.parts.history.ended(&report, self.parts.around.env.wall_ms());
         self.parts.graces.remove(&report.attempt());
         self.parts.holdings.end(report);
         Ok(())

@@ -15,12 +15,15 @@ const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
 
 impl Foreman {
     pub(super) fn on_extension(&mut self, session: SessionNo, extension: &Extension) {
-        let Parts { sessions, graces, holdings, around, epoch, .. } = &mut self.parts;
+        let Parts { sessions, graces, holdings, around, epoch, history, .. } = &mut self.parts;
         if !sessions.is_open(session) {
             return;
         }
         if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {
             return self.read_log(attempt, Request { session, number: request, offset: Some(offset) });
+        }
+        if let Extension::HistoryRead(read) = *extension {
+            return sessions.reply(session, Extension::HistoryChunk(history.read(read)));
         }
         if let Extension::Limits(limits) = extension
             && limits.epoch >= epoch.seen()

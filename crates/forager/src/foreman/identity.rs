@@ -62,6 +62,7 @@ impl Foreman {
         identity.incarnation = Some(incarnation);
         tracing::info!(forager = %self.parts.config.name, %incarnation, "registered");
         let boot_id = Arc::clone(&identity.boot_id);
+        self.parts.history.registered(incarnation);
         self.parts.journal.note_durably(&Record::Registered { incarnation, boot_id })
     }
 }

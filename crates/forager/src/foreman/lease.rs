@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use antfarm_model::EffectClass;
+use antfarm_protocol::{Extension, LongestLease};
 
 use crate::executor::{Stop, StopCause};
 use crate::foreman::Foreman;
 use crate::keeper::{Due, Suspension};
+use crate::session::SessionNo;
 
 /// What a kill may need beyond the grace: until the processes are gone.
 const KILL_MARGIN: Duration = Duration::from_millis(100);
@@ -18,13 +20,15 @@ pub(super) struct Lease {
     /// How long what is stopped has.
     grace: Duration,
     suspension: Suspension,
+    /// The longest recent grant, and when the last one of its epoch ends.
+    longest: Option<(LongestLease, Duration)>,
 }
 
 impl Lease {
     /// The lease of the process before this one, under which the keeper goes on with what that left; none is [`Due::PAST`].
     pub(super) fn inherited(due: Due, boot_time: Duration, monotonic: Duration) -> Self {
         let grace = due.kill_at.saturating_sub(due.stop_at);
-        Self { stop_at: due.stop_at, grace, suspension: Suspension::since(boot_time, monotonic) }
+        Self { stop_at: due.stop_at, grace, suspension: Suspension::since(boot_time, monotonic), longest: None }
     }
 
     /// When the keeper has to end what is guarded.
@@ -40,6 +44,16 @@ impl Lease {
         if stop_at > self.stop_at {
             (self.stop_at, self.grace) = (stop_at, grace);
         }
+    }
+
+    /// A shorter grant of a later epoch replaces the longest one only when that has run out.
+    fn note_grant(&mut self, sent_at: Duration, grant: LongestLease) {
+        let longest = match self.longest {
+            Some((old, _)) if old.epoch == grant.epoch && old.lease_ms > grant.lease_ms => old,
+            Some((old, until)) if old.lease_ms > grant.lease_ms && until > sent_at => return,
+            Some(_) | None => grant,
+        };
+        self.longest = Some((longest, sent_at + Duration::from_millis(longest.lease_ms)));
     }
 
     /// Whether guarded attempts may run.
@@ -76,9 +90,17 @@ impl Foreman {
         {
             return Ok(());
         }
+        self.lease.note_grant(sent_at, LongestLease { epoch: self.parts.epoch.seen(), lease_ms });
         self.lease.renew(sent_at, Duration::from_millis(lease_ms), self.parts.config.kill_grace.to_std());
         self.parts.around.keeper.lease_until(self.lease.due());
         self.begin_held()
+    }
+
+    /// A restored cluster learns from this how long its predecessor's leases were.
+    pub(super) fn report_longest_lease(&self, session: SessionNo) {
+        if let Some((longest, _)) = self.lease.longest {
+            self.parts.sessions.reply(session, Extension::LongestLease(longest));
+        }
     }
 
     /// Time until the lease ends, or after that until the next disconnect grace does.
@@ -147,6 +169,17 @@ mod tests {
         assert_eq!(lease.due(), due);
         lease.renew(ms(600), ms(10_000), ms(200));
         assert_eq!(lease.due(), Due { stop_at: ms(10_300), kill_at: ms(10_500) });
+    }
+
+    #[test]
+    fn the_longest_grant_is_remembered_until_it_has_run_out_under_a_later_leader() {
+        let mut lease = Lease::inherited(Due::PAST, ms(0), ms(0));
+        let grants = [(0, 1, 900), (5_000, 1, 10), (5_500, 2, 100), (6_000, 2, 100), (6_010, 3, 200)];
+        let longest = grants.map(|(at, epoch, lease_ms)| {
+            lease.note_grant(ms(at), LongestLease { epoch: antfarm_model::Epoch(epoch), lease_ms });
+            lease.longest.map(|(longest, _)| longest.lease_ms)
+        });
+        assert_eq!(longest, [900, 900, 900, 100, 200].map(Some));
     }
 
     #[test]

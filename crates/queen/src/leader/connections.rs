@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use antfarm_model::{FeatureLevel, Labels};
-use antfarm_protocol::{AttemptRef, Extension, LogRead, LogRequest, MAX_ATTEMPTS, Prefetch, QueenMessage};
+use antfarm_protocol::{
+    AttemptRef, Extension, HistoryChunk, HistoryRead, LogRead, LogRequest, LongestLease, MAX_ATTEMPTS, Prefetch,
+    QueenMessage,
+};
 use tokio::sync::oneshot;
 
 use super::large_arguments::SessionArguments;
-use crate::sessions::{Batch, ForagerLog, SessionId, SessionSender, Transfer};
+use crate::sessions::{Batch, ForagerHistory, ForagerLog, SessionId, SessionSender, Transfer};
 
-/// Most unanswered log requests per connection.
+/// Most unanswered log requests, and most history requests, per connection.
 const MAX_LOG_REQUESTS: usize = 64;
 
 /// All open connections. Idle ones add no cost to [`send`](Self::send).
@@ -34,6 +37,8 @@ impl Connections {
             arguments: SessionArguments::default(),
             transfer: None,
             log_requests: BTreeMap::new(),
+            history_requests: BTreeMap::new(),
+            longest_lease: None,
             next_request: 0,
         };
         self.all.insert(id, connection);
@@ -85,6 +90,9 @@ pub(super) struct Connection {
     pub(super) arguments: SessionArguments,
     transfer: Option<Arc<Transfer>>,
     log_requests: BTreeMap<u64, oneshot::Sender<ForagerLog>>,
+    history_requests: BTreeMap<u64, oneshot::Sender<ForagerHistory>>,
+    /// What the forager reported, until a leader has looked at it.
+    pub(super) longest_lease: Option<LongestLease>,
     next_request: u64,
 }
 
@@ -141,6 +149,22 @@ impl Connection {
     pub(super) fn on_log(&mut self, request: u64, log: ForagerLog) {
         if let Some(answer) = self.log_requests.remove(&request) {
             let _ = answer.send(log); // the client may be gone
+        }
+    }
+
+    /// Requests a chunk of the forager's history. Drops `answer` if too many requests are open.
+    pub(super) fn request_history(&mut self, read: HistoryRead, answer: oneshot::Sender<ForagerHistory>) {
+        self.history_requests.retain(|_, answer| !answer.is_closed());
+        if self.history_requests.len() < MAX_LOG_REQUESTS {
+            self.history_requests.insert(self.next_request, answer);
+            self.offer(Extension::HistoryRead(HistoryRead { request: self.next_request, ..read }));
+            self.next_request += 1;
+        }
+    }
+
+    pub(super) fn on_history(&mut self, chunk: HistoryChunk) {
+        if let Some(answer) = self.history_requests.remove(&chunk.request) {
+            let _ = answer.send(ForagerHistory::Chunk(chunk)); // the client may be gone
         }
     }
 

@@ -69,6 +69,11 @@ impl Dispatcher {
         self.held.get(&forager).into_iter().flatten().any(|(id, held)| !held.ended && state.holder(id).is_none())
     }
 
+    pub(super) fn running_at(&self, forager: ForagerNo) -> Vec<AttemptId> {
+        let held = self.held.get(&forager).into_iter().flatten();
+        held.filter(|(_, held)| held.acknowledged && !held.ended).map(|(id, _)| *id).collect()
+    }
+
     /// Forgets attempts whose results are confirmed.
     pub(super) fn forget(&mut self, forager: ForagerNo, attempts: &[AttemptRef]) {
         let Some(held) = self.held.get_mut(&forager) else { return };

@@ -70,6 +70,10 @@ impl Foragers {
         &self.sessions
     }
 
+    pub(super) fn running_at(&self, forager: ForagerNo) -> Vec<antfarm_scheduler::AttemptId> {
+        self.dispatcher.running_at(forager)
+    }
+
     pub(super) fn liveness(&self) -> &Liveness {
         self.liveness.current()
     }

@@ -134,6 +134,15 @@ impl Leadership {
         self.foragers.on_goodbye(id, goodbye, &mut self.proposals);
     }
 
+    pub(super) fn on_longest_lease(&mut self, connection: &mut Connection) {
+        super::previous_lease::propose(&self.context, connection, &mut self.proposals);
+    }
+
+    /// The attempts that a connected forager runs, including those that the state does not know.
+    pub(super) fn running_at(&self, forager: ForagerNo) -> Vec<antfarm_scheduler::AttemptId> {
+        self.foragers.running_at(forager)
+    }
+
     pub(super) fn on_message(&mut self, connection: &mut Connection, message: ForagerMessage) {
         match message {
             ForagerMessage::Hello(Hello { epoch_seen, .. })
@@ -143,6 +152,7 @@ impl Leadership {
                 self.on_higher_epoch(connection);
             }
             ForagerMessage::Hello(hello) => {
+                self.on_longest_lease(connection);
                 if self.foragers.on_hello(connection, hello, &mut self.proposals) {
                     self.planner.request_decision();
                 }

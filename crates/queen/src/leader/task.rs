@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, Name};
-use antfarm_protocol::{ForagerMessage, HeartbeatAck};
+use antfarm_model::{Epoch, FeatureLevel, ForagerNo, Name};
+use antfarm_protocol::{ForagerMessage, HeartbeatAck, HistoryRead};
 use antfarm_replication::{Leadership as Hint, NotLeading, Office as Confirmation};
 use antfarm_scheduler::Refusal;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
 use super::connections::Connections;
@@ -19,7 +19,7 @@ use super::leadership::{Leadership, Loss};
 use super::proposals::Settled;
 use super::{convert, large_arguments, welcome};
 use crate::proposal_queue::{ProposeFailure, Request};
-use crate::sessions::{ForagerLog, MAX_QUEUED_EVENTS, SessionEvent, SessionId};
+use crate::sessions::{ForagerHistory, ForagerLog, MAX_QUEUED_EVENTS, SessionEvent, SessionId};
 use crate::shared::Shared;
 
 /// Most requests, or session events, that one iteration takes before it proposes and dispatches.
@@ -334,11 +334,37 @@ impl Task {
                     connection.request_log(convert::attempt_ref(attempt), offset, answer);
                 }
             }
+            SessionEvent::LongestLease(id, lease) => {
+                let Some(connection) = self.connections.get_mut(id) else { return };
+                connection.longest_lease = Some(lease);
+                if let Some(leadership) = &mut self.leadership {
+                    leadership.on_longest_lease(connection);
+                }
+            }
+            SessionEvent::HistoryRequested(forager, read, answer) => self.request_history(forager, read, answer),
+            SessionEvent::HistoryChunk(id, chunk, _permit) => {
+                if let Some(connection) = self.connections.get_mut(id) {
+                    connection.on_history(chunk);
+                }
+            }
             SessionEvent::LogChunk(id, chunk, _permit) => {
                 if let Some(connection) = self.connections.get_mut(id) {
                     connection.on_log(chunk.request, ForagerLog::Chunk(chunk));
                 }
             }
+        }
+    }
+
+    /// Drops `answer` if the forager is not connected.
+    fn request_history(&mut self, forager: ForagerNo, read: HistoryRead, answer: oneshot::Sender<ForagerHistory>) {
+        let Some(leadership) = &self.leadership else { return };
+        let Some(connection) = leadership.session_of(forager).and_then(|id| self.connections.get_mut(id)) else {
+            return;
+        };
+        if connection.level() >= FeatureLevel::V3 {
+            connection.request_history(read, answer);
+        } else {
+            let _ = answer.send(ForagerHistory::OnlyRunning(leadership.running_at(forager))); // the client may be gone
         }
     }
 

@@ -139,6 +139,13 @@ async fn receive(
                     let share = shared.sessions.reserve(frame.len()).await;
                     let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, share)).await; // as above
                 }
+                Some(Extension::HistoryChunk(chunk)) => {
+                    let share = shared.sessions.reserve(frame.len()).await;
+                    let _ = shared.sessions.events.send(SessionEvent::HistoryChunk(id, chunk, share)).await; // as above
+                }
+                Some(Extension::LongestLease(lease)) => {
+                    let _ = shared.sessions.events.send(SessionEvent::LongestLease(id, lease)).await; // as above
+                }
                 Some(Extension::Labels(sent)) => {
                     let _ = shared.sessions.events.send(SessionEvent::Labels(id, sent.labels)).await; // as above
                 }

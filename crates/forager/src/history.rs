@@ -1,0 +1,254 @@
+//! A bounded record of the attempts that this forager started, for the review after a restore.
+//!
+//! The journal forgets an attempt once a leader confirms its end, but a restore can lose that confirmation. This is a file of
+//! its own, so that older versions can still read the journal.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
+use std::path::Path;
+use std::sync::Arc;
+
+use antfarm_model::{EffectClass, Fence, Incarnation};
+use antfarm_protocol::{
+    Assign, AttemptRef, Cancelled, FailureKind, ForagerMessage, HistoryChunk, HistoryRead, Outcome, PastAttempt,
+    PastEnd, PastOutcome, PastStart, TaskResult,
+};
+use antfarm_storage::{Disk, JournalFile, StorageError};
+use serde::{Deserialize, Serialize};
+
+use crate::journal::Remembered;
+use crate::report::Report;
+
+/// The ended attempts that are kept: this many irrevocable ones, and as many others.
+const MAX_ENDED: usize = 16_384;
+
+/// The file grows at least to this size before it is rewritten.
+const COMPACT_AFTER_BYTES: u64 = 4 << 20;
+
+/// The most changes in one record of the file.
+const CHANGES_PER_RECORD: usize = 512;
+
+/// A record of the file is a JSON list of these. A version that cannot read one starts a new history.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Change {
+    Since { irrevocable: u64, others: u64 },
+    Registered(Incarnation),
+    Started(PastAttempt),
+    Ended(AttemptRef, PastEnd),
+    NeverRan(AttemptRef),
+}
+
+pub(crate) struct History {
+    file: JournalFile,
+    attempts: BTreeMap<(Fence, AttemptRef), PastAttempt>,
+    irrevocable: Window,
+    others: Window,
+    incarnation: Option<Incarnation>,
+    unwritten: Vec<Change>,
+    must_sync: bool,
+    live_bytes: u64,
+}
+
+/// Ended attempts, oldest first.
+#[derive(Default)]
+struct Window {
+    ended: VecDeque<AttemptRef>,
+    /// None that ended after this time is missing.
+    since: u64,
+}
+
+impl History {
+    /// Opens the file and brings it up to date with the journal, whose last registration was `incarnation`.
+    pub(crate) fn open(
+        disk: &Arc<dyn Disk>,
+        path: &Path,
+        (remembered, incarnation): (&Remembered, Option<Incarnation>),
+        now: u64,
+    ) -> Result<Self, StorageError> {
+        let (file, records) = match JournalFile::open(Arc::clone(disk), path) {
+            Err(error @ StorageError::Damaged { .. }) => {
+                tracing::warn!(%error, "starting a new history of attempts");
+                disk.remove(path)?;
+                JournalFile::open(Arc::clone(disk), path)?
+            }
+            opened => opened?,
+        };
+        let (attempts, irrevocable, others, unwritten) = Default::default();
+        let mut history =
+            Self { file, attempts, irrevocable, others, incarnation: None, unwritten, must_sync: false, live_bytes: 0 };
+        let mut is_whole = !records.is_empty();
+        for record in records {
+            let changes: Option<Vec<Change>> = serde_json::from_slice(&record).ok();
+            is_whole &= changes.is_some();
+            changes.into_iter().flatten().for_each(|change| history.apply(change));
+        }
+        // Another registration in the journal means that a version without a history has run meanwhile.
+        if !is_whole || history.incarnation != incarnation {
+            history.apply(Change::Since { irrevocable: now, others: now });
+            history.incarnation = incarnation;
+        }
+        history.catch_up(remembered, now);
+        history.compact()?;
+        Ok(history)
+    }
+
+    fn catch_up(&mut self, remembered: &Remembered, now: u64) {
+        let running = self.attempts.values().filter(|past| past.end.is_none()).map(|past| past.attempt);
+        for attempt in running.filter(|attempt| !remembered.open.contains_key(attempt)).collect::<Vec<_>>() {
+            match remembered.reports.get(&attempt) {
+                Some(report) => self.ended(report, now),
+                None => {
+                    self.apply(Change::Ended(
+                        attempt,
+                        PastEnd { at: now, outcome: PastOutcome::Unknown, result: None },
+                    ));
+                }
+            }
+        }
+        for (&attempt, open) in &remembered.open {
+            let nameless = PastAttempt { attempt, effects: open.effects, start: None, end: None };
+            self.attempts.entry((attempt.fence, attempt)).or_insert(nameless);
+        }
+    }
+
+    pub(crate) fn registered(&mut self, incarnation: Incarnation) {
+        self.must_sync = true;
+        self.note(Change::Registered(incarnation));
+    }
+
+    /// The start of an irrevocable attempt is durable after the next [`History::commit`].
+    pub(crate) fn started(&mut self, Assign { attempt, work, .. }: &Assign, now: u64) {
+        let is_irrevocable = work.effects == EffectClass::Irrevocable;
+        let args = work.args.as_str();
+        let args = is_irrevocable.then(|| args[..args.floor_char_boundary(PastStart::MAX_ARGS_BYTES)].into());
+        let start =
+            PastStart { at: now, graph: work.graph_id.clone(), node: work.node_id.clone(), array: work.array, args };
+        self.must_sync |= is_irrevocable;
+        self.note(Change::Started(PastAttempt {
+            attempt: *attempt,
+            effects: work.effects,
+            start: Some(start),
+            end: None,
+        }));
+    }
+
+    pub(crate) fn ended(&mut self, report: &Report, now: u64) {
+        let attempt = report.attempt();
+        let Some(past) = self.attempts.get(&(attempt.fence, attempt)) else { return };
+        // A decision would store a masked result without saying so.
+        let is_kept = |result: &&str| {
+            past.effects == EffectClass::Irrevocable && !report.is_masked() && result.len() <= PastEnd::MAX_RESULT_BYTES
+        };
+        let change = outcome_of(report).map_or(Change::NeverRan(attempt), |(outcome, result)| {
+            Change::Ended(attempt, PastEnd { at: now, outcome, result: result.filter(is_kept).map(Arc::from) })
+        });
+        self.note(change);
+    }
+
+    /// Writes the changes since the last call.
+    pub(crate) fn commit(&mut self) -> Result<(), StorageError> {
+        for changes in std::mem::take(&mut self.unwritten).chunks(CHANGES_PER_RECORD) {
+            self.file.append(&encode(changes))?;
+        }
+        if std::mem::take(&mut self.must_sync) {
+            self.file.sync()?;
+        }
+        if self.file.length() > COMPACT_AFTER_BYTES.max(2 * self.live_bytes) { self.compact() } else { Ok(()) }
+    }
+
+    pub(crate) fn read(&self, HistoryRead { request, from, before, after }: HistoryRead) -> HistoryChunk {
+        let start = after.map_or(Bound::Unbounded, |after| Bound::Excluded((after.fence, after)));
+        let all = self.attempts.range((start, Bound::Unbounded)).map(|(_, past)| past);
+        let mut wanted = (all.take_while(|past| past.attempt.fence < before))
+            .filter(|past| past.attempt.fence >= from || past.end.is_none());
+        HistoryChunk {
+            request,
+            irrevocable_since: self.irrevocable.since,
+            others_since: self.others.since,
+            attempts: wanted.by_ref().take(HistoryChunk::MAX_ATTEMPTS).cloned().collect(),
+            more: wanted.next().is_some(),
+        }
+    }
+
+    fn note(&mut self, change: Change) {
+        self.unwritten.push(change.clone());
+        self.apply(change);
+    }
+
+    fn apply(&mut self, change: Change) {
+        match change {
+            Change::Since { irrevocable, others } => {
+                self.irrevocable.since = self.irrevocable.since.max(irrevocable);
+                self.others.since = self.others.since.max(others);
+            }
+            Change::Registered(incarnation) => self.incarnation = Some(incarnation),
+            Change::Started(past) => {
+                let (attempt, effects, has_ended) = (past.attempt, past.effects, past.end.is_some());
+                self.attempts.insert((attempt.fence, attempt), past);
+                if has_ended {
+                    self.retire(attempt, effects);
+                }
+            }
+            Change::Ended(attempt, end) => {
+                if let Some(past) = self.attempts.get_mut(&(attempt.fence, attempt)).filter(|past| past.end.is_none()) {
+                    past.end = Some(end);
+                    let effects = past.effects;
+                    self.retire(attempt, effects);
+                }
+            }
+            Change::NeverRan(attempt) => {
+                if self.attempts.get(&(attempt.fence, attempt)).is_some_and(|past| past.end.is_none()) {
+                    self.attempts.remove(&(attempt.fence, attempt));
+                }
+            }
+        }
+    }
+
+    /// Adds an ended attempt to its window, and drops the oldest one beyond the bound.
+    fn retire(&mut self, attempt: AttemptRef, effects: EffectClass) {
+        let window = if effects == EffectClass::Irrevocable { &mut self.irrevocable } else { &mut self.others };
+        window.ended.push_back(attempt);
+        if window.ended.len() > MAX_ENDED
+            && let Some(oldest) = window.ended.pop_front()
+            && let Some(end) = self.attempts.remove(&(oldest.fence, oldest)).and_then(|past| past.end)
+        {
+            window.since = window.since.max(end.at);
+        }
+    }
+
+    fn compact(&mut self) -> Result<(), StorageError> {
+        let ended = self.irrevocable.ended.iter().chain(&self.others.ended);
+        let ended = ended.filter_map(|attempt| self.attempts.get(&(attempt.fence, *attempt)));
+        let attempts = ended.chain(self.attempts.values().filter(|past| past.end.is_none()));
+        let changes: Vec<Change> = [Change::Since { irrevocable: self.irrevocable.since, others: self.others.since }]
+            .into_iter()
+            .chain(self.incarnation.map(Change::Registered))
+            .chain(attempts.cloned().map(Change::Started))
+            .collect();
+        self.file.rewrite(changes.chunks(CHANGES_PER_RECORD).map(encode))?;
+        self.unwritten.clear();
+        self.live_bytes = self.file.length();
+        Ok(())
+    }
+}
+
+fn encode(changes: &[Change]) -> Vec<u8> {
+    serde_json::to_vec(changes).expect("names and numbers serialize")
+}
+
+/// The outcome and the result; `None` if the attempt never ran.
+fn outcome_of(report: &Report) -> Option<(PastOutcome, Option<&str>)> {
+    if let ForagerMessage::Cancelled(Cancelled { started: true, .. }) = report.message() {
+        return Some((PastOutcome::Cancelled, None));
+    }
+    let ForagerMessage::Result(TaskResult { outcome, .. }) = report.message() else { return None };
+    Some(match outcome {
+        Outcome::Succeeded { result } => (PastOutcome::Succeeded, Some(result.as_str())),
+        Outcome::Failed { kind: FailureKind::Signal, .. } | Outcome::Interrupted => (PastOutcome::Interrupted, None),
+        Outcome::Failed { .. } => (PastOutcome::Failed, None),
+    })
+}

@@ -1,0 +1,88 @@
+//! The history survives restarts, stays bounded, and never claims to reach further back than it does.
+
+use antfarm_model::{CostClass, Epoch, GraphNo, Name, NodeNo};
+use antfarm_protocol::{JsonText, Work};
+use antfarm_storage::MemoryDisk;
+
+use super::*;
+
+const PATH: &str = "/f/history";
+
+fn disk() -> Arc<dyn Disk> {
+    let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    disk.create_folders(Path::new("/f")).expect("memory takes everything");
+    disk
+}
+
+fn open(disk: &Arc<dyn Disk>, incarnation: Option<u64>, now: u64) -> History {
+    History::open(disk, Path::new(PATH), (&Remembered::default(), incarnation.map(Incarnation)), now).expect("it opens")
+}
+
+fn start(history: &mut History, fence: u64, effects: EffectClass) -> AttemptRef {
+    let name = Name::new("n").expect("it is valid");
+    let args = JsonText::new(format!("\"{}\"", "é".repeat(200))).expect("it is JSON");
+    let (graph_id, node_id, class) = (name.clone(), name.clone(), CostClass::Io);
+    let work = Arc::new(Work { graph_id, node_id, array: false, tool: name, effects, class, args, timeout_ms: 1 });
+    let attempt = AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence) };
+    let (epoch, incarnation) = (Epoch(1), Incarnation(1));
+    history.started(&Assign { epoch, incarnation, attempt, attempt_number: 1, deadline_ms: None, work }, fence);
+    attempt
+}
+
+fn run(history: &mut History, fence: u64, effects: EffectClass) {
+    let attempt = start(history, fence, effects);
+    history.ended(&Report::result(attempt, Outcome::Succeeded { result: JsonText::null() }), fence);
+}
+
+fn read_all(history: &History, from: u64, before: u64) -> (Vec<PastAttempt>, [u64; 2]) {
+    let mut all: Vec<PastAttempt> = Vec::new();
+    loop {
+        let after = all.last().map(|last| last.attempt);
+        let chunk = history.read(HistoryRead { request: 0, from: Fence(from), before: Fence(before), after });
+        all.extend(chunk.attempts);
+        if !chunk.more {
+            return (all, [chunk.irrevocable_since, chunk.others_since]);
+        }
+    }
+}
+
+#[test]
+fn outcomes_survive_a_restart_and_an_attempt_that_never_ran_is_left_out() {
+    let disk = disk();
+    let mut history = open(&disk, None, 5);
+    history.registered(Incarnation(1));
+    start(&mut history, 10, EffectClass::Irrevocable);
+    run(&mut history, 11, EffectClass::Irrevocable);
+    let unstarted = start(&mut history, 12, EffectClass::Irrevocable);
+    history.ended(&Report::cancelled(unstarted, false), 12);
+    history.commit().expect("memory takes everything");
+    assert_eq!(read_all(&history, 12, 99).0.len(), 1, "only the running one is listed below `from`");
+
+    let (attempts, since) = read_all(&open(&disk, Some(1), 50), 0, 99);
+    let ends: Vec<_> =
+        attempts.iter().flat_map(|past| &past.end).map(|end| (end.outcome, end.result.as_deref())).collect();
+    assert_eq!((ends, since), (vec![(PastOutcome::Unknown, None), (PastOutcome::Succeeded, Some("null"))], [5, 5]));
+}
+
+#[test]
+fn other_work_does_not_push_out_irrevocable_or_running_attempts() {
+    let disk = disk();
+    let mut history = open(&disk, None, 0);
+    run(&mut history, 1, EffectClass::Irrevocable);
+    start(&mut history, 2, EffectClass::Pure);
+    (10..12 + MAX_ENDED as u64).for_each(|fence| run(&mut history, fence, EffectClass::Pure));
+    history.commit().expect("memory takes everything");
+    let (attempts, since) = read_all(&history, 0, u64::MAX);
+    let fences: Vec<u64> = attempts.iter().map(|past| past.attempt.fence.0).collect();
+    assert_eq!((&fences[..3], fences.len(), since), (&[1, 2, 12][..], MAX_ENDED + 2, [0, 11]));
+}
+
+#[test]
+fn a_gap_or_damage_moves_the_start_of_the_history() {
+    let disk = disk();
+    drop(open(&disk, Some(1), 5));
+    assert_eq!(read_all(&open(&disk, Some(2), 50), 0, 99).1, [50, 50], "an older version registered in between");
+    assert_eq!(read_all(&open(&disk, Some(2), 60), 0, 99).1, [50, 50]);
+    disk.open_file(Path::new(PATH)).and_then(|file| file.write_at(40, b"damage")).expect("it exists");
+    assert_eq!(read_all(&open(&disk, Some(2), 70), 0, 99).1, [70, 70]);
+}

@@ -1,0 +1,29 @@
+//! Extends a restored cluster's wait when a forager had a longer lease than the restore assumed.
+
+use antfarm_model::Span;
+use antfarm_protocol::LongestLease;
+use antfarm_scheduler::{Command, RestoreCommand};
+
+use super::connections::Connection;
+use super::context::Context;
+use super::proposals::{Item, Origin, Proposals};
+
+/// A longer report is cut to this, so that one forager cannot stop guarded work indefinitely.
+const MAX_LEASE: Span = Span::from_secs(24 * 3_600);
+
+/// Call this before the forager is registered, so that the command precedes every assignment to it.
+pub(super) fn propose(context: &Context, connection: &mut Connection, proposals: &mut Proposals) {
+    let Some(LongestLease { epoch, lease_ms }) = connection.longest_lease.take() else { return };
+    let reported = Span(lease_ms).min(MAX_LEASE);
+    let is_longer = context.read(|state| {
+        state.restore_base().is_some_and(|base| epoch.0 < base)
+            && state.predecessor().is_some_and(|predecessor| predecessor.lease < reported)
+    });
+    if is_longer {
+        // A grant is slightly shorter than the `lease.ttl` that it derives from.
+        let ttl = Span(reported.0.next_multiple_of(1_000));
+        tracing::warn!("a forager had a lease of {ttl} from the previous cluster; guarded work waits that long");
+        let commands = vec![Command::Restore(RestoreCommand::PreviousLease { ttl })];
+        proposals.queue(Item { commands, origin: Origin::Internal });
+    }
+}

@@ -83,7 +83,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().query::<GraphFilter>().json::<views::GraphPage>(),
         O::SubmitGraph => graph_body(op).submit_query().json::<views::GraphView>().or_created(),
-        O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphDetails>(),
+        O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphReport>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph | O::PauseGraph | O::ResumeGraph => op.json::<views::GraphView>(),
         O::RetryGraph => op.body::<crate::requests::RetryRequest>().json::<views::RetriedGraph>(),

@@ -1,13 +1,23 @@
 //! What became of a graph, as a sentence and as an exit status.
 
-use antfarm_client::views::{GraphView, TroubleView};
+use antfarm_client::views::{GraphView, MaskedResults, TroubleView};
 use antfarm_model::WallTime;
+use serde::Serialize;
 
 use crate::excerpt;
 use crate::exit::Exit;
 
+/// A graph that has finished.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Finished {
+    #[serde(flatten)]
+    pub(crate) graph: GraphView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) masked_results: Option<MaskedResults>,
+}
+
 /// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each trouble. Ends with a line break.
-pub(crate) fn sentence(graph: &GraphView) -> String {
+pub(crate) fn sentence(Finished { graph, masked_results }: &Finished) -> String {
     let nodes = &graph.nodes;
     let others = [
         (nodes.failed, "failed"),
@@ -23,7 +33,16 @@ pub(crate) fn sentence(graph: &GraphView) -> String {
     text.push_str(&time);
     text.push('\n');
     text.push_str(&troubles(graph));
+    text.extend(masked_results.as_ref().map(masking));
     text
+}
+
+/// A line that names the first instances whose results masking changed.
+pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
+    let more = count.saturating_sub(first.len());
+    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    let results = if *count == 1 { "result" } else { "results" };
+    format!("  masking changed the {results} of {}{more}: a secret was replaced by ***\n", first.join(", "))
 }
 
 /// A line for each of the first instances that did not succeed, with the reason.

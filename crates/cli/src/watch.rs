@@ -3,20 +3,35 @@
 use std::fmt::Write as _;
 
 use antfarm_client::views::GraphView;
-use antfarm_client::{GraphWatch, Seen};
+use antfarm_client::{Client, ClientError, GraphWatch, Seen};
 use tokio::time::{Instant, sleep_until};
 
 use crate::console::Console;
+use crate::fate::Finished;
 
 /// Cells of a bar.
 const BAR_CELLS: u64 = 24;
 
 /// Waits until a graph ends. An election meanwhile only takes a little longer.
-pub(crate) async fn until_ended(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphView> {
-    each_seen(watch, console, true, |_, _| Ok(())).await
+pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
+    let graph = each_seen(watch, console, true, |_, _| Ok(())).await?;
+    Ok(finished(graph, client, console).await)
 }
 
-/// The same, and hands on what is seen meanwhile, each time with the graph as it is then. Where lines cannot be written
+/// Adds what a watch does not see. The graph's outcome is known by now, so an error here must not change the exit status.
+pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Console) -> Finished {
+    let masked_results = match client.graph_report(&graph.id).await {
+        Ok(report) => report.masked_results.filter(|_| report.details.graph.number == graph.number),
+        Err(ClientError::Refused(problem)) if problem.status == 404 => None, // removed, with its results
+        Err(error) => {
+            console.tell(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
+            None
+        }
+    };
+    Finished { graph, masked_results }
+}
+
+/// Waits until a graph ends, and hands on what is seen meanwhile, each time with the graph as it is then. Where lines cannot be written
 /// over, what is handed on may tell enough: `plain` says whether lines of progress are wanted all the same.
 pub(crate) async fn each_seen(
     mut watch: GraphWatch,

@@ -2,7 +2,7 @@
 
 use antfarm_api::Operation;
 use antfarm_api::requests::TokenRequest;
-use antfarm_api::views::{GraphDetails, RevokedForager, RevokedForagerList, TokenList, TokenView};
+use antfarm_api::views::{GraphDetails, GraphReport, RevokedForager, RevokedForagerList, TokenList, TokenView};
 use antfarm_model::{Span, TokenHash, TokenRole};
 use hyper::Method;
 use serde_json::json;
@@ -63,6 +63,11 @@ impl Client {
 
     /// Like [`graph`](Self::graph), with the name of the token that submitted it.
     pub async fn graph_details(&self, id: &str) -> Result<GraphDetails, ClientError> {
+        self.read(path(Operation::ShowGraph, &[id])).await
+    }
+
+    /// Like [`graph_details`](Self::graph_details), with the results that masking changed.
+    pub async fn graph_report(&self, id: &str) -> Result<GraphReport, ClientError> {
         self.read(path(Operation::ShowGraph, &[id])).await
     }
 }

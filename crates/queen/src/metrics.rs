@@ -44,6 +44,7 @@ struct Counters {
     elections: IntCounterVec,
     assignments: IntCounterVec,
     results: IntCounterVec,
+    masked_results: IntCounter,
     rejects: IntCounterVec,
     reissues: IntCounterVec,
     stale_messages: IntCounterVec,
@@ -79,6 +80,7 @@ impl Default for Counters {
             elections: by_label("antfarm_elections_total", "cause", "Elections that this queen won."),
             assignments: by_label("antfarm_assignments_total", "class", "Attempts assigned to foragers."),
             results: by_label("antfarm_results_total", "outcome", "Instances that finished or need a decision."),
+            masked_results: counter("antfarm_masked_results_total", "Reported results that masking a secret changed."),
             rejects: by_label("antfarm_rejects_total", "reason", "Attempts rejected by foragers."),
             reissues: by_label("antfarm_reissues_total", "cause", "Instances reissued as a new attempt."),
             stale_messages: by_label("antfarm_stale_messages_total", "type", "Stale forager messages ignored."),
@@ -147,6 +149,11 @@ impl Metrics {
     /// Instances have come to an end, or to `needs_decision`.
     pub(crate) fn ended(&self, state: InstanceState, number: u64) {
         self.0.results.with_label_values(&[state.as_str()]).inc_by(number);
+    }
+
+    /// A forager reported a result that masking changed.
+    pub(crate) fn masked_result(&self) {
+        self.0.masked_results.inc();
     }
 
     /// Runs of a schedule were started, skipped or refused.

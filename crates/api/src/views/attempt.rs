@@ -17,7 +17,7 @@ pub struct AttemptView {
     /// `open`, or how the attempt ended.
     #[cfg_attr(test, schema(value_type = AttemptState))]
     pub state: String,
-    /// The kind of failure or rejection.
+    /// The kind of failure or rejection, or `masked` for a success whose result was changed by masking a secret.
     pub manner: Option<String>,
     /// Assignment time (RFC 3339).
     pub assigned_at: String,
@@ -33,6 +33,11 @@ pub struct AttemptView {
 }
 
 impl AttemptView {
+    /// Whether it succeeded with a result in which masking replaced a secret.
+    pub fn is_masked(&self) -> bool {
+        self.manner.as_deref() == Some("masked")
+    }
+
     /// The `state` field as an enum.
     pub fn state(&self) -> AttemptState {
         AttemptState::from_name(&self.state)
@@ -79,7 +84,7 @@ pub struct OlderView {
     /// How they ended.
     #[cfg_attr(test, schema(value_type = AttemptState))]
     pub state: String,
-    /// The kind of failure or rejection.
+    /// The kind of failure or rejection, or `masked`.
     pub manner: Option<String>,
     /// Number of attempts.
     pub count: u32,

@@ -76,6 +76,35 @@ const fn first_run() -> u32 {
     1
 }
 
+/// All that is known about a graph as a whole. Later versions add fields.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct GraphReport {
+    /// The graph with its submitter.
+    #[serde(flatten)]
+    pub details: GraphDetails,
+    /// The results that masking a secret has changed; omitted if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub masked_results: Option<MaskedResults>,
+}
+
+impl From<GraphDetails> for GraphReport {
+    fn from(details: GraphDetails) -> Self {
+        Self { details, masked_results: None }
+    }
+}
+
+/// The instances of a graph in whose results a secret was replaced by `***`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MaskedResults {
+    /// The number of instances.
+    pub count: usize,
+    /// The ids of the first five.
+    pub first: Vec<String>,
+}
+
 /// The response to a retry.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -72,16 +72,17 @@ impl Submit {
             for graph in submitted {
                 let id = graph.graph.id.clone();
                 let words = format!("{id} continues; wait for it with `antfarm graph wait {id}`");
-                let ended = watch::until_ended(client.watch_submitted(graph), console);
-                let graph = unless_interrupted(console, &words, ended).await?;
+                let ended = watch::until_ended(client.watch_submitted(graph), client, console);
+                let finished = unless_interrupted(console, &words, ended).await?;
+                let graph = &finished.graph;
                 if !console.json() {
-                    console.print(&fate::sentence(&graph))?;
-                    console.hint(&hints::of(&graph));
+                    console.print(&fate::sentence(&finished))?;
+                    console.hint(&hints::of(graph));
                 }
-                worst = worst.max(fate::worst([&graph]));
+                worst = worst.max(fate::worst([graph]));
                 let document = documents.iter_mut().find(|document| document["id"] == *graph.id);
                 if let Some(document) = document {
-                    document["graph"] = json!(graph);
+                    document["graph"] = json!(finished);
                 }
             }
         }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
-use crate::fate;
+use crate::fate::{self, Finished};
 use crate::graph_file::Submission;
 use crate::pages;
 use crate::table::shortened;
@@ -85,17 +85,17 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
     let mut graphs = Vec::new();
     let mut summaries = Vec::new();
     for (submission, submitted) in submissions.iter().zip(submitted) {
-        let graph = watch::until_ended(client.watch_submitted(submitted), console).await?;
+        let finished = watch::until_ended(client.watch_submitted(submitted), client, console).await?;
         let summary = Summary {
-            attempts: attempts(client, &graph).await?,
+            attempts: attempts(client, &finished.graph).await?,
             results: last_results(client, submission).await,
-            graph: graph.clone(),
+            finished,
         };
         if !console.json() {
             console.print(&summary.text())?;
         }
         summaries.push(summary.document());
-        graphs.push(graph);
+        graphs.push(summary.finished.graph);
     }
     if console.json() {
         console.result(&json!({"graphs": summaries}), String::new)?;
@@ -109,7 +109,7 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
 
 /// What came of a graph.
 struct Summary {
-    graph: GraphView,
+    finished: Finished,
     /// How often a forager was asked; nothing, if there are too many instances to count.
     attempts: Option<u64>,
     /// Of the last nodes that have one, as JSON text.
@@ -118,11 +118,11 @@ struct Summary {
 
 impl Summary {
     fn text(&self) -> String {
-        let mut text = fate::sentence(&self.graph);
+        let mut text = fate::sentence(&self.finished);
         if let Some(attempts) = self.attempts {
-            let rate = fate::seconds(&self.graph).filter(|seconds| *seconds > 0.0);
+            let rate = fate::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
             let rate = rate.map_or(String::new(), |seconds| {
-                format!(", {:.0} nodes/s", f64::from(self.graph.nodes.succeeded) / seconds)
+                format!(", {:.0} nodes/s", f64::from(self.finished.graph.nodes.succeeded) / seconds)
             });
             let _ = writeln!(text, "  {attempts} attempts{rate}"); // a String takes all
         }
@@ -139,8 +139,8 @@ impl Summary {
             .map(|(node, result)| (node.clone(), serde_json::from_str(result).unwrap_or(Value::Null)))
             .collect();
         json!({
-            "graph": self.graph,
-            "seconds": fate::seconds(&self.graph),
+            "graph": self.finished,
+            "seconds": fate::seconds(&self.finished.graph),
             "attempts": self.attempts,
             "results": results,
         })

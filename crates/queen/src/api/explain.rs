@@ -3,7 +3,7 @@
 use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ExplanationView, ObstacleView};
-use antfarm_scheduler::{InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
+use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
 use axum::Json;
 use axum::extract::{Path, State};
 
@@ -17,7 +17,13 @@ use super::wording::for_display;
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
     queens that all restarted without their data";
 
-/// For a whole array node, explains the first instance that has not ended, or else the first that failed or expired.
+const MASKED: &str = "; masking replaced a secret in its result with ***, and later nodes get that changed result";
+
+const AVOID_MASKING: &str = "if the result was not meant to hold the secret, use a secret that does not occur in ordinary \
+    output; to fail such attempts, set `on_masked = \"fail\"` for the tool";
+
+/// For a whole array node, explains the first instance that has not ended, or else the first that failed or expired, or else
+/// the first with a masked result.
 pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
@@ -26,17 +32,18 @@ pub(super) async fn show(
     let picture = api.picture(&id)?;
     let place = picture.place(&node)?;
     let (liveness, now) = api.hearing().ok_or_else(Problem::no_leader)?;
-    let (instance, name, found) = api
+    let (instance, name, found, is_masked) = api
         .look(picture, move |picture| {
             let graph = &picture.graph;
             let index = place.index.unwrap_or_else(|| {
-                let states = (0..).map_while(|index| Some(graph.state_of(graph.instance(place.node, index)?)));
-                most_relevant(states)
+                let instances = (0..).map_while(|index| graph.instance(place.node, index));
+                most_relevant(instances.map(|one| (graph.state_of(one), one.has_masked_result())))
             });
             let instance = InstanceId { graph: graph.no, node: place.node, index };
             let state = graph.instance(place.node, index).map(|one| graph.state_of(one));
             let name = picture.name(Place { index: Some(index), ..place });
-            (instance, name, explain_dependencies(graph, now, instance).zip(state))
+            let is_masked = graph.instance(place.node, index).is_some_and(Instance::has_masked_result);
+            (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked)
         })
         .await;
     let policy = api.shared.settings.current().policy;
@@ -64,6 +71,10 @@ pub(super) async fn show(
         view.explanation += "; this cluster has no foragers";
         view.change = view.change.map(|change| format!("{change}. {NO_FORAGERS}"));
     }
+    if is_masked && state == InstanceState::Succeeded {
+        view.explanation += MASKED;
+        view.change = Some(AVOID_MASKING.to_owned());
+    }
     if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
         view.reason = Reason::OutOfCapacity.into();
         view.explanation = format!("assignments are on hold: {shortage}");
@@ -72,15 +83,16 @@ pub(super) async fn show(
     Ok(Json(view))
 }
 
-fn most_relevant(states: impl Iterator<Item = InstanceState>) -> u32 {
-    let mut failed = None;
-    for (state, index) in states.zip(0..) {
+fn most_relevant(states: impl Iterator<Item = (InstanceState, bool)>) -> u32 {
+    let (mut failed, mut masked) = (None, None);
+    for ((state, is_masked), index) in states.zip(0..) {
         if !state.is_final() {
             return index;
         }
         failed = failed.or(matches!(state, InstanceState::Failed | InstanceState::Expired).then_some(index));
+        masked = masked.or(is_masked.then_some(index));
     }
-    failed.unwrap_or(0)
+    failed.or(masked).unwrap_or(0)
 }
 
 fn view(name: String, obstacle: Obstacle) -> ObstacleView {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::GraphState;
 use antfarm_api::requests::{GraphQuery, NoQuery, Order};
-use antfarm_api::views::{GraphDetails, GraphPage, GraphView};
+use antfarm_api::views::{GraphDetails, GraphPage, GraphReport, GraphView};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, Drill, GraphRecord};
 use axum::Json;
@@ -64,16 +64,18 @@ pub(super) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
     Asked(query): Asked<GraphQuery>,
-) -> Result<Dated<GraphDetails>, Problem> {
+) -> Result<Dated<GraphReport>, Problem> {
     let picture = api.picture(&id)?;
     if let Some(wait) = query.wait.filter(|_| picture.graph.finished_at.is_none()) {
         api.wait_for_end(picture.graph.no, wait_time(&wait)?).await;
     }
     let picture = api.picture(&id)?;
     let (at, run, max_parallel) = (picture.at, picture.graph.run(), picture.graph.shape().max_parallel());
-    let graph = api.look(picture, super::picture::Picture::graph_view).await;
+    let (graph, masked_results) = api.look(picture, |picture| (picture.graph_view(), picture.masked_results())).await;
     let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
-    Ok(Dated { at, view: GraphDetails { graph, submitted_by, run, max_parallel } })
+    let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
+    view.masked_results = masked_results;
+    Ok(Dated { at, view })
 }
 
 pub(super) async fn cancel(

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_api::views::{CountsView, GraphView, JsonText, NodeDetails, NodeView, Requirements, TroubleView};
+use antfarm_api::views::{
+    CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeView, Requirements, TroubleView,
+};
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
 use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState, State};
 
@@ -19,6 +21,9 @@ const MAX_NEEDS: usize = 100;
 
 /// Failed instances that are shown with a graph.
 const MAX_TROUBLES: usize = 5;
+
+/// Instances with a masked result that are named with a graph.
+const MAX_MASKED: usize = 5;
 
 /// A graph at one moment. Making one costs O(instances / 256).
 pub(super) struct Picture {
@@ -205,6 +210,12 @@ impl Picture {
         (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
         let least_far = LEAST_FAR_FIRST.into_iter().find(|state| counts.of(state.to_api()) > 0);
         (least_far.unwrap_or_default(), Some(counts))
+    }
+
+    pub(super) fn masked_results(&self) -> Option<MaskedResults> {
+        let count = self.graph.masked_results();
+        let masked = self.instances().filter(|(_, one)| one.has_masked_result()).take(count.min(MAX_MASKED));
+        (count > 0).then(|| MaskedResults { count, first: masked.map(|(place, _)| self.name(place)).collect() })
     }
 
     pub(super) fn graph_view(&self) -> GraphView {

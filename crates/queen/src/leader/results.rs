@@ -138,10 +138,12 @@ pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
 fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Command) -> Command {
     if let Command::End { outcome, .. } = &mut command
         && let AttemptOutcome::SucceededMasked { result } = outcome
-        && context.read(|state| state.feature_level() < FeatureLevel::V3)
     {
-        tracing::warn!(%attempt, "masking changed a result; run `antfarm cluster upgrade` to record that");
-        *outcome = AttemptOutcome::Succeeded { result: result.clone() };
+        context.shared.metrics.masked_result();
+        if context.read(|state| state.feature_level() < FeatureLevel::V3) {
+            tracing::warn!(%attempt, "masking changed a result; run `antfarm cluster upgrade` to record that");
+            *outcome = AttemptOutcome::Succeeded { result: result.clone() };
+        }
     }
     command
 }

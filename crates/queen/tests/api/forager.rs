@@ -95,6 +95,11 @@ impl Forager {
         }
     }
 
+    /// Sends a message above level 1.
+    pub(crate) async fn extend(&mut self, extension: &Extension) {
+        self.socket.send(Message::text(extension.encode())).await.expect("the session goes on");
+    }
+
     /// The next message.
     pub(crate) async fn next(&mut self) -> QueenMessage {
         while self.heard.is_empty() {

@@ -17,6 +17,7 @@ mod fan_in;
 mod fan_out;
 mod forager;
 mod leases;
+mod masking;
 mod members;
 mod metrics;
 mod network;

@@ -1,6 +1,6 @@
 //! `antfarm graph show`: one graph, and its nodes if asked for.
 
-use antfarm_client::views::{GraphDetails, GraphView, NodeView};
+use antfarm_client::views::{GraphReport, GraphView, NodeView};
 use antfarm_client::{Client, GraphWatch, Page, Seen};
 use clap::Args;
 use serde_json::json;
@@ -56,18 +56,20 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut details = client.graph_details(&self.id).await?;
+        let mut report = client.graph_report(&self.id).await?;
         if self.follow {
-            details.graph = follow(client.watch_graph(&self.id).await?, console).await?;
+            let graph = follow(client.watch_graph(&self.id).await?, console).await?;
+            let finished = watch::finished(graph, client, console).await;
+            (report.details.graph, report.masked_results) = (finished.graph, finished.masked_results);
         }
-        let (graph, by) = (&details.graph, Some(&details));
+        let (graph, by) = (&report.details.graph, Some(&report));
         if !self.nodes && self.state.is_none() {
-            console.result(&details, || summary(graph, by))?;
+            console.result(&report, || summary(graph, by))?;
             console.hint(&hints::of(graph));
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
-        let mut document = json!(details);
+        let mut document = json!(report);
         document["node_list"] = json!(nodes);
         console.result(&document, || format!("{}\n{}", summary(graph, by), listing(&nodes)))?;
         console.hint(&hints::of(graph));
@@ -101,7 +103,8 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
     ended.await
 }
 
-fn summary(graph: &GraphView, details: Option<&GraphDetails>) -> String {
+fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
+    let details = report.map(|report| &report.details);
     let submitted_by = details.and_then(|details| details.submitted_by.as_deref());
     let run = details.filter(|details| details.run > 1).map(|details| format!(" (run {})", details.run));
     let nodes = &graph.nodes;
@@ -137,6 +140,7 @@ fn summary(graph: &GraphView, details: Option<&GraphDetails>) -> String {
     rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
     let mut text = table::fields(&rows);
     text.push_str(&fate::troubles(graph));
+    text.extend(report.and_then(|report| report.masked_results.as_ref()).map(fate::masking));
     text
 }
 

@@ -32,12 +32,12 @@ pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Co
     let mut graphs = Vec::new();
     for id in ids {
         let words = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
-        let ended = async { watch::until_ended(client.watch_graph(id).await?, console).await };
+        let ended = async { watch::until_ended(client.watch_graph(id).await?, client, console).await };
         graphs.push(unless_interrupted(console, &words, ended).await?);
     }
     console.result(&json!({"graphs": graphs}), || graphs.iter().map(fate::sentence).collect())?;
-    for graph in &graphs {
-        console.hint(&hints::of(graph));
+    for finished in &graphs {
+        console.hint(&hints::of(&finished.graph));
     }
-    Ok(fate::worst(&graphs))
+    Ok(fate::worst(graphs.iter().map(|finished| &finished.graph)))
 }

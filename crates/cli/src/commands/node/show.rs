@@ -105,7 +105,14 @@ fn listing(page: &AttemptPage) -> String {
         page.older.iter().map(|older| format!("{} {}", older.count, ending(&older.state, older.manner.as_ref())));
     let older: Vec<String> = older.collect();
     let older = if older.is_empty() { String::new() } else { format!("before those: {}\n", older.join(", ")) };
-    format!("\n{older}{}{}", table.render(), page.attempts.iter().filter_map(decision).collect::<String>())
+    let notes: String =
+        page.attempts.iter().flat_map(|attempt| [decision(attempt), masking(attempt)]).flatten().collect();
+    format!("\n{older}{}{notes}", table.render())
+}
+
+fn masking(attempt: &AttemptView) -> Option<String> {
+    let fence = attempt.fence;
+    attempt.is_masked().then(|| format!("masking changed the result of the attempt with fencing token {fence}\n"))
 }
 
 fn ending(state: &str, manner: Option<&String>) -> String {

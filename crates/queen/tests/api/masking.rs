@@ -1,0 +1,45 @@
+//! A masked result is accepted at every feature level, and recorded as such from level 3.
+
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{Extension, Hello, JsonText, MaskedResult, QueenMessage};
+
+use crate::cluster::{Cluster, read, tick};
+use crate::forager::{Forager, hello};
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_below_level_3_counts_a_masked_result_but_does_not_record_the_flag() {
+    for level in [FeatureLevel::V2, FeatureLevel::V3] {
+        // Queens of this version lead a cluster that one member keeps at `level`.
+        let mut cluster = Cluster::with_levels(&[FeatureLevel::V3, FeatureLevel::V3, level], &[]).await;
+        let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "array": {"count": 7}}}}"#;
+        cluster.client().submit(graph, "application/json").await.expect("it is valid");
+        cluster.stop(3).await;
+        let client = cluster.client_of(&[1, 2]);
+        client.graph("g").await.expect("two queens are a quorum");
+        let leader = cluster.leader().await;
+        let mut forager = Forager::connect_at_level(&cluster, leader, FeatureLevel::V3).await;
+        forager.say(Hello { slots: 7, ..hello("f") }).await;
+        let mut attempts = Vec::new();
+        while attempts.len() < 7 {
+            for message in forager.frame().await.1 {
+                if let QueenMessage::Assign(assign) = message {
+                    attempts.push(assign.attempt);
+                }
+            }
+        }
+        for &attempt in attempts.iter().chain(&attempts) {
+            forager.extend(&Extension::MaskedResult(MaskedResult { attempt, result: JsonText::null() })).await;
+        }
+        while client.graph("g").await.expect("it exists").state != "succeeded" {
+            tick().await;
+        }
+
+        let is_recorded = level == FeatureLevel::V3;
+        let masked = client.graph_report("g").await.expect("it exists").masked_results;
+        assert_eq!(masked.map(|masked| (masked.count, masked.first.len())), is_recorded.then_some((7, 5)));
+        assert_eq!(client.attempts("g", "a[6]").await.expect("it exists").attempts[0].is_masked(), is_recorded);
+        assert_eq!(client.explain("g", "a").await.expect("it exists").explanation.contains("masking"), is_recorded);
+        let metrics = read(&cluster.client_of(&[leader]), "/metrics").await.expect("it leads").text();
+        assert!(metrics.contains("\nantfarm_masked_results_total 7\n"), "{metrics}");
+    }
+}

@@ -15,6 +15,12 @@ const TOOLS = `[tools.send]
 command = ["sleep", "60"]
 cost_class = "io"
 effects = "irrevocable"
+
+[tools.locate]
+command = ["echo", "/srv/warehouse/day.csv"]
+output = "text"
+secret_env = { PASSWORD = "password" }
+cost_class = "io"
 `;
 
 interface Queen {
@@ -33,6 +39,7 @@ export class Cluster {
   /** Starts it on random ports, and on others if one of them is in use. */
   async start(options: string[]): Promise<void> {
     writeFileSync(`${this.dir}/tools.toml`, TOOLS);
+    writeFileSync(`${this.dir}/password`, "warehouse");
     for (;;) {
       rmSync(`${this.dir}/farm`, { recursive: true, force: true });
       const port = String(11_000 + Math.floor(Math.random() * 9_000));

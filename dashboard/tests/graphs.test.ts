@@ -165,3 +165,15 @@ test("the keyboard alone searches, opens, pauses and cancels a graph", async ({ 
   await press("button", "Cancel graph");
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("job-17 cancelled");
 });
+
+test("a result that masking changed is marked in the summary and at its attempt", async ({ page, cluster }) => {
+  await cluster.submit("secret", { path: { tool: "locate", array: { count: 7 } } });
+  await page.goto("#/graphs/secret");
+  const summary = page.getByLabel("Summary");
+  await expect(summary).toContainText(/Masking changed the results of path\[0\], .*path\[4\] and 2 more/);
+  await summary.getByRole("link", { name: "path[1]" }).click();
+  await expect(page.getByRole("table", { name: "Attempts" })).toContainText("result masked");
+  await expect(page.getByLabel("Explanation")).toContainText("masking replaced a secret");
+  await expect(page.getByLabel("Result")).toContainText("/srv/***/day.csv");
+  await expectAccessible(page);
+});

@@ -1,14 +1,11 @@
 // A typed client for the HTTP API. Requests follow the page to another queen.
 
 import createClient from "openapi-fetch";
-import { authorization, isCaughtUp, leaving, server, status } from "./connection";
+import { authorization, deadline, isCaughtUp, server, status } from "./connection";
 import type { paths } from "./schema";
 import type { Problem } from "./types";
+import { write } from "./write";
 
-const TIMEOUT_MS = 30_000;
-/** Every write is safe to repeat, and is repeated for this long while the cluster has no leader. */
-const RETRY_WRITES_MS = 8_000;
-const RETRY_AFTER_MS = 250;
 /** For this long after a write, reads go to the leader, so that they show it. */
 const READ_OWN_WRITES_MS = 2_000;
 /** Routes with data that only the leader has. */
@@ -38,31 +35,13 @@ export async function call<T>(
 }
 
 async function send(request: Request): Promise<Response> {
+  if (request.method !== "GET") return write(request).finally(() => (wroteAt = performance.now()));
   const url = new URL(request.url);
   const headers = { ...Object.fromEntries(request.headers), ...authorization() };
-  if (request.method === "GET") {
-    // Reading the queen's own state costs the leader nothing.
-    const isLocal = isCaughtUp() && !LEADER_ONLY.test(url.pathname) && performance.now() - wroteAt > READ_OWN_WRITES_MS;
-    if (isLocal || status.value !== "live") url.searchParams.set("consistency", "stale");
-    return fetch(server.value + url.pathname + url.search, { headers, signal: deadline() }).catch(() => {
-      throw new Error("The queen did not respond. Trying again.");
-    });
-  }
-  const [body, began] = [await request.arrayBuffer(), performance.now()];
-  for (;;) {
-    const options = { method: request.method, headers, body, signal: deadline() };
-    const response = await fetch(server.value + url.pathname + url.search, options).catch(() => undefined);
-    wroteAt = performance.now();
-    if (response && response.status !== 503) return response;
-    if (performance.now() - began > RETRY_WRITES_MS) {
-      if (response) return response;
-      throw new Error("No queen responded. The request may or may not have taken effect; repeating it is safe.");
-    }
-    await new Promise((resolve) => setTimeout(resolve, RETRY_AFTER_MS));
-  }
-}
-
-/** Aborts a request when the page moves to another queen, or when it takes too long. */
-function deadline(): AbortSignal {
-  return AbortSignal.any([leaving(), AbortSignal.timeout(TIMEOUT_MS)]);
+  // Reading the queen's own state costs the leader nothing.
+  const isLocal = isCaughtUp() && !LEADER_ONLY.test(url.pathname) && performance.now() - wroteAt > READ_OWN_WRITES_MS;
+  if (isLocal || status.value !== "live") url.searchParams.set("consistency", "stale");
+  return fetch(server.value + url.pathname + url.search, { headers, signal: deadline() }).catch(() => {
+    throw new Error("The queen did not respond. Trying again.");
+  });
 }

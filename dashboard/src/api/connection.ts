@@ -9,6 +9,8 @@ const SEARCH_MS = 200;
 /** A queen may take this long, plus three times its last response time, before the page leaves it. */
 const PATIENCE_MS = 500;
 const TIMEOUT_MS = 5_000;
+/** The time limit of requests other than the poll. */
+const REQUEST_TIMEOUT_MS = 30_000;
 /** Shorter interruptions are failovers, and do not mark the data as stale. */
 const STALE_AFTER_MS = 2_000;
 const MAX_LAG_ENTRIES = 100;
@@ -48,9 +50,9 @@ export function authorization(): Record<string, string> {
   return token.value ? { authorization: `Bearer ${token.value}` } : {};
 }
 
-/** Aborts when the page moves to another queen. */
-export function leaving(): AbortSignal {
-  return current.left.signal;
+/** Aborts a request when the page moves to another queen, or when it takes too long. */
+export function deadline(): AbortSignal {
+  return AbortSignal.any([current.left.signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
 }
 
 /** Logs in, or out with the empty string. */

@@ -44,8 +44,8 @@ export function Graph({ id }: { id: string }): JSX.Element {
   );
 }
 
-function Summary({ graph }: { graph: Schemas["GraphDetails"] }): JSX.Element {
-  const { nodes, troubles = [], run = 1, submitted_by, max_parallel } = graph;
+function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
+  const { nodes, troubles = [], run = 1, submitted_by, max_parallel, masked_results } = graph;
   return (
     <section class="card" aria-label="Summary">
       <ProgressBar counts={nodes} />
@@ -68,7 +68,23 @@ function Summary({ graph }: { graph: Schemas["GraphDetails"] }): JSX.Element {
           {reason && <Message text={`: ${gist(reason)}`} />}
         </p>
       ))}
+      {masked_results && <Masked of={masked_results} />}
     </section>
+  );
+}
+
+function Masked({ of: { count: total, first } }: { of: Schemas["MaskedResults"] }): JSX.Element {
+  return (
+    <p class="callout warn">
+      Masking changed the {total === 1 ? "result" : "results"} of{" "}
+      {first.map((id, position) => [
+        position > 0 && ", ",
+        <a key={id} href={nodeLink(id)}>
+          {id}
+        </a>,
+      ])}
+      {total > first.length && ` and ${count(total - first.length)} more`}: a secret was replaced by ***.
+    </p>
   );
 }
 

@@ -131,7 +131,8 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
                 <td>
                   <Badge
                     state={attempt.state !== "open" ? attempt.state : attempt.started_at ? "running" : "assigned"}
-                  />
+                  />{" "}
+                  {attempt.manner === "masked" && <Badge state="result_masked" as="warn" />}
                   <small>
                     {time(attempt.assigned_at)}
                     {attempt.closed_at &&

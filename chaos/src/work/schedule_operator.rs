@@ -1,16 +1,17 @@
 //! An operator who applies a schedule, and changes, pauses, triggers and backfills it during the faults.
+//! It also cancels and retries its runs.
 
 use std::time::Duration;
 
 use antfarm_client::api::requests::BackfillRequest;
-use antfarm_client::views::{RunView, ScheduleDetails};
-use antfarm_client::{Client, ClientError};
-use antfarm_model::{CatchUp, WallTime};
+use antfarm_client::views::{GraphDetails, RunView, ScheduleDetails};
+use antfarm_client::{Answer, Client, ClientError};
+use antfarm_model::{CatchUp, FeatureLevel, WallTime};
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::Site;
-use crate::history::{GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
+use crate::history::{Call, GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
 use crate::random::Random;
 
 const MAX_PAUSE_MS: u64 = 3_000;
@@ -74,7 +75,7 @@ impl<S: Site> ScheduleOperator<S> {
     }
 
     async fn act(&mut self) -> Result<(), ClientError> {
-        match self.random.below(10) {
+        match self.random.below(14) {
             0 => self.client.pause_schedule(&self.id).await.map(drop),
             1 => self.apply().await,
             2 => {
@@ -88,8 +89,33 @@ impl<S: Site> ScheduleOperator<S> {
                 let [from, to] = [now - self.random.below(MAX_BACKFILL_MS), now].map(|ms| WallTime(ms).to_string());
                 self.client.backfill_schedule(&self.id, &BackfillRequest { from, to, dry_run: false }).await.map(drop)
             }
+            4..8 => self.cancel_and_retry().await,
             _ => self.client.resume_schedule(&self.id).await.map(drop),
         }
+    }
+
+    /// Retries the latest cancelled run and cancels the latest unfinished one. Below level 3, either lets runs overlap.
+    async fn cancel_and_retry(&mut self) -> Result<(), ClientError> {
+        if self.client.cluster_status().await?.feature_level < FeatureLevel::V3.0 {
+            return Ok(());
+        }
+        let history = self.client.schedule(&self.id).await?.history;
+        let latest = |state| history.iter().find(|run| run.state == state).and_then(|run| run.graph.clone());
+        if let Some(graph) = latest("cancelled") {
+            let read: GraphDetails = self.call(&Call::Read { graph: graph.clone(), stale: false }).await?.json()?;
+            if read.graph.finished_at.is_some() {
+                // It is refused if it would overlap.
+                let _ = self.call(&Call::Retry { graph, run: read.run, from: None, confirmed: false }).await;
+            }
+        }
+        if let Some(graph) = latest("running").filter(|_| self.random.percent(60)) {
+            self.call(&Call::Cancel { graph }).await?;
+        }
+        Ok(())
+    }
+
+    async fn call(&mut self, call: &Call) -> Result<Answer, ClientError> {
+        self.site.call(call, &mut self.random).await
     }
 
     /// Lets the leader account for all past times, then pauses the schedule so that the cluster can come to rest.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use antfarm_client::api::requests::RetryRequest;
 use antfarm_client::views::{NodeView, RetriedGraph};
 use antfarm_client::{Answer, Ask, Client, ClientError, Page};
+use antfarm_model::FeatureLevel;
 use serde_json::Value;
 use tokio::time::sleep;
 
@@ -50,6 +51,9 @@ impl<S: Site> WorkflowOperator<S> {
     /// Returns `None` if it gives up on the workflow.
     async fn operate(&mut self, spec: &Workflow) -> Option<()> {
         self.record(WorkflowEvent::Submitting(spec.clone()));
+        if self.client.cluster_status().await.is_ok_and(|status| status.feature_level >= FeatureLevel::V3.0) {
+            self.record(WorkflowEvent::KeysFollowItems);
+        }
         self.submit(spec).await?;
         self.follow(spec, 1).await
     }

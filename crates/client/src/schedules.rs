@@ -2,7 +2,9 @@
 
 use antfarm_api::Operation;
 use antfarm_api::requests::{BackfillRequest, Page, TriggerRequest};
-use antfarm_api::views::{AppliedSchedule, Backfilled, ScheduleDetails, SchedulePage, ScheduleView, TriggeredRun};
+use antfarm_api::views::{
+    AppliedSchedule, Backfilled, BlockerView, ScheduleDetails, SchedulePage, ScheduleReport, ScheduleView, TriggeredRun,
+};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde_json::json;
@@ -33,6 +35,18 @@ impl Client {
     /// A schedule with its graph and recent runs.
     pub async fn schedule(&self, id: &str) -> Result<ScheduleDetails, ClientError> {
         self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
+    }
+
+    /// Like [`Client::schedule`], with the runs that keep another from starting.
+    pub async fn schedule_report(&self, id: &str) -> Result<ScheduleReport, ClientError> {
+        // Decoded apart, because serde cannot flatten the raw JSON of the graph.
+        #[derive(serde::Deserialize)]
+        struct Blocked {
+            #[serde(default)]
+            blocked_by: Vec<BlockerView>,
+        }
+        let answer = self.ask(&Ask::read(path(Operation::ShowSchedule, &[id]))).await.map_err(or_unknown_route)?;
+        Ok(ScheduleReport { details: answer.json()?, blocked_by: answer.json::<Blocked>()?.blocked_by })
     }
 
     /// Stops scheduled runs and drops queued ones. Graphs that have started continue.

@@ -99,6 +99,32 @@ pub struct ScheduleDetails {
     pub tzdb: String,
 }
 
+/// A schedule with its graph, its history and what its next run waits for.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ScheduleReport {
+    /// The schedule.
+    #[serde(flatten)]
+    pub details: ScheduleDetails,
+    /// The first few runs that keep another from starting now. Left out if there are none, as with `overlap: allow`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocked_by: Vec<BlockerView>,
+}
+
+/// A run that is unfinished, or has a program that may still run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Blocker))]
+pub struct BlockerView {
+    /// The run's graph.
+    pub graph: String,
+    /// The instance whose program may still run; null if the graph is merely unfinished.
+    pub node: Option<String>,
+    /// The forager of that program, if it is known.
+    pub forager: Option<String>,
+    /// A sentence for people.
+    pub detail: String,
+}
+
 /// One page of schedules.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use antfarm_api::ScheduleFilter;
 use antfarm_api::requests::{NoQuery, Page};
-use antfarm_api::views::{AppliedSchedule, ScheduleDetails, SchedulePage, ScheduleView, WarningView};
+use antfarm_api::views::{AppliedSchedule, SchedulePage, ScheduleReport, ScheduleView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
 use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand};
@@ -48,8 +48,8 @@ pub(super) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
     _: Asked<NoQuery>,
-) -> Result<Json<ScheduleDetails>, Problem> {
-    Ok(Json(api.schedule(&schedule_id(&id)?)?.details(api.wall_time())))
+) -> Result<Json<ScheduleReport>, Problem> {
+    Ok(Json(api.schedule(&schedule_id(&id)?)?.report(api.wall_time())))
 }
 
 /// 201 for a new schedule, 200 for an existing one.

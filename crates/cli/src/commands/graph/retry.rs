@@ -24,6 +24,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// before them does.
 ///
 /// Relative deadlines count from the retry. Absolute deadlines that have passed no longer apply.
+///
+/// A run of a schedule is not retried beside another of its runs, unless the schedule has `overlap: allow`.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-retry.txt"))]
 pub(super) struct Retry {

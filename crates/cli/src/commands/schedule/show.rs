@@ -1,6 +1,6 @@
 //! `antfarm schedule list` and `show`: schedules with their next times and recent runs.
 
-use antfarm_client::views::{RunView, ScheduleDetails, ScheduleView};
+use antfarm_client::views::{RunView, ScheduleDetails, ScheduleReport, ScheduleView};
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -66,10 +66,9 @@ pub(super) async fn all(client: &Client, state: Option<String>) -> anyhow::Resul
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
-        let details = client.schedule(&self.id).await?;
-        console.result(&details, || {
-            summary(&details) + &history(&details.history[..details.history.len().min(self.limit)])
-        })
+        let report = client.schedule_report(&self.id).await?;
+        let runs = &report.details.history;
+        console.result(&report, || summary(&report) + &history(&runs[..runs.len().min(self.limit)]))
     }
 }
 
@@ -82,7 +81,8 @@ pub(super) fn next_run(schedule: &ScheduleView) -> String {
     }
 }
 
-fn summary(ScheduleDetails { schedule, params, .. }: &ScheduleDetails) -> String {
+fn summary(ScheduleReport { details, blocked_by }: &ScheduleReport) -> String {
+    let ScheduleDetails { schedule, params, .. } = details;
     let mut fields = vec![
         ("schedule", schedule.id.clone()),
         ("state", state(schedule)),
@@ -96,8 +96,12 @@ fn summary(ScheduleDetails { schedule, params, .. }: &ScheduleDetails) -> String
         fields.push(("params", params.collect::<Vec<_>>().join("\n")));
     }
     let totals = schedule.totals;
+    fields.push(("now", format!("{} running, {} queued", schedule.running, schedule.queued)));
+    if !blocked_by.is_empty() {
+        let blockers: Vec<&str> = blocked_by.iter().map(|blocker| blocker.detail.as_str()).collect();
+        fields.push(("blocked by", blockers.join("\n")));
+    }
     fields.extend([
-        ("now", format!("{} running, {} queued", schedule.running, schedule.queued)),
         ("total", format!("{} started, {} skipped, {} refused", totals.started, totals.skipped, totals.refused)),
         (if schedule.paused { "next, if resumed" } else { "next" }, schedule.next.join("\n")),
     ]);

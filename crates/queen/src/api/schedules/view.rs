@@ -1,9 +1,11 @@
 //! Turns the record of a schedule into responses, with times in its time zone.
 
-use antfarm_api::views::{JsonText, RunTotalsView, RunView, ScheduleDetails, ScheduleView};
+use antfarm_api::views::{
+    BlockerView, JsonText, RunTotalsView, RunView, ScheduleDetails, ScheduleReport, ScheduleView,
+};
 use antfarm_calendar::Calendar;
 use antfarm_model::{Timing, WallTime};
-use antfarm_scheduler::{Run, RunKind, RunOutcome, RunRecord, ScheduleRecord, State, Times};
+use antfarm_scheduler::{Blocker, Run, RunKind, RunOutcome, RunRecord, ScheduleRecord, State, Times};
 
 /// The number of upcoming times in a view.
 const NEXT_TIMES: usize = 5;
@@ -13,6 +15,7 @@ pub(super) struct Snapshot {
     pub(super) record: ScheduleRecord,
     /// The number of its unfinished graphs.
     pub(super) running: usize,
+    blockers: Vec<Blocker>,
 }
 
 /// Formats times in a schedule's zone, or in UTC if this queen's database lacks the zone.
@@ -20,7 +23,12 @@ struct Zone(Option<Calendar>);
 
 impl Snapshot {
     pub(super) fn new(state: &State, record: &ScheduleRecord) -> Self {
-        Self { record: record.clone(), running: state.unfinished_runs(&record.definition().id).count() }
+        let id = &record.definition().id;
+        Self {
+            record: record.clone(),
+            running: state.unfinished_runs(id).count(),
+            blockers: state.schedule_blockers(id),
+        }
     }
 
     pub(super) fn view(&self, now: WallTime) -> ScheduleView {
@@ -50,7 +58,17 @@ impl Snapshot {
         }
     }
 
-    pub(super) fn details(&self, now: WallTime) -> ScheduleDetails {
+    pub(super) fn report(&self, now: WallTime) -> ScheduleReport {
+        let view = |blocker: &Blocker| BlockerView {
+            graph: blocker.graph.to_string(),
+            node: blocker.node.clone(),
+            forager: blocker.forager.as_ref().map(ToString::to_string),
+            detail: blocker.to_string(),
+        };
+        ScheduleReport { details: self.details(now), blocked_by: self.blockers.iter().map(view).collect() }
+    }
+
+    fn details(&self, now: WallTime) -> ScheduleDetails {
         let (definition, zone) = (self.record.definition(), self.zone());
         ScheduleDetails {
             schedule: self.view(now),

@@ -13,6 +13,7 @@ mod hear;
 mod heartbeat;
 mod holdings;
 mod identity;
+mod keys;
 mod lease;
 mod log_request;
 mod offer;
@@ -122,6 +123,7 @@ pub(crate) struct Foreman {
     phase: Phase,
     stale_messages: u64,
     calls: Calls,
+    keys: keys::Keys,
     /// The highest epoch that an assignment came from.
     assigned: Epoch,
     /// Attempts that this turn starts once the journal is written.
@@ -165,6 +167,7 @@ impl Foreman {
             phase: Phase::Working,
             stale_messages: 0,
             calls: Calls::default(),
+            keys: keys::Keys::default(),
             assigned: Epoch(0),
             starts: Vec::new(),
             forgets: Vec::new(),

@@ -48,6 +48,9 @@ pub enum Extension {
     #[serde(rename = "forager.prefetch")]
     Prefetch(Prefetch),
     /// From a leader.
+    #[serde(rename = "task.keys")]
+    Keys(AttemptKeys),
+    /// From a leader.
     #[serde(rename = "queen.history_read")]
     HistoryRead(HistoryRead),
     /// From a forager.
@@ -86,6 +89,36 @@ pub struct Grace {
     pub attempt: AttemptRef,
     /// By how much it may outlive the lease.
     pub grace_ms: u64,
+}
+
+/// Idempotency keys that replace [`Assign::idempotency_key`](crate::Assign::idempotency_key). An attempt's key precedes
+/// each of its assignments, and never changes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttemptKeys {
+    /// At most [`AttemptKeys::MAX_KEYS`].
+    pub keys: Vec<AttemptKey>,
+}
+
+/// The idempotency key of one attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttemptKey {
+    /// The attempt.
+    pub attempt: AttemptRef,
+    /// At most [`AttemptKeys::MAX_KEY_BYTES`] of printable ASCII.
+    pub key: String,
+}
+
+impl AttemptKeys {
+    /// The most keys in one message.
+    pub const MAX_KEYS: usize = 512;
+
+    /// The length of the longest key.
+    pub const MAX_KEY_BYTES: usize = 512;
+
+    fn is_valid(&self) -> bool {
+        let is_valid = |key: &str| key.len() <= Self::MAX_KEY_BYTES && key.bytes().all(|byte| byte.is_ascii_graphic());
+        self.keys.len() <= Self::MAX_KEYS && self.keys.iter().all(|one| is_valid(&one.key))
+    }
 }
 
 /// The last message of a process that runs nothing and will start nothing.
@@ -181,9 +214,11 @@ impl Extension {
             | Self::UseArgs(_)
             | Self::LogRead(_)
             | Self::LogChunk(_) => FeatureLevel::V2,
-            Self::HistoryRead(_) | Self::HistoryChunk(_) | Self::LongestLease(_) | Self::MaskedResult(_) => {
-                FeatureLevel::V3
-            }
+            Self::Keys(_)
+            | Self::HistoryRead(_)
+            | Self::HistoryChunk(_)
+            | Self::LongestLease(_)
+            | Self::MaskedResult(_) => FeatureLevel::V3,
         }
     }
 
@@ -218,6 +253,7 @@ impl Extension {
                 Self::ArgsPart(part.filter(|part| part.total <= LARGEST_ARGS_BYTES)?)
             }
             "task.masked_result" => Self::MaskedResult(serde_json::from_slice(frame).ok()?),
+            "task.keys" => Self::Keys(serde_json::from_slice(frame).ok().filter(AttemptKeys::is_valid)?),
             "task.args" => Self::UseArgs(serde_json::from_slice(frame).ok()?),
             "task.log_read" => Self::LogRead(serde_json::from_slice(frame).ok()?),
             "task.log_chunk" => {
@@ -240,7 +276,8 @@ impl Extension {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) const GOLDEN: [&str; 10] = [
+    pub(crate) const GOLDEN: [&str; 11] = [
+        r#"{"type":"task.keys","keys":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"key":"g@1/send/9f2c-0"}]}"#,
         r#"{"type":"task.masked_result","attempt":{"graph":1,"node":2,"index":0,"fence":77},"result":{"key":"***"}}"#,
         r#"{"type":"forager.prefetch","depth":64,"tools":["echo"]}"#,
         r#"{"type":"forager.labels","labels":{"gpu":"a100"}}"#,
@@ -257,7 +294,7 @@ pub(crate) mod tests {
     fn extensions_keep_their_documented_bytes_and_need_their_level() {
         for text in GOLDEN {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
-            let level = if text.contains("masked_result") { 3 } else { 2 };
+            let level = if text.contains("task.keys") || text.contains("masked_result") { 3 } else { 2 };
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level)).expect(text).encode(), text);
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level - 1)), None);
         }
@@ -273,6 +310,14 @@ pub(crate) mod tests {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V3).expect(text).encode(), text);
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V2), None);
+        }
+    }
+
+    #[test]
+    fn a_key_must_fit_into_an_environment_variable() {
+        for key in ["a\\u0000b".to_owned(), "k".repeat(AttemptKeys::MAX_KEY_BYTES + 1)] {
+            let text = GOLDEN.iter().find(|text| text.contains("task.keys")).expect("it is there");
+            assert_eq!(Extension::decode(text.replace("9f2c", &key).as_bytes(), FeatureLevel::V3), None);
         }
     }
 

@@ -30,8 +30,8 @@ pub use bounds::{
 pub use codec::{Codec, Message};
 pub use error::{Bounded, DecodeError, EncodeError};
 pub use extension::{
-    ArgsPart, ClusterLimits, Extension, ForagerLabels, Goodbye, Grace, LogChunk, LogRead, MaskedResult, Prefetch,
-    UseArgs, negotiate_level,
+    ArgsPart, AttemptKey, AttemptKeys, ClusterLimits, Extension, ForagerLabels, Goodbye, Grace, LogChunk, LogRead,
+    MaskedResult, Prefetch, UseArgs, negotiate_level,
 };
 pub use forager_message::{
     Accept, Cancelled, ClassSlots, ForagerMessage, Heartbeat, Hello, Load, Log, Reject, RejectReason, Returned,

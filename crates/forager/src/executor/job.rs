@@ -20,6 +20,8 @@ pub(crate) struct Job {
     pub(crate) mark: u64,
     /// By how much it may outlive the lease.
     pub(crate) grace: Span,
+    /// The idempotency key, if the leader sent one apart from the assignment.
+    pub(crate) key: Option<String>,
 }
 
 /// What all runs of a forager share.

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use antfarm_model::{EffectClass, OutputFormat, PERMANENT_FAILURE};
-use antfarm_protocol::Assign;
 
 use crate::executor::arguments::{ArgumentError, ShellCall, fill};
 use crate::executor::secret::{SecretError, read_secret};
@@ -37,7 +36,7 @@ pub(super) fn prepare(
         mark: *mark,
         guarded: assign.work.effects == EffectClass::Guarded,
         command: Vec::new(),
-        environment: environment(assign, *mark),
+        environment: environment(job),
         input: String::new(),
         output_bytes: result_bytes as u64,
     };
@@ -71,14 +70,14 @@ pub(super) fn prepare(
     Ok((start, options))
 }
 
-fn environment(assign: &Assign, mark: u64) -> Vec<(String, String)> {
+fn environment(Job { assign, mark, key, .. }: &Job) -> Vec<(String, String)> {
     let mut variables = vec![
         ("ANTFARM_GRAPH", assign.work.graph_id.to_string()),
         ("ANTFARM_NODE", assign.work.node_id.to_string()),
         ("ANTFARM_ATTEMPT", assign.attempt_number.to_string()),
         ("ANTFARM_FENCE", assign.attempt.fence.to_string()),
         ("ANTFARM_EPOCH", assign.epoch.to_string()),
-        ("ANTFARM_IDEMPOTENCY_KEY", assign.idempotency_key()),
+        ("ANTFARM_IDEMPOTENCY_KEY", key.clone().unwrap_or_else(|| assign.idempotency_key())),
         (MARK_VARIABLE, format!("{mark:016x}")),
     ];
     variables.extend(assign.deadline_ms.map(|remaining| ("ANTFARM_DEADLINE_MS", remaining.to_string())));

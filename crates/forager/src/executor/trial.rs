@@ -95,7 +95,8 @@ impl Trial {
 
     pub(super) fn start(&self, tool: Tool, assign: Assign) -> Going<'_> {
         self.around.keeper.lease_until(Due::NEVER);
-        let job = Job { assign: Arc::new(assign), grace: antfarm_model::Span(0), mark: self.around.env.random() };
+        let job =
+            Job { assign: Arc::new(assign), grace: antfarm_model::Span(0), key: None, mark: self.around.env.random() };
         Going { run: start(tool, job, &self.around, self.happenings.clone()), trial: self }
     }
 

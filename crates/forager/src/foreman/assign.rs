@@ -114,7 +114,8 @@ impl Foreman {
             self.note_call(&attempt);
             let parts = &mut self.parts;
             let grace = parts.graces.get(&attempt).copied().unwrap_or_default();
-            let run = executor::start(tool, Job { assign, mark, grace }, &parts.around, parts.happenings.clone());
+            let key = self.keys.take(&attempt);
+            let run = executor::start(tool, Job { assign, mark, grace, key }, &parts.around, parts.happenings.clone());
             parts.holdings.launched(&attempt, run);
             self.accepted.push(attempt);
         }

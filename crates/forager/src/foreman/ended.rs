@@ -64,6 +64,7 @@ impl Foreman {
         self.parts.sessions.report_to_leader(&report);
         self.parts.history.ended(&report, self.parts.around.env.wall_ms());
         self.parts.graces.remove(&report.attempt());
+        self.keys.take(&report.attempt());
         self.parts.holdings.end(report);
         Ok(())
     }

@@ -30,7 +30,10 @@ impl Foreman {
         {
             around.result_bytes.set(limits.result_bytes as usize);
         }
-        // An attempt's grace is the same under every leader, so it needs no fencing.
+        // An attempt's key and grace are the same under every leader, so they need no fencing.
+        if let Extension::Keys(sent) = extension {
+            self.keys.add(&sent.keys, |attempt| matches!(holdings.know(attempt), Known::Running(_) | Known::Unstarted));
+        }
         if let Extension::Grace(Grace { attempt, grace_ms }) = *extension {
             if graces.len() >= MAX_GRACES {
                 graces.retain(|attempt, _| matches!(holdings.know(attempt), Known::Running(_) | Known::Unstarted));

@@ -49,7 +49,7 @@ pub struct Work {
 
 impl Assign {
     /// The same for all attempts at an instance, another for every instance and every submission:
-    /// `graph@submission-index/node[/index]`.
+    /// `graph@submission-index/node[/index]`. An [`AttemptKey`](crate::AttemptKey) replaces it.
     pub fn idempotency_key(&self) -> String {
         let Work { graph_id, node_id, array, .. } = &*self.work;
         let AttemptRef { graph, index, .. } = self.attempt;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{Elapsed, Epoch, FeatureLevel, ForagerNo, LogIndex};
-use antfarm_protocol::{AttemptRef, Cancel, CancelReason, Extension, Grace, Hello};
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Forager, InFlight, State};
+use antfarm_protocol::{AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Forager, InFlight, ItemKeys, State};
 
 use super::assignment::AssignmentBuilder;
 use super::connections::{Connection, Connections};
@@ -34,7 +34,8 @@ pub(super) struct Dispatcher {
     /// The forager at which the last dispatch spent its budget. The next one starts after it.
     spent_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
-    /// An assignment of the last dispatch waits for its large arguments.
+    item_keys: ItemKeys,
+    /// An assignment of the last dispatch waits for its large arguments or its key.
     awaits_transfer: bool,
 }
 
@@ -83,9 +84,13 @@ impl Dispatcher {
     }
 
     /// Makes the next dispatch repeat the assignments and cancellations that got no reply within `assign_timeout`.
+    /// Also frees the keys of finished lists.
     pub(super) fn schedule_resends(&mut self, context: &Context) {
         let now = context.clock.now().elapsed;
         let timeout = context.shared.config.scheduler.assign_timeout;
+        if !self.item_keys.is_empty() {
+            context.read(|state| self.item_keys.release_finished(state));
+        }
         for (forager, attempts) in &mut self.held {
             let before = attempts.len();
             attempts.retain(|_, held| held.acknowledged || held.ended || held.sent_at.plus(timeout) > now);
@@ -101,7 +106,8 @@ impl Dispatcher {
 
     /// Time until the next dispatch, if the last one may have left assignments unsent.
     pub(super) fn resumes_in(&self) -> Option<Duration> {
-        self.spent_at.map(|_| RESUME_AFTER).or(self.awaits_transfer.then_some(TRANSFER_POLL))
+        let is_spent = self.spent_at.is_some() || self.item_keys.is_spent();
+        is_spent.then_some(RESUME_AFTER).or(self.awaits_transfer.then_some(TRANSFER_POLL))
     }
 
     /// Queues assignments and cancellations for every forager whose attempts changed. Returns the attempts assigned.
@@ -117,10 +123,12 @@ impl Dispatcher {
         let recheck = std::mem::take(&mut self.recheck);
         self.large_arguments.release_idle(connections, now.elapsed);
         self.awaits_transfer = false;
+        self.item_keys.renew_budget();
         context.read(|state| {
             let builder = AssignmentBuilder::new(state, epoch, now.wall);
-            let large = &mut self.large_arguments;
-            let mut pass = Pass { state, now: now.elapsed, epoch, builder, large, proposals, assigned: Vec::new() };
+            let (large, item_keys) = (&mut self.large_arguments, &mut self.item_keys);
+            let mut pass =
+                Pass { state, now: now.elapsed, epoch, builder, large, item_keys, proposals, assigned: Vec::new() };
             let foragers: BTreeMap<ForagerNo, &Forager> = state
                 .foragers_changed_since(self.dispatched)
                 .chain(recheck.iter().filter_map(|forager| state.forager(*forager)))
@@ -191,13 +199,14 @@ struct Pass<'a> {
     epoch: Epoch,
     builder: AssignmentBuilder<'a>,
     large: &'a mut LargeArguments,
+    item_keys: &'a mut ItemKeys,
     proposals: &'a mut Proposals,
     assigned: Vec<AttemptId>,
 }
 
 impl Pass<'_> {
     /// Sends the missing assignments and cancellations for the forager's open attempts. Returns whether an assignment
-    /// waits for its large arguments.
+    /// waits for its large arguments or its key.
     fn send_open(
         &mut self,
         forager: &Forager,
@@ -223,19 +232,12 @@ impl Pass<'_> {
             // The forager starts attempts in this order. Prefetched ones must not take the slots meant for others.
             unsent.sort_by_cached_key(|id| (!self.state.needs_slot(id.instance.graph, id.instance.node), id.fence));
         }
+        let mut keys = Vec::new();
         for id in unsent {
             if self.builder.is_spent() {
                 break;
             }
-            if self.state.has_large_arguments(id.instance) && self.large.must_wait(&connection.arguments, id) {
-                waits = true;
-                continue;
-            }
-            let delivery = match self.builder.build(forager.incarnation, id) {
-                Ok(Some(assign)) => self.large.prepare(connection, id, assign, self.now),
-                Ok(None) => continue,
-                Err(message) => Delivery::Impossible(message),
-            };
+            let Some(delivery) = self.prepare(forager, id, connection, &mut keys) else { continue };
             match delivery {
                 Delivery::Ready(assign) => {
                     if let Some(grace) = self.state.disconnect_grace(id.instance) {
@@ -253,7 +255,44 @@ impl Pass<'_> {
                 }
             }
         }
+        for keys in keys.chunks(AttemptKeys::MAX_KEYS) {
+            connection.offer(Extension::Keys(AttemptKeys { keys: keys.to_vec() }));
+        }
         waits
+    }
+
+    /// Returns `None` if there is nothing to send. If the assignment is ready and has an item key, adds that to `keys`.
+    fn prepare(
+        &mut self,
+        forager: &Forager,
+        id: AttemptId,
+        connection: &mut Connection,
+        keys: &mut Vec<AttemptKey>,
+    ) -> Option<Delivery> {
+        if self.state.has_large_arguments(id.instance) && self.large.must_wait(&connection.arguments, id) {
+            return Some(Delivery::Waiting);
+        }
+        let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
+        let takes_keys = connection.level() >= FeatureLevel::V3;
+        if !takes_keys && graph.needs_item_keys(node) {
+            // Placement avoids this, unless the forager was rolled back after it got the attempt.
+            return Some(Delivery::Impossible("the keys of for_each items need a forager newer than 0.1.1".into()));
+        }
+        let mut key = None;
+        if takes_keys && graph.has_item_keys(node) {
+            key = self.item_keys.key(graph, node, id.instance.index);
+            if key.is_none() {
+                return Some(Delivery::Waiting);
+            }
+        }
+        let delivery = match self.builder.build(forager.incarnation, id) {
+            Ok(assign) => self.large.prepare(connection, id, assign?, self.now),
+            Err(message) => Delivery::Impossible(message),
+        };
+        if let (Delivery::Ready(assign), Some(key)) = (&delivery, key) {
+            keys.push(AttemptKey { attempt: assign.attempt, key });
+        }
+        Some(delivery)
     }
 
     /// Cancels held attempts whose results the state would not accept, but no irrevocable program of a previous cluster.

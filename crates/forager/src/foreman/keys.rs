@@ -1,0 +1,54 @@
+//! Holds the idempotency keys that the leader sent ahead of their assignments.
+
+use std::collections::BTreeMap;
+
+use antfarm_protocol::{AttemptKey, AttemptRef, MAX_ATTEMPTS};
+
+/// This many of the latest keys are never dropped, because their assignments may be on their way.
+const RECENT_KEYS: usize = 2 * MAX_ATTEMPTS;
+
+/// At this many keys, older ones are dropped unless their attempts are held.
+const MAX_KEYS: usize = 2 * RECENT_KEYS;
+
+#[derive(Default)]
+pub(super) struct Keys {
+    /// Each key with the value of `received` at its arrival.
+    all: BTreeMap<AttemptRef, (String, usize)>,
+    received: usize,
+}
+
+impl Keys {
+    pub(super) fn add(&mut self, keys: &[AttemptKey], is_held: impl Fn(&AttemptRef) -> bool) {
+        if self.all.len() >= MAX_KEYS {
+            let received = self.received;
+            self.all.retain(|attempt, (_, at)| received - *at < RECENT_KEYS || is_held(attempt));
+        }
+        for AttemptKey { attempt, key } in keys {
+            self.received += 1;
+            self.all.insert(*attempt, (key.clone(), self.received));
+        }
+    }
+
+    pub(super) fn take(&mut self, attempt: &AttemptRef) -> Option<String> {
+        self.all.remove(attempt).map(|(key, _)| key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::{Fence, GraphNo, NodeNo};
+
+    use super::*;
+
+    #[test]
+    fn unused_keys_are_dropped_but_held_and_recent_ones_stay() {
+        let attempt =
+            |fence: usize| AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence as u64) };
+        let mut keys = Keys::default();
+        for fence in 0..=MAX_KEYS {
+            keys.add(&[AttemptKey { attempt: attempt(fence), key: "k".into() }], |held| *held == attempt(0));
+        }
+        let kept = [0, 1, MAX_KEYS - RECENT_KEYS, MAX_KEYS].map(|fence| keys.take(&attempt(fence)).is_some());
+        assert_eq!(kept, [true, false, true, true]);
+    }
+}

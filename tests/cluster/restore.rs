@@ -1,5 +1,6 @@
 //! Backup, restore and recovery, as docs/backup.md describes them.
 
+mod review;
 mod under_load;
 
 use std::fs;

@@ -28,6 +28,7 @@ impl Operation {
             | Self::ShowCluster
             | Self::ShowOverview
             | Self::ShowHistory
+            | Self::ShowRestore
             | Self::ShowPosition
             | Self::ListGraphs
             | Self::ShowGraph

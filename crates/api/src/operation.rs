@@ -67,6 +67,8 @@ operations! {
     MoveMember: PUT "/v1/cluster/members/{id}",
     /// Streams a consistent backup of the replicated state.
     Backup: GET "/v1/cluster/backup",
+    /// Returns what foragers ran between the backup and the latest restore, and what is left to decide.
+    ShowRestore: GET "/v1/cluster/restore",
     /// Transfers leadership.
     TransferLeadership: POST "/v1/cluster/transfer",
     /// Raises the feature level once every member supports it.

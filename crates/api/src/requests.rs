@@ -266,6 +266,27 @@ pub struct TimelineQuery {
     pub to_ms: Option<u64>,
 }
 
+/// The query for resuming a graph.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct ResumeQuery {
+    /// Needed for a restored graph with conditional nodes if a deadline has passed during its pause.
+    #[cfg_attr(test, param(inline))]
+    pub deadlines: Option<crate::Deadlines>,
+}
+
+/// The query for the review of a restore.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct RestoreQuery {
+    /// Only the graph with this id.
+    pub graph: Option<String>,
+    /// Whether to ask the foragers for their records; true by default.
+    pub foragers: Option<bool>,
+}
+
 /// The query for a chunk of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]

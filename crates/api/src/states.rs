@@ -254,3 +254,34 @@ string_enum! {
         Paused = "paused",
     }
 }
+
+string_enum! {
+    /// What foragers reported about work from before a restore. `none` and `unknown` can also describe an instance: nobody
+    /// reported an attempt, or one may have run with an unknown outcome.
+    Reported {
+        Succeeded = "succeeded",
+        Failed = "failed",
+        Cancelled = "cancelled",
+        Interrupted = "interrupted",
+        Running = "running",
+        Unknown = "unknown",
+        None = "none",
+    }
+}
+
+string_enum! {
+    /// Whether a forager reported its record of attempts. An older version reports only its running attempts.
+    RecordState {
+        Reported = "reported",
+        OnlyRunning = "only_running",
+        NotReported = "not_reported",
+    }
+}
+
+string_enum! {
+    /// What becomes of the deadlines that passed while a restored graph was paused.
+    Deadlines {
+        Waive = "waive",
+        Expire = "expire",
+    }
+}

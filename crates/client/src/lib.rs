@@ -14,6 +14,7 @@ mod events;
 mod fuzz;
 mod graph_watch;
 mod once;
+mod restore;
 mod schedules;
 #[cfg(test)]
 mod scripted;

@@ -1,12 +1,14 @@
 //! `antfarm cluster`: the queens of a cluster, and who of them leads.
 
 mod backup;
+mod decide;
 mod inspect;
 mod members;
 mod offline;
 mod readdress;
 mod recover;
 pub(crate) mod restore;
+mod review;
 
 use std::time::Duration;
 
@@ -54,6 +56,8 @@ enum Command {
     Backup(backup::Backup),
     #[command(flatten)]
     Offline(Offline),
+    Review(review::Review),
+    Decide(decide::Decide),
 }
 
 /// The commands that work on files, without a running cluster.
@@ -103,6 +107,8 @@ impl Cluster {
         connection::with(global, async |client| match &self.command {
             Command::Init(_) | Command::Offline(_) => unreachable!("it needs no connection"),
             Command::Backup(backup) => backup.run(&client, console).await,
+            Command::Review(review) => review.run(&client, console).await,
+            Command::Decide(decide) => decide.run(&client, console).await,
             Command::Move(moved) => moved.run(&client, console).await,
             Command::Status(status) => status.run(&client, console).await,
             Command::Add(add) => add.run(&client, global.timeout.to_std(), console).await,

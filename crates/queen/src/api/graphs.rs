@@ -1,4 +1,4 @@
-//! Graphs: list, look, wait, cancel, pause, resume, delete.
+//! Graphs: list, look, wait, cancel, pause, delete.
 
 use std::time::Duration;
 
@@ -92,14 +92,6 @@ pub(super) async fn pause(
     query: Asked<NoQuery>,
 ) -> Result<Dated<GraphView>, Problem> {
     change(state, id, query, |graph| Command::PauseGraph { graph }).await
-}
-
-pub(super) async fn resume(
-    state: State<Api>,
-    id: Path<String>,
-    query: Asked<NoQuery>,
-) -> Result<Dated<GraphView>, Problem> {
-    change(state, id, query, |graph| Command::ResumeGraph { graph }).await
 }
 
 /// Removes a graph that has ended; its id stays taken for a while.

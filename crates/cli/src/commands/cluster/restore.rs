@@ -8,7 +8,7 @@ use antfarm_model::{MemberId, Span, WallTime};
 use antfarm_queen::QueenConfig;
 use antfarm_replication::Member;
 use antfarm_replication::backup::Header;
-use antfarm_replication::offline::NewCluster;
+use antfarm_replication::offline::{NewCluster, Store};
 use antfarm_scheduler::{RestorePlan, State};
 use clap::Args;
 use serde::Serialize;
@@ -49,6 +49,10 @@ pub(super) struct Fences {
     /// Start epochs and fences above N, even if the clocks give a lower number; needed only after a wrong clock
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=RestorePlan::MAX_FENCE_ABOVE))]
     fence_above: Option<u64>,
+    /// The longest `lease.ttl` that the old cluster may have had, if that exceeds both the data's and the configuration's;
+    /// give the same value on every queen
+    #[arg(long, value_name = "DURATION")]
+    previous_lease: Option<Span>,
 }
 
 /// A backup that was verified and loaded.
@@ -73,6 +77,8 @@ pub(super) struct Restored {
     paused_schedules: usize,
     open_instances: u64,
     needs_decision: u64,
+    /// The longest lease that the previous cluster is assumed to have granted.
+    previous_lease: String,
 }
 
 impl Restore {
@@ -158,10 +164,11 @@ impl Restored {
         let (name, fence_above) = (config.cluster_id.clone(), fences.fence_above.unwrap_or(0));
         let cluster = NewCluster { name, member: config.id, voters, fence_above };
         let (index, env) = (state.applied().index.0, Env::new(SystemEnvironment::current()));
-        let write =
-            async |store: &antfarm_replication::offline::Store| Ok(store.restore(state, &cluster, &env).await?);
+        let lease = fences.previous_lease.unwrap_or_default();
+        let write = async |store: &Store| Ok(store.restore_assuming(state, &cluster, lease, &env).await?);
         let (state, replaced) = dir.replace(config.storage.engine, write).await?;
         let Summary { last_write, open_instances, needs_decision, .. } = Summary::of(&state);
+        let previous_lease = state.predecessor().map_or(lease, |old| old.lease).max(config.policy().lease_ttl);
         let graphs = state.graphs_from(antfarm_model::GraphNo(0));
         Ok(Self {
             cluster_id: cluster.name.to_string(),
@@ -175,6 +182,7 @@ impl Restored {
             paused_schedules: state.schedule_count(),
             open_instances,
             needs_decision,
+            previous_lease: previous_lease.to_string(),
         })
     }
 
@@ -186,6 +194,13 @@ impl Restored {
             ("may be lost", "later submissions, results, decisions and other changes".to_owned()),
             ("paused graphs", self.paused_graphs.to_string()),
             ("need a decision", format!("{} of {} open instances", self.needs_decision, self.open_instances)),
+            (
+                "assumed",
+                format!(
+                    "the old cluster's lease.ttl was at most {}; guarded work waits that long",
+                    self.previous_lease
+                ),
+            ),
         ];
         fields.extend((self.paused_schedules > 0).then(|| ("paused schedules", self.paused_schedules.to_string())));
         fields.extend(self.replaced.clone().map(|path| ("previous data", path)));
@@ -202,7 +217,10 @@ impl Restored {
         } else {
             "start this queen, and add others with `antfarm cluster add`"
         };
-        console.hint(&format!("{start}\n`antfarm graph list --state paused` then shows what to review and resume"));
+        console.hint(&format!(
+            "if lease.ttl or a disconnect_grace was raised after the backup, repeat this with --previous-lease\n{start}\n\
+             `antfarm cluster review` then shows what happened since the backup"
+        ));
         if self.paused_schedules > 0 {
             console.hint("schedules are paused; resume them with `antfarm schedule resume --restored`");
         }

@@ -1,4 +1,4 @@
-//! `antfarm graph cancel|pause|resume|delete`.
+//! `antfarm graph cancel|pause|delete`.
 
 use antfarm_client::Client;
 use antfarm_client::views::GraphView;
@@ -31,17 +31,6 @@ pub(super) struct Pause {
     ids: Vec<String>,
 }
 
-/// Resume paused graphs
-///
-/// Nodes that became ready during the pause can start immediately.
-#[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/graph-resume.txt"))]
-pub(super) struct Resume {
-    /// Graphs
-    #[arg(required = true, value_name = "ID")]
-    ids: Vec<String>,
-}
-
 /// Delete finished graphs and their results
 ///
 /// The id of a deleted graph stays reserved for a while, so that a late retry of its submission does not run it again.
@@ -65,12 +54,6 @@ impl Pause {
     }
 }
 
-impl Resume {
-    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        each(&self.ids, console, async |id| client.resume(id).await).await
-    }
-}
-
 impl Delete {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         for id in &self.ids {
@@ -83,7 +66,7 @@ impl Delete {
     }
 }
 
-async fn each<E>(
+pub(super) async fn each<E>(
     ids: &[String],
     console: &Console,
     change: impl AsyncFn(&str) -> Result<GraphView, E>,
@@ -95,7 +78,11 @@ where
     for id in ids {
         graphs.push(change(id).await?);
     }
-    let lines = || table::lines(graphs.iter().map(|graph| format!("{} {}", graph.id, graph.state)));
-    console.result(&json!({"graphs": graphs}), lines)?;
+    print(&graphs, console)?;
     Ok(Exit::Done)
+}
+
+pub(super) fn print(graphs: &[GraphView], console: &Console) -> anyhow::Result<()> {
+    let lines = || table::lines(graphs.iter().map(|graph| format!("{} {}", graph.id, graph.state)));
+    console.result(&json!({"graphs": graphs}), lines)
 }

@@ -3,6 +3,7 @@
 mod change;
 mod list;
 mod results;
+mod resume;
 mod retry;
 mod show;
 mod wait;
@@ -29,7 +30,7 @@ enum Command {
     Wait(wait::Wait),
     Cancel(change::Cancel),
     Pause(change::Pause),
-    Resume(change::Resume),
+    Resume(resume::Resume),
     Retry(retry::Retry),
     Delete(change::Delete),
     Results(results::Results),

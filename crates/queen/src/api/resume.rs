@@ -1,0 +1,29 @@
+//! Resumes a paused graph, which after a restore can need a choice about its deadlines.
+
+use antfarm_api::Deadlines;
+use antfarm_api::requests::ResumeQuery;
+use antfarm_api::views::GraphView;
+use antfarm_scheduler::{Command, PassedDeadlines, RestoreCommand};
+use axum::extract::{Path, State};
+
+use super::Api;
+use super::ask::Asked;
+use super::dated::Dated;
+use super::problem::Problem;
+
+pub(super) async fn post(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    Asked(query): Asked<ResumeQuery>,
+) -> Result<Dated<GraphView>, Problem> {
+    let graph = api.graph_number(&id)?;
+    let resume = |deadlines| Command::Restore(RestoreCommand::Resume { graph, deadlines });
+    let command = match query.deadlines {
+        None => Command::ResumeGraph { graph },
+        Some(Deadlines::Waive) => resume(PassedDeadlines::Waive),
+        Some(Deadlines::Expire) => resume(PassedDeadlines::Expire),
+        Some(_) => return Err(Problem::bad_request("deadlines must be waive or expire")),
+    };
+    api.propose(command).await?;
+    api.graph_view(&id).await
+}

@@ -103,7 +103,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ReadLog => op.query::<crate::requests::LogQuery>().json::<views::LogChunkView>(),
         O::DecideNode => op.body::<DecideRequest>().json::<views::DecidedNode>(),
         O::ListSchedules => op.page_by_state::<crate::ScheduleFilter>().json::<views::SchedulePage>(),
-        O::ShowSchedule => op.query::<CommonQuery>().json::<views::ScheduleDetails>(),
+        O::ShowSchedule => op.query::<CommonQuery>().json::<views::ScheduleReport>(),
         O::PutSchedule => schedule_body(op).json::<views::AppliedSchedule>().or_created().replaces(),
         O::DeleteSchedule => op.empty("204", "Deleted."),
         O::PauseSchedule | O::ResumeSchedule => op.json::<views::ScheduleView>(),

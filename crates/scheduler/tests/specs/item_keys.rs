@@ -50,7 +50,11 @@ fn keys_follow_items_and_occurrences_through_a_retry_and_a_failover() {
     list(&mut farm, r#"["m", {"a": 1, "b": [true]}, "m"]"#);
     let first = all_keys(&farm, &mut keys);
     // Targets store these, so they never change.
-    expect![[""]].assert_eq(&first.join("\n"));
+    expect![[r"
+        g@1/send/4dd3c605a9113182be2cb04bb10bc67f-0
+        g@1/send/37c180837a30f74d674fb605cba67996-0
+        g@1/send/4dd3c605a9113182be2cb04bb10bc67f-1"]]
+    .assert_eq(&first.join("\n"));
 
     farm.one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
     let retry = Retry { graph: GraphNo(1), run: 1, from: Some(NodeNo(0)), repeat_irrevocable: false };

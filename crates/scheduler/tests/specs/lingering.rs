@@ -145,7 +145,12 @@ fn a_guarded_program_of_a_cancelled_graph_counts_until_its_grace_ends() {
 
 #[test]
 fn explain_names_the_program() {
-    expect![[""]].assert_eq(&["pay", "call"].map(|tool| lost(tool, FeatureLevel::V3).0.explain("h", "a")).concat());
+    expect![[r"
+        tool_at_limit: the tool pay is at its max_concurrent of 1; g/a[0] may still run on forager f and needs a decision
+          → its forager reports the end, or `antfarm node decide 'g/a[0]' retry|succeed|fail --fence 11 --why TEXT` (retry also needs --assume-ended)
+        tool_at_limit: the tool call is at its max_concurrent of 1; g/a[0] may still run on forager f, which does not respond
+          → that forager reports the end, or its lease and any disconnect grace expire
+    "]].assert_eq(&["pay", "call"].map(|tool| lost(tool, FeatureLevel::V3).0.explain("h", "a")).concat());
 }
 
 /// A schedule of one node whose first run has been submitted.
@@ -210,7 +215,12 @@ fn a_schedule_names_the_program_that_it_waits_for() {
         assert_eq!(farm.blockers(), NOTHING);
         assert!(farm.state.has_startable_run());
     }
-    expect![[""]].assert_eq(&named.join("\n"));
+    expect![[r"
+        s-19700101T001650Z has not finished
+        s-19700101T001650Z/a may still run on forager f, which does not respond
+        s-19700101T001650Z has not finished
+        s-19700101T001650Z/a may still run on forager f and needs a decision"]]
+    .assert_eq(&named.join("\n"));
 }
 
 /// The first run was cancelled, and the second is unfinished.

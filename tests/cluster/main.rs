@@ -74,6 +74,7 @@ mod restore;
 mod schedule_commands;
 mod schedule_failover;
 mod scheduling;
+mod secrets;
 mod settings;
 mod status;
 mod submit;

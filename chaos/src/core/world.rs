@@ -403,8 +403,11 @@ impl World {
             let (until, epoch) = (sent_at + length, self.replicas[replica].epoch(term));
             self.messages.push(Message { incarnation, term, epoch, body: ToForager::Lease { until } });
         }
+        let can_mask = self.replicas[replica].feature_level() >= FeatureLevel::V3;
         let commands = ended.into_iter().map(|(attempt, succeeded)| {
-            let outcome = if succeeded {
+            let outcome = if succeeded && can_mask && attempt.fence.0.is_multiple_of(3) {
+                AttemptOutcome::SucceededMasked { result: "[1,2]".into() }
+            } else if succeeded {
                 AttemptOutcome::Succeeded { result: "[1,2]".into() }
             } else {
                 AttemptOutcome::Interrupted

@@ -165,6 +165,17 @@ fn a_retry_is_skipped_if_a_dependency_has_failed_meanwhile() {
 }
 
 #[test]
+fn masked_results_keep_their_flag_whether_they_arrived_before_or_after_the_backup() {
+    let masked = || AttemptOutcome::SucceededMasked { result: "1".into() };
+    let (mut old, forager) = running_at(FeatureLevel::V3, "a: {tool: note}, b: {tool: pay, after: [a]}");
+    old.end(forager, old.open(forager)[0], masked()).expect("it is open");
+    let after_backup = AttemptId { instance: old.id("g", "b"), fence: old.state.fence(LogIndex(900)) };
+    let mut farm = restored(&old, NOW, 0);
+    farm.end(forager, after_backup, masked()).expect("it settles the question");
+    assert_eq!(farm.state.graph(GraphNo(1)).map(antfarm_scheduler::GraphRecord::masked_results), Some(2));
+}
+
+#[test]
 fn only_a_success_of_an_old_irrevocable_attempt_is_taken() {
     let (old, forager) = running("a: {tool: note}, b: {tool: pay, after: [a]}");
     let pure = old.open(forager)[0];

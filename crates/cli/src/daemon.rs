@@ -125,8 +125,13 @@ impl ConfigText {
 
     /// Reads a forager's configuration, and checks its TLS files.
     pub(crate) fn forager(&self) -> anyhow::Result<(ForagerConfig, ForagerOptions)> {
+        let text = self.overridden()?;
+        let misplaced: Vec<_> = ForagerConfig::misplaced_keys(&text).iter().map(|error| self.locate(error)).collect();
+        if !misplaced.is_empty() {
+            return Err(self.faulty(&ConfigError::Toml(misplaced.join("\n"))));
+        }
         let (mut config, mut options) =
-            ForagerConfig::parse_with_options(&self.overridden()?).map_err(|why| self.invalid_forager(why))?;
+            ForagerConfig::parse_with_options(&text).map_err(|why| self.invalid_forager(why))?;
         expand_home(&mut config, &mut options, &self.directory()).map_err(|why| self.faulty(&self.locate(&why)))?;
         let (config, options) = (config.resolved_in(&self.directory()), options.resolved_in(&self.directory()));
         config.check_with_options(&options).map_err(|why| self.invalid_forager(why))?;
@@ -274,6 +279,14 @@ mod tests {
         assert_eq!(key_and_value("labels.a=b=c"), Ok(("labels.a".to_owned(), "b=c".to_owned())));
         assert!(key_and_value("=b").is_err());
         assert!(key_and_value("ab").is_err());
+    }
+
+    #[test]
+    fn each_misplaced_key_of_a_forager_gets_its_line() {
+        let text = "[tools.t]\nretries = 2\ncost_class = 'cpu'\n".to_owned();
+        let config = ConfigText { name: "f.toml".to_owned(), text, overrides: Vec::new() };
+        let error = config.forager().expect_err("these keys belong to the manifest").to_string();
+        assert!(error.contains("line 2: tools.t.retries") && error.contains("line 3: tools.t.cost_class"), "{error}");
     }
 
     #[test]

@@ -11,11 +11,7 @@ pub(crate) const LOCATED: &str = "TOML parse error at line";
 /// Starts an error with `line N: ` if it names a key of `text`, or with `--set: ` if that key is overridden.
 ///
 /// The key is the start of the message, or its last line is ``in `key` ``, as serde writes it.
-/// A list of errors about tools, one per line, gets a number for each.
 pub(crate) fn locate(text: &str, error: &str, overrides: &[(String, String)]) -> String {
-    if error.lines().nth(1).is_some() && error.lines().all(|line| line.starts_with("tools.")) {
-        return error.lines().map(|line| locate(text, line, overrides)).collect::<Vec<_>>().join("\n");
-    }
     let error = with_suggestion(&plain_types(error.trim_end()));
     if error.contains(LOCATED) {
         return error;
@@ -93,7 +89,6 @@ mod tests {
             "unknown field `retires`, expected `timeout` or `retries`\nin `tools.a.b`",
             "tools.a.b.retries is not in the file",
             "no key is named",
-            "tools.a.b.retires: first\ntools.a.b.timeout: second",
         ];
         let located = errors.map(|error| locate(text, error, &[("kill".to_owned(), "1".to_owned())]));
         let expected = expect![[r#"
@@ -104,9 +99,7 @@ mod tests {
             line 5: tools.a.b: unknown field `retires`
             line 5: tools.a.b: unknown field `retires`, expected `timeout` or `retries`; did you mean "retries"?
             tools.a.b.retries is not in the file
-            no key is named
-            line 5: tools.a.b.retires: first
-            line 4: tools.a.b.timeout: second"#]];
+            no key is named"#]];
         expected.assert_eq(&located.join("\n"));
     }
 }

@@ -153,6 +153,11 @@ impl ForagerConfig {
         Ok(())
     }
 
+    /// One error for each key under `[tools]` that belongs elsewhere. Parsing reports them together.
+    pub fn misplaced_keys(text: &str) -> Vec<String> {
+        text.parse().map(|table| misplaced_keys(&table)).unwrap_or_default()
+    }
+
     /// The TOML that [`ForagerConfig::parse_with_options`] reads. Fails if a path is not UTF-8.
     pub fn print_with_options(&self, options: &ForagerOptions) -> Result<String, ConfigError> {
         let invalid = |error: toml::ser::Error| ConfigError::Toml(error.to_string());

@@ -165,7 +165,11 @@ impl Recorder<'_> {
     ) -> anyhow::Result<()> {
         for turn in 0..CHANGES_PER_CALLER {
             let seen = self.read(subject).await?;
-            let operation = routes[random.pick(routes.len()).expect("a subject has routes")];
+            let mut draw = || routes[random.pick(routes.len()).expect("a subject has routes")];
+            // A removal is final, so it is rarer in the first turns.
+            let is_early =
+                |route: &Operation| turn < 7 && matches!(route, Operation::DeleteGraph | Operation::RemoveMember);
+            let operation = Some(draw()).filter(|route| !is_early(route)).unwrap_or_else(draw);
             let change = Change { operation, number: 1 + 2 * turn + caller, seen };
             let invoked = self.tick();
             let outcome = self.calls.change(change, &mut random).await;

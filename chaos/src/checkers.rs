@@ -69,7 +69,7 @@ mod sound;
 
 use antfarm_scheduler::State;
 
-use crate::history::Evidence;
+use crate::history::{Clusters, Evidence};
 pub(crate) use facts::Fact;
 pub(crate) use s12_linearizable::Agreement;
 pub(crate) use s35_concurrency::check_facts as check_concurrency;
@@ -109,10 +109,9 @@ const CHECKERS: &[Checker] = &[
         facts::in_names(evidence, s03_commit_before_dispatch::check(&facts::dispatches(evidence)))?;
         s03_commit_before_dispatch::check_claims(evidence)
     },
-    |evidence| both(evidence, s04_fencing::check, facts::fencing),
-    |evidence| both(evidence, s05_single_start::check, facts::runs),
-    // What runs on a machine that loses its power has no end inside of a forager.
-    |evidence| facts::in_names(evidence, s06_no_overlap::check(&facts::runs(evidence))),
+    FENCING,
+    SINGLE_START,
+    NO_OVERLAP,
     s07_one_result::check,
     s08_dependency_order::check,
     s09_submissions_survive::check,
@@ -158,6 +157,25 @@ const CHECKERS: &[Checker] = &[
     l12_maintenance::check,
 ];
 
+/// The properties that also hold for the attempts that a restore has lost.
+const ACROSS_CLUSTERS: &[Checker] = &[
+    s02_epoch_order::check,
+    FENCING,
+    SINGLE_START,
+    NO_OVERLAP,
+    s23_irrevocable::check,
+    s24_fences_rise::check,
+    s24_fences_rise::check_restores,
+    s35_concurrency::check,
+    s36_rate::check,
+];
+
+const FENCING: Checker = |evidence| both(evidence, s04_fencing::check, facts::fencing);
+const SINGLE_START: Checker = |evidence| both(evidence, s05_single_start::check, facts::runs);
+
+/// What runs on a machine that loses its power has no end inside of a forager.
+const NO_OVERLAP: Checker = |evidence| facts::in_names(evidence, s06_no_overlap::check(&facts::runs(evidence)));
+
 /// By what the ledger shows, and by what was seen inside of foragers.
 fn both(evidence: &Evidence, check: FactChecker, in_the_ledger: fn(&Evidence) -> Vec<Fact>) -> Result<(), Violation> {
     let checked = check(&in_the_ledger(evidence)).and_then(|()| check(&facts::inside(evidence)));
@@ -179,13 +197,24 @@ pub(crate) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     s28_a_closer_for_each::check_replicas(replicas)
 }
 
-/// Everything that is wrong with a history, at most one violation of each property.
+/// Everything that is wrong with a history, at most one violation of each property in each cluster.
 pub(crate) fn check_evidence(evidence: &Evidence) -> Vec<Violation> {
-    CHECKERS.iter().filter_map(|checker| checker(evidence).err()).collect()
+    let check = |checkers: &[Checker], evidence: &Evidence| -> Vec<Violation> {
+        checkers.iter().filter_map(|checker| checker(evidence).err()).collect()
+    };
+    let Some(clusters) = Clusters::of(evidence) else { return check(CHECKERS, evidence) };
+    let in_each = clusters.each.iter().enumerate().flat_map(|(cluster, evidence)| {
+        let name = move |it: Violation| Violation { what: format!("in cluster {cluster}, {}", it.what), ..it };
+        check(CHECKERS, evidence).into_iter().map(name)
+    });
+    in_each.chain(check(ACROSS_CLUSTERS, &clusters.together)).collect()
 }
 
-/// Compares the two checks of linearizability, each of which must find what the other one finds: how much both looked at,
-/// or how they disagree, which means that the harness is broken.
+/// Compares the two checks of linearizability, each of which must find what the other one finds: how much both looked at
+/// in the last cluster, or how they disagree, which means that the harness is broken.
 pub(crate) fn compare_linearizability(evidence: &Evidence) -> Result<Agreement, String> {
-    s12_linearizable::compare(evidence)
+    match Clusters::of(evidence) {
+        Some(clusters) => clusters.each.iter().try_fold(Agreement::default(), |_, one| s12_linearizable::compare(one)),
+        None => s12_linearizable::compare(evidence),
+    }
 }

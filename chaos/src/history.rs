@@ -14,6 +14,7 @@ mod graph;
 mod ledger;
 mod record;
 mod recorder;
+mod restores;
 mod schedule;
 mod workflow;
 
@@ -28,5 +29,6 @@ pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,
 };
 pub(crate) use recorder::{Recorder, Scribe};
+pub(crate) use restores::{Clusters, Restored};
 pub(crate) use schedule::{ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};
 pub(crate) use workflow::{InstanceEnd, Items, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory};

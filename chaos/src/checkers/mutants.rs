@@ -9,6 +9,7 @@ mod answers;
 mod inside;
 mod limits;
 mod outside;
+mod restores;
 mod schedules;
 mod simulated;
 mod workflows;

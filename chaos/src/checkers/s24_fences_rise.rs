@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, Mark};
+use crate::history::{Evidence, Mark, What};
+
+const PROPERTY: &str = "S24 fences rise";
 
 /// By the order of lines in the ledger. The same fence twice is a second start of one attempt, which S5 looks for.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -13,7 +15,22 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         if let Some(former) = former.filter(|former| *former > line.fence) {
             let (graph, node, index) = line.instance();
             let what = format!("{graph}/{node}[{index}] started with fence {} after fence {former}", line.fence);
-            return Err(Violation::new("S24 fences rise", what));
+            return Err(Violation::new(PROPERTY, what));
+        }
+    }
+    Ok(())
+}
+
+/// A rebuilt cluster counts from above the epochs and fences of all earlier ones.
+pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
+    for record in &evidence.records {
+        let (What::Restored(restored), Some(at)) = (&record.what, evidence.wall_ms(record.at_us)) else { continue };
+        let mut earlier = evidence.ledger.iter().filter(|line| line.at < at);
+        if let Some(line) = earlier.find(|line| line.fence.max(line.epoch) >= restored.base) {
+            return Err(Violation::new(
+                PROPERTY,
+                format!("{line:?} precedes a restore that counts from {}", restored.base),
+            ));
         }
     }
     Ok(())

@@ -25,8 +25,8 @@ type Attempt<'a> = (&'a str, &'a str, u32, u64);
 struct Causes<'a> {
     completed: BTreeSet<Attempt<'a>>,
     decided: BTreeSet<Attempt<'a>>,
-    /// The items that completed attempts were given: graph, node and item.
-    items: Vec<(&'a str, &'a str, &'a Value)>,
+    /// The items that completed attempts were given, each with its instance.
+    items: Vec<((&'a str, &'a str, u32), &'a Value)>,
 }
 
 impl<'a> Causes<'a> {
@@ -35,9 +35,9 @@ impl<'a> Causes<'a> {
         let lines = || evidence.ledger.iter().chain(&evidence.lost);
         let is_success = |line: &&Line| line.event == Mark::End && line.exit.is_none_or(|status| status == 0);
         let completed: BTreeSet<_> = lines().filter(is_success).map(attempt).collect();
-        let items = lines().filter(|line| completed.contains(&attempt(line))).filter_map(|line| {
-            Some((line.graph.as_str(), line.node.as_str(), line.invocation.as_ref()?.args.get("item")?))
-        });
+        let items = lines()
+            .filter(|line| completed.contains(&attempt(line)))
+            .filter_map(|line| Some((line.instance(), line.invocation.as_ref()?.args.get("item")?)));
         let decided = evidence.decisions().filter(|one| one.verdict == DecidedVerdict::Succeed && !one.is_refused);
         let decided = decided.map(|one| (one.graph, one.node, one.index, one.fence)).collect();
         Self { items: items.collect(), completed, decided }
@@ -96,7 +96,7 @@ fn check_step<'a>(run: &Run<'a>, step: &'a Step, causes: &Causes<'a>) -> anyhow:
         let is_decided =
             causes.decided.range((graph, node, index, 0)..=(graph, node, index, u64::MAX)).next().is_some();
         ensure!(
-            is_decided || causes.items.contains(&(graph, node, item)),
+            is_decided || causes.items.contains(&((graph, node, index), item)),
             "{node} has succeeded, but its item {item} has neither an effect nor a decision"
         );
     }

@@ -10,6 +10,7 @@ use super::event_log::EventLog;
 use super::graph::{GraphSpec, Tool};
 use super::ledger::{self, Line};
 use super::record::{Call, GraphShown, Plan, Record, Verdict, What};
+use super::restores::Restored;
 use super::workflow::{Step, WorkflowHistory};
 
 /// What the checkers look at.
@@ -116,6 +117,11 @@ impl Evidence {
             let (node, is_refused) = (node.split('[').next()?, matches!(op.returned, Some((_, Outcome::Fail { .. }))));
             Some(Decision { graph, node, index: *index, fence: *fence, verdict: *verdict, is_refused })
         })
+    }
+
+    /// The restores and recoveries, in order.
+    pub(crate) fn restores(&self) -> impl Iterator<Item = &Restored> {
+        self.records.iter().filter_map(|record| if let What::Restored(it) = &record.what { Some(it) } else { None })
     }
 
     /// What the run was to be.

@@ -14,6 +14,7 @@ use super::attempt::{AttemptName, AttemptStep, HostileEnd, OpenAttempt};
 use super::consensus::{Claim, DiskStep, Membership, Progress};
 use super::event_log::Event;
 use super::graph::GraphSpec;
+use super::restores::Restored;
 use super::schedule::ScheduleEvent;
 use super::workflow::{Workflow, WorkflowEvent};
 
@@ -123,6 +124,10 @@ pub(crate) enum What {
     Schedule { id: String, event: ScheduleEvent },
     /// `sim`: the graph that a schedule submits. Its id is the schedule's.
     Template { graph: GraphSpec },
+    /// `sim`: the cluster and its clients are gone. Later records are about its successor.
+    Destroyed,
+    /// `sim`: the successor has been activated.
+    Restored(Restored),
 }
 
 /// What a run was to be.

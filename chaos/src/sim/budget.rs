@@ -13,8 +13,14 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// Restores the default after the last fault has started, because the bounds of the liveness checks assume it.
 pub(super) fn lower(field: &Field, plan: &Plan) {
-    let (Some(units), Some(last)) = (plan.work_budget, plan.faults.last()) else { return };
-    let (own, until) = (field.clone(), Instant::now() + last.at);
+    if let Some(last) = plan.faults.last() {
+        lower_for(field, plan, last.at);
+    }
+}
+
+pub(super) fn lower_for(field: &Field, plan: &Plan, duration: Duration) {
+    let Some(units) = plan.work_budget else { return };
+    let (own, until) = (field.clone(), Instant::now() + duration);
     field.clients.spawn(Box::pin(async move {
         // The cluster may stay at level 1.
         if tokio::time::timeout_at(until, set(&own, units)).await.is_ok() {

@@ -35,7 +35,7 @@ pub(super) fn start(field: &Field, plan: &Plan) {
 /// A long node of the same tool lies between two short ones, so that prefetched attempts get stuck and are returned.
 async fn work(field: Field, bursts: Bursts, mut random: Random) {
     let mut pen = field.chronicle.pen("client-bursts");
-    let mut submitted = 0;
+    let mut submitted = field.first_number();
     while field.has_work() {
         submitted += 1;
         // A built-in tool outlives the lease of a paused forager, so it must check its fence.

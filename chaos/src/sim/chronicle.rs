@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::clock::Time;
+use super::features::{Feature, Features};
 use super::life::Life;
 use crate::history::{Record, What};
 
@@ -21,6 +22,8 @@ struct Book {
     lines: Vec<Line>,
     /// How many records the logs of daemons have led to.
     from_logs: u64,
+    /// The features that took effect and leave no record of it.
+    used: Features,
 }
 
 #[derive(Debug)]
@@ -66,6 +69,15 @@ impl Chronicle {
         book.from_logs += 1;
         drop(book);
         self.write("logs", seq, what);
+    }
+
+    pub(super) fn mark_used(&self, feature: Feature) {
+        let mut book = self.book();
+        book.used = book.used.with([feature]);
+    }
+
+    pub(super) fn used(&self) -> Features {
+        self.book().used
     }
 
     pub(super) fn records(&self) -> Vec<Record> {

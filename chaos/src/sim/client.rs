@@ -32,7 +32,7 @@ pub(super) struct Habits {
 /// Works as long as there is work.
 pub(super) async fn work(field: Field, number: usize, habits: Habits, mut random: Random) {
     let mut pen = field.chronicle.pen(format!("client-{number}"));
-    let mut submitted = 0;
+    let mut submitted = field.first_number();
     let _working = field.begin_work();
     while field.has_work() {
         let queen = field.any_queen(&mut random);

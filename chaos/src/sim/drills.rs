@@ -34,9 +34,17 @@ impl Operator {
         }))
     }
 
+    pub(super) fn check(&self) -> anyhow::Result<()> {
+        let violation = self.0.as_ref().and_then(|violation| violation.get());
+        ensure!(violation.is_none(), "{violation:?}");
+        Ok(())
+    }
+
     pub(super) async fn finish(self, field: &Field) -> anyhow::Result<()> {
-        let Some(violation) = self.0 else { return Ok(()) };
-        ensure!(violation.get().is_none(), "{violation:?}");
+        self.check()?;
+        if self.0.is_none() {
+            return Ok(());
+        }
         let client = field.client(&field.queen_ids(), PATIENCE);
         for _ in 0..EXPIRES_WITHIN_SECONDS {
             if let Ok(status) = client.drill_status().await
@@ -53,7 +61,7 @@ impl Operator {
 async fn operate(field: Field, violation: Arc<OnceLock<String>>, mut random: Random) {
     let client = field.client(&field.queen_ids(), PATIENCE);
     let mut current = None;
-    for id in (1..).map(DrillId).take_while(|_| field.has_work()) {
+    for id in (field.first_number() + 1..).map(DrillId).take_while(|_| field.has_work()) {
         if client.start_drill(id, "simulated").await.is_ok() {
             field.mark_used(Feature::Drills);
             if let Some(previous) = current.replace(id)

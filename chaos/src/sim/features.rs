@@ -23,6 +23,8 @@ pub(super) enum Feature {
     ForeignCluster,
     WrongClocks,
     LateResubmission,
+    Restore,
+    Recovery,
 }
 
 /// Each feature, with the percentage of seeds that draw it. New ones go last, so that seeds keep the others.
@@ -42,6 +44,8 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::ForeignCluster, 25),
     (Feature::WrongClocks, 25),
     (Feature::LateResubmission, 25),
+    (Feature::Restore, 20),
+    (Feature::Recovery, 10),
 ];
 
 /// A set of features.
@@ -104,10 +108,10 @@ impl Pairs {
 /// A triangular table. Its diagonal counts the runs with each single feature.
 impl fmt::Display for Pairs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "runs in which two features met ({} pairs never did):\n{:19}", self.missing().len(), "")?;
+        write!(f, "runs in which two features met ({} pairs never did):\n{:20}", self.missing().len(), "")?;
         (1..=SHARES.len()).try_for_each(|column| write!(f, "{column:>5}"))?;
         for (row, one) in (1..).zip(all()) {
-            write!(f, "\n{row:>2} {:16}", format!("{one:?}"))?;
+            write!(f, "\n{row:>2} {:17}", format!("{one:?}"))?;
             all().take(row).try_for_each(|other| write!(f, "{:>5}", self.0.get(&(one, other)).unwrap_or(&0)))?;
         }
         Ok(())

@@ -10,8 +10,8 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use super::chronicle::{Chronicle, Pen};
-use super::clock::Time;
-use super::features::{Feature, Features};
+use super::clock::{Clocks, Time, env};
+use super::features::Feature;
 use super::life::Life;
 use super::machine::Machine;
 use super::network::{Fabric, Host};
@@ -55,8 +55,6 @@ pub(super) struct Parts {
     /// Clients begin nothing new any more.
     rests: AtomicBool,
     known: Mutex<Known>,
-    /// The features that took effect and leave no record of it.
-    used: Mutex<Features>,
     /// Its receivers are the clients that work.
     working: watch::Sender<()>,
 }
@@ -115,9 +113,31 @@ impl Field {
             phase,
             rests: AtomicBool::new(false),
             known,
-            used: Mutex::default(),
             working,
         }))
+    }
+
+    /// Ends all clients, and returns a field with the same machines for the clients of the next cluster.
+    pub(super) fn successor(&self, seed: u64) -> Self {
+        self.phase.store(Phase::Closing as u8, Ordering::Relaxed);
+        self.clients.end();
+        let clients = Life::new(self.clients.process(), self.clients.number() + 1, Random::new(seed));
+        let next = Self::new(Ground {
+            time: self.time,
+            fabric: self.fabric.clone(),
+            sink: self.sink.clone(),
+            chronicle: self.chronicle.clone(),
+            queens: self.queens,
+            machines: self.machines.clone(),
+            impostor: self.impostor.clone(),
+            newcomers: self.newcomers.clone(),
+            env: env(&clients, &Clocks::new(self.time, 0)),
+            clients,
+            net: self.net.clone(),
+            secret: self.secret,
+        });
+        next.ops.store(self.ops.load(Ordering::Relaxed), Ordering::Relaxed);
+        next
     }
 
     /// A part of the run begins.
@@ -163,12 +183,7 @@ impl Field {
 
     /// Notes that a feature took effect.
     pub(super) fn mark_used(&self, feature: Feature) {
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
-        *used = used.with([feature]);
-    }
-
-    pub(super) fn used(&self) -> Features {
-        *self.used.lock().unwrap_or_else(PoisonError::into_inner)
+        self.chronicle.mark_used(feature);
     }
 
     pub(super) fn queens(&self) -> &[Arc<Machine>] {

@@ -23,6 +23,8 @@ const SLOW_EVERY: u64 = 20;
 const RECONFIGURING: [Feature; 4] =
     [Feature::Limits, Feature::Prefetch, Feature::AutoPrefetch, Feature::VariedSettings];
 
+const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
+
 /// L10 is stated for a fixed load and no other fault.
 const NOT_SLOW: [Feature; 3] = [Feature::Workflows, Feature::Schedules, Feature::HangingDisk];
 
@@ -202,9 +204,9 @@ impl Plan {
         Self::with_features(seed, Features::draw(seed))
     }
 
-    /// The seed's plan without the features that change a daemon's configuration.
+    /// The seed's plan without the features that change a daemon's configuration or replace the cluster.
     pub(super) fn with_fixed_settings(seed: u64) -> Self {
-        Self::with_features(seed, Features::draw(seed).without(RECONFIGURING))
+        Self::with_features(seed, Features::draw(seed).without(RECONFIGURING).without(DISASTERS))
     }
 
     /// The seed's cluster and faults, with exactly these features.
@@ -254,7 +256,7 @@ impl Plan {
     /// The seed's cluster on slow links and disks. It keeps few entries, so that a follower soon needs a snapshot.
     pub(super) fn slow(seed: u64) -> Self {
         let slow = Some(Conditions::draw(&mut Random::new(seed ^ 0x5eed_510e)));
-        let features = Features::draw(seed).without(RECONFIGURING).without(NOT_SLOW);
+        let features = Features::draw(seed).without(RECONFIGURING).without(DISASTERS).without(NOT_SLOW);
         Self { slow, faults: Vec::new(), entries_kept: ENTRIES_KEPT, ..Self::with_features(seed, features) }
     }
 

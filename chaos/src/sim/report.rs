@@ -54,6 +54,8 @@ pub(super) struct Report {
     /// Polls that showed a forager with an automatic prefetch.
     prefetching: u64,
     lost_foragers: u64,
+    /// Restores and recoveries.
+    restores: u64,
     snapshots: u64,
     connections: u64,
     bytes: u64,
@@ -81,7 +83,10 @@ impl Report {
             if let What::Leads { epoch, .. } = &record.what {
                 epochs.insert(*epoch);
             } else if let What::Position { applied, .. } = &record.what {
-                report.commits = report.commits.max(*applied);
+                // A restore makes the index jump.
+                report.commits = report.commits.max(if report.restores == 0 { *applied } else { 0 });
+            } else if record.what == What::Destroyed {
+                report.restores += 1;
             } else if let What::Ok { status: 201, .. } = &record.what {
                 report.submissions += 1;
             } else if let What::Foragers { foragers, .. } = &record.what {
@@ -121,6 +126,7 @@ impl Report {
         self.prefetching += other.prefetching;
         self.submissions += other.submissions;
         self.lost_foragers += other.lost_foragers;
+        self.restores += other.restores;
         self.snapshots += other.snapshots;
         self.connections += other.connections;
         self.bytes += other.bytes;
@@ -151,7 +157,7 @@ impl fmt::Display for Report {
         let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,
-            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} snapshots, {} connections, {} MB; workflows: {}",
+            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}",
             self.seeds,
             self.simulated.as_secs_f64() / 3_600.0,
             self.elections,
@@ -163,6 +169,7 @@ impl fmt::Display for Report {
             self.limited,
             self.prefetching,
             self.lost_foragers,
+            self.restores,
             self.snapshots,
             self.connections,
             self.bytes >> 20,

@@ -1,4 +1,6 @@
-//! One seed: calm, faults, a majority without faults, healing, and a scan of what is durable.
+//! One seed: calm, faults, a majority without faults, healing, restores, and a scan of what is durable.
+
+mod operators;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +15,6 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::chronicle::{Chronicle, Pen};
-use super::client::Habits;
 use super::clock::Time;
 use super::features::{Feature, Features};
 use super::field::{Field, PATIENCE};
@@ -22,11 +23,13 @@ use super::logs::Listener;
 use super::machine::{Exit, Machine};
 use super::network::{Counts, Fabric, Host};
 use super::plan::{CALM, Minority, Plan};
+use super::restores::Backups;
 use super::world::{MODEL_SLOTS, SLOTS, build};
-use super::{budget, client, closing, hang, inside, mistakes, nemesis, upgrade, watch};
+use super::{budget, closing, hang, inside, mistakes, nemesis, restores, upgrade};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
 use crate::work::PROGRAMS;
+pub(super) use operators::Operators;
 
 /// A cluster is up within this time.
 const UP_WITHIN: Duration = Duration::from_secs(30);
@@ -88,7 +91,7 @@ pub(super) fn run_script(
         played?;
         let trace = format!("{}{network:?} {snapshots} snapshots, {simulated:?}\n", chronicle.text());
         let evidence = Evidence::new(chronicle.records(), field.sink.lines());
-        Ok(Finished { evidence, trace, simulated, network, snapshots, marked: field.used() })
+        Ok(Finished { evidence, trace, simulated, network, snapshots, marked: chronicle.used() })
     }))
 }
 
@@ -109,14 +112,9 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     }
     come_up(field, plan).await?;
     let operator = upgrade::Operator::start(field, plan)?;
-    let drills = super::drills::Operator::start(field, plan);
-    let tokens = super::tokens::Operator::start(field, plan);
     field.enter(Phase::Calm, &mut pen);
-    populate(field, plan, &mut random);
-    super::workflows::start(field, plan);
-    super::schedules::start(field, plan);
-    super::limits::start(field, plan);
-    super::bursts::start(field, plan);
+    let operators = Operators::start(field, plan, &mut random);
+    let backups = Backups::start(field, plan);
     sleep(CALM).await;
     field.enter(Phase::Faults, &mut pen);
     if let Some(slow) = plan.slow {
@@ -141,6 +139,9 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     let serves = closing::serves(field, &mut pen, &field.queen_ids(), "fresh").await;
     sleep(LOAD_FOR).await;
     mark_changes(field, plan);
+    let (field, operators) =
+        if serves { restores::play(field, plan, operators, &backups).await? } else { (field.clone(), operators) };
+    let field = &field;
     field.rest();
     if serves {
         field.work_is_over().await;
@@ -149,10 +150,10 @@ async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>)
     field.work_is_over().await;
     scan(field, &mut pen).await?;
     operator.finish(field).await?;
-    drills.finish(field).await?;
-    tokens.finish(field).await?;
+    operators.finish(field).await?;
     field.enter(Phase::Closing, &mut pen);
     mistakes::make_at_rest(field, plan, &mut pen).await;
+    field.clients.end();
     warden.abort();
     looker.abort();
     Ok(())
@@ -167,21 +168,6 @@ fn mark_changes(field: &Field, plan: &Plan) {
     if plan.has(Feature::VariedSettings) && field.queens().iter().any(|queen| queen.lives() > 1) {
         field.mark_used(Feature::VariedSettings);
     }
-}
-
-/// Clients that work, and who looks on.
-fn populate(field: &Field, plan: &Plan, random: &mut Random) {
-    let clients = &field.clients;
-    for queen in field.queen_ids() {
-        clients.spawn(Box::pin(watch::read_events(field.clone(), queen)));
-        clients.spawn(Box::pin(watch::poll(field.clone(), queen)));
-    }
-    let habits = Habits { most_pause_ms: plan.pause_ms, may_wait: !plan.sets_clocks_of_queens() };
-    for number in 1..=plan.clients {
-        let random = Random::new(random.next());
-        clients.spawn(Box::pin(client::work(field.clone(), number, habits, random)));
-    }
-    clients.spawn(Box::pin(client::decide(field.clone(), Random::new(random.next()))));
 }
 
 /// A majority must go on whatever becomes of the other queens.

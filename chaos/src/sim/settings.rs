@@ -45,6 +45,11 @@ pub(super) fn add_to(mut plan: Plan) -> Plan {
 }
 
 impl Varied {
+    /// The longest lease of any revision, which an operator passes to a restore. 0 if leases do not vary.
+    pub(super) fn longest_lease_ms(self) -> u64 {
+        LEASES.iter().map(|(ttl, _)| *ttl).filter(|_| self == Self::Everything).max().unwrap_or(0)
+    }
+
     /// The configuration for a queen's start number `life`, counted from 1. Each restart brings the next revision.
     pub(super) fn draw(self, mut config: QueenConfig, life: u32, random: &mut Random) -> QueenConfig {
         if self == Self::Nothing {

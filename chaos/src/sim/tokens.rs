@@ -79,7 +79,7 @@ impl Operator {
 /// Any request may fail during faults; only acknowledged ones count.
 async fn operate(field: Field, acknowledged: Arc<Mutex<Acknowledged>>, mut random: Random) {
     let client = field.client(&field.queen_ids(), PATIENCE);
-    for name in (1_u32..).map(|number| format!("t{number}")).take_while(|_| field.has_work()) {
+    for name in (field.first_number() + 1..).map(|number| format!("t{number}")).take_while(|_| field.has_work()) {
         let hash = TokenHash::of(name.as_bytes());
         match random.below(6) {
             0 => drop(client.create_token(&name, TokenRole::Read, hash, Some(Span(1 + random.below(3_000)))).await),

@@ -85,6 +85,17 @@ fn whatever_is_made_wrong_in_simulated_histories_is_found() {
     assert!(missed.is_empty(), "no checker found {missed:?}");
 }
 
+#[test]
+fn whatever_is_made_wrong_across_restores_is_found() {
+    let evidence = sim::restores::history();
+    let violations = check_evidence(&evidence);
+    assert!(violations.is_empty(), "{violations:?}");
+    let histories = [History { records: evidence.records, ledger: evidence.ledger }];
+    for mutant in super::restores::MUTANTS {
+        assert!(is_found(mutant, &histories), "{} did not find that {}", mutant.property, mutant.what);
+    }
+}
+
 /// What a record is about: its kind, and that of its claim or step.
 fn kind(record: &Record) -> String {
     let what = serde_json::to_value(&record.what).expect("a record is plain JSON");

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use antfarm_env::Env;
+use antfarm_model::Span;
 use antfarm_queen::QueenConfig;
 use antfarm_replication::offline::{NewCluster, Store};
 use antfarm_scheduler::State;
@@ -27,18 +28,20 @@ impl Machine {
         Ok(())
     }
 
-    /// Replaces the data with a new cluster of the initial members that continues from `state`.
-    pub(in crate::sim) async fn restore(&self, state: State, env: &Env) -> anyhow::Result<()> {
+    /// Replaces the data with a new cluster of the initial members that continues from `state`, and returns its
+    /// first state. The previous cluster granted no lease above `lease`, or above the one in `state`.
+    pub(in crate::sim) async fn restore(&self, state: State, lease: Span, env: &Env) -> anyhow::Result<State> {
         self.wipe_data()?;
         let config = self.queen_config().replica();
         let cluster =
             NewCluster { name: config.cluster, member: config.member, voters: config.initial_members, fence_above: 0 };
         let log = Arc::new(MemoryEngine::new());
-        Store::new(log.clone(), self.snapshot_files()?).restore(state, &cluster, env).await?;
+        let store = Store::new(log.clone(), self.snapshot_files()?);
+        let state = store.restore_assuming(state, &cluster, lease, env).await?;
         let durable = log.restart();
         durable.hold(true);
         self.state().durable = durable;
-        Ok(())
+        Ok(state)
     }
 
     fn snapshot_files(&self) -> anyhow::Result<SnapshotFiles> {

@@ -1,41 +1,50 @@
-//! Schedules that go through each restore. Their runs are payments, so the ledger shows a time that runs twice.
+//! Schedules that go through each restore. Their runs are payments, so S23 finds a time that runs twice.
 
 use std::time::Duration;
 
-use antfarm_client::Client;
+use antfarm_client::{Client, ClientError};
+use antfarm_model::FeatureLevel;
+use antfarm_scheduler::State;
 use anyhow::ensure;
 use serde_json::json;
+use tokio::time::sleep;
 
+use super::{WITHIN, read};
+use crate::history::{GraphSpec, NodeSpec, Tool, What};
+use crate::sim::chronicle::Pen;
+use crate::sim::features::Feature;
+use crate::sim::field::Field;
 use crate::sim::plan::Plan;
 
 /// Runs a payment every second, and catches up on all missed times.
-pub(super) const ACTIVE: &str = "active";
+const ACTIVE: &str = "active";
 
-/// Paused on request before the first backup.
+/// Paused on request before the backup.
 const HELD: &str = "held";
 
-/// Schedules need feature level 2.
-pub(super) fn are_in(plan: &Plan) -> bool {
-    plan.seed % 4 == 3 && plan.old_queens == 0
-}
-
-pub(super) async fn apply(client: &Client) -> anyhow::Result<()> {
+pub(super) async fn apply(field: &Field, plan: &Plan, pen: &mut Pen) -> anyhow::Result<()> {
+    let level = field.queens().iter().filter_map(|queen| read(queen, State::feature_level)).max();
+    if !plan.has(Feature::Schedules) || level < Some(FeatureLevel::V2) {
+        return Ok(());
+    }
+    let client = field.client(&field.queen_ids(), WITHIN);
     let graph = json!({"nodes": {"pay": {"tool": "pay"}}});
     let document = json!({"every": "1s", "overlap": "allow", "catch_up": "all", "graph": graph});
     for id in [HELD, ACTIVE] {
+        pen.write(What::Template { graph: GraphSpec::new(id.into(), vec![NodeSpec::new("pay", Tool::Pay, &[])]) });
         client.apply_schedule(id, document.to_string(), "application/json").await?;
     }
     client.pause_schedule(HELD).await?;
     Ok(())
 }
 
-/// After this long, no queen's clock is behind a time that the previous cluster has run.
-pub(super) fn clock_margin(plan: &Plan) -> Duration {
-    Duration::from_millis(2 * plan.skew_ms)
-}
-
 /// Checks that a restore has paused only the active schedule, and resumes it.
-pub(super) async fn resume(client: &Client) -> anyhow::Result<()> {
+pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
+    if !exists(client, plan).await? {
+        return Ok(());
+    }
+    // After this long, no queen's clock is behind a time that the previous cluster has run.
+    sleep(Duration::from_millis(2 * plan.skew_ms)).await;
     for (id, by_restore) in [(ACTIVE, true), (HELD, false)] {
         let schedule = client.schedule(id).await?.schedule;
         ensure!(schedule.paused && schedule.paused_by_restore == by_restore, "after a restore: {schedule:?}");
@@ -43,4 +52,24 @@ pub(super) async fn resume(client: &Client) -> anyhow::Result<()> {
     }
     client.resume_schedule(ACTIVE).await?;
     Ok(())
+}
+
+/// Lets the cluster come to rest.
+pub(super) async fn stop(field: &Field, plan: &Plan) -> anyhow::Result<()> {
+    let client = field.client(&field.queen_ids(), WITHIN);
+    if exists(&client, plan).await? {
+        client.pause_schedule(ACTIVE).await?;
+    }
+    Ok(())
+}
+
+/// A backup may be older than the schedules.
+async fn exists(client: &Client, plan: &Plan) -> Result<bool, ClientError> {
+    if !plan.has(Feature::Schedules) {
+        return Ok(false);
+    }
+    match client.schedule(ACTIVE).await {
+        Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(false),
+        found => found.map(|_| true),
+    }
 }

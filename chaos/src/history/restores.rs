@@ -1,0 +1,217 @@
+//! Splits a history with restores into one history per cluster, so that every checker can read them.
+//!
+//! A rebuilt cluster's history starts with the part of an earlier one that its backup holds. Log indexes are replaced by
+//! the fences of their entries, so they rise across restores and equal the fences in the ledger, as in any other history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+use super::event_log::Event;
+use super::evidence::Evidence;
+use super::ledger::Line;
+use super::record::{Record, What};
+use super::schedule::ScheduleEvent;
+use super::workflow::WorkflowEvent;
+
+/// How a cluster was rebuilt from a backup or a survivor.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Restored {
+    /// The cluster whose state it continues, counted from 0.
+    pub(crate) source: usize,
+    /// The fence of the last entry in that state.
+    pub(crate) kept: u64,
+    /// The current run of each graph in that state.
+    pub(crate) runs: BTreeMap<String, u32>,
+    /// The graphs that the restore paused.
+    pub(crate) paused: BTreeSet<String>,
+    /// The other changes that the restore made. No stream has events for them.
+    pub(crate) changes: Vec<Event>,
+    /// The log index of the new cluster's first state.
+    pub(crate) first_index: u64,
+    /// Its epochs and fences count from here.
+    pub(crate) base: u64,
+    /// The fence of one of its entries, minus the entry's index.
+    pub(crate) offset: u64,
+}
+
+/// The histories in a run with restores.
+pub(crate) struct Clusters {
+    /// The first cluster's complete history, and then that of each rebuilt one, without records about consensus and disks.
+    pub(crate) each: Vec<Evidence>,
+    /// What clients asked for and foragers did, including what the restores have lost.
+    pub(crate) together: Evidence,
+}
+
+/// The records that one cluster knows of, and the fences of its attempts.
+#[derive(Default)]
+struct Lineage {
+    records: Vec<Record>,
+    fences: Vec<RangeInclusive<u64>>,
+}
+
+impl Clusters {
+    /// `None` if the cluster was never replaced.
+    pub(crate) fn of(evidence: &Evidence) -> Option<Self> {
+        let eras: Vec<&[Record]> = evidence.records.split(|record| record.what == What::Destroyed).collect();
+        let restores: Vec<&Restored> = evidence.restores().collect();
+        let last_fence = |cluster: usize| restores.get(cluster).map_or(u64::MAX, |next| next.base - 1);
+        restores.first()?;
+        let first = Lineage { records: eras[0].to_vec(), fences: vec![0..=last_fence(0)] };
+        let (mut together, mut lineages) = (first.records.clone(), vec![first]);
+        for (cluster, (era, restored)) in (1..).zip(eras[1..].iter().zip(&restores)) {
+            let own = translate(era, cluster, restored);
+            together.extend(own.iter().cloned());
+            let mut lineage = lineages[restored.source].inherited_by(restored);
+            lineage.records.extend(bridge(era, cluster, restored));
+            lineage.continue_with(own);
+            lineage.fences.push(restored.base..=last_fence(cluster));
+            lineages.push(lineage);
+        }
+        together.retain(|record| !matches!(record.what, What::Status(_) | What::Progress(_) | What::Applied { .. }));
+        let each = lineages.into_iter().map(|lineage| lineage.into_evidence(&evidence.ledger)).collect();
+        Some(Self { each, together: Evidence::new(together, evidence.ledger.clone()) })
+    }
+}
+
+impl Lineage {
+    /// The part that is in a backup. A request that may be in it remains, with an unknown outcome.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "other records are about processes, which a backup does not hold"
+    )]
+    fn inherited_by(&self, restored: &Restored) -> Self {
+        let kept = restored.kept;
+        let is_refusal = |record: &Record| if let What::Fail { op, .. } = record.what { Some(op) } else { None };
+        let refused: BTreeSet<u64> = self.records.iter().filter_map(is_refusal).collect();
+        let (mut is_past_backup, mut ended) = (false, BTreeSet::new());
+        let mut records = self.records.clone();
+        records.retain_mut(|record| match &mut record.what {
+            What::Invoke { op, .. } => !is_past_backup && !refused.contains(op),
+            What::Ok { index, .. } => {
+                is_past_backup |= *index > kept;
+                *index <= kept
+            }
+            What::Entry { index, .. } | What::Read { upto: index } if *index > kept => {
+                record.what = What::Read { upto: kept };
+                true
+            }
+            What::Entry { events, .. } => {
+                events.retain(|event| event.forager.is_none() || event.graph.is_some());
+                true
+            }
+            What::Stream { after, .. } => *after <= kept,
+            What::Workflow { graph, event } => {
+                let Some(run) = restored.runs.get(graph).filter(|_| !ended.contains(graph)) else { return false };
+                let WorkflowEvent::Finished(end) = event else { return true };
+                if end.run >= *run {
+                    ended.insert(graph.clone());
+                }
+                end.index <= kept
+            }
+            What::Plan(_) | What::Clock { .. } | What::FaultOn { .. } | What::FaultOff { .. } => true,
+            What::Read { .. } | What::Gap { .. } | What::Schedule { .. } | What::Template { .. } => true,
+            _ => false,
+        });
+        let fences = self.fences.iter().map(|fences| *fences.start()..=kept.min(*fences.end())).collect();
+        Self { records, fences }
+    }
+
+    /// Appends the records of a rebuilt cluster. Its schedules' operators continue the work of their predecessors.
+    fn continue_with(&mut self, own: Vec<Record>) {
+        for record in own.into_iter().filter(|record| is_about_work(&record.what)) {
+            let is_repeated = matches!(record.what, What::Schedule { event: ScheduleEvent::Applying { .. }, .. })
+                && self.records.iter().any(|earlier| earlier.what == record.what);
+            if !is_repeated {
+                self.records.push(record);
+            }
+        }
+    }
+
+    fn into_evidence(self, ledger: &[Line]) -> Evidence {
+        let last = self.fences.last().map_or(0, |fences| *fences.end());
+        let lines = ledger.iter().filter(|line| line.fence <= last).cloned();
+        let (known, lost) = lines.partition(|line| self.fences.iter().any(|fences| fences.contains(&line.fence)));
+        let mut evidence = Evidence::new(self.records, known);
+        evidence.lost = lost;
+        evidence
+    }
+}
+
+/// The other records come from inside processes, which may belong to the previous cluster or be empty.
+fn is_about_work(what: &What) -> bool {
+    !matches!(
+        what,
+        What::Phase { .. }
+            | What::Status(_)
+            | What::Leads { .. }
+            | What::Learnt { .. }
+            | What::Progress(_)
+            | What::Members { .. }
+            | What::Disk { .. }
+            | What::Claim { .. }
+            | What::Applied { .. }
+            | What::Installed { .. }
+            | What::Granted { .. }
+            | What::Lost { .. }
+            | What::Attempt { .. }
+            | What::Regressed { .. }
+    )
+}
+
+/// Replaces log indexes by fences, and leaves out the pause, which the operator of the restore checks.
+#[expect(clippy::wildcard_enum_match_arm, reason = "no checker compares the indexes of other records with fences")]
+fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record> {
+    let resumed = resumptions(era, restored);
+    let to_fence = |index: &mut u64| *index += if *index >= restored.first_index { restored.offset } else { 0 };
+    let mut records = era.to_vec();
+    for Record { by, what, .. } in &mut records {
+        *by = format!("{by} of cluster {cluster}");
+        match what {
+            What::Entry { index, events } => {
+                events.retain(|event| {
+                    let resumed_at = event.graph.as_deref().and_then(|graph| resumed.get(graph));
+                    !(is_start(event) && resumed_at == Some(index))
+                });
+                to_fence(index);
+            }
+            What::Ok { index, graph, .. } => {
+                graph.iter_mut().filter(|it| it.state == "paused").for_each(|it| "running".clone_into(&mut it.state));
+                to_fence(index);
+            }
+            What::Stream { after: index, .. } | What::Gap { resumed_after: index, .. } => to_fence(index),
+            What::Workflow { event: WorkflowEvent::Finished(end), .. } => to_fence(&mut end.index),
+            _ => {}
+        }
+    }
+    records
+}
+
+fn is_start(event: &Event) -> bool {
+    event.r#type == "graph" && event.state.as_deref() == Some("running")
+}
+
+/// The index of each paused graph's next change.
+fn resumptions<'a>(era: &'a [Record], restored: &Restored) -> BTreeMap<&'a str, u64> {
+    let mut first = BTreeMap::new();
+    for record in era {
+        let What::Entry { index, events } = &record.what else { continue };
+        let graphs = events.iter().filter(|event| event.r#type == "graph").filter_map(|event| event.graph.as_deref());
+        for graph in graphs.filter(|graph| restored.paused.contains(*graph)) {
+            first.entry(graph).and_modify(|first| *first = *index.min(first)).or_insert(*index);
+        }
+    }
+    first
+}
+
+/// The records of a reader who sees the restore as one entry between the two logs.
+fn bridge(era: &[Record], cluster: usize, restored: &Restored) -> impl Iterator<Item = Record> {
+    let steps = [
+        What::Gap { after: 0, resumed_after: restored.kept },
+        What::Entry { index: restored.kept + 1, events: restored.changes.clone() },
+        What::Read { upto: restored.first_index + restored.offset },
+    ];
+    let at_us = era.first().map_or(0, |record| record.at_us);
+    (0..).zip(steps).map(move |(seq, what)| Record { at_us, by: format!("restore {cluster}"), seq, what })
+}

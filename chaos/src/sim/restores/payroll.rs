@@ -1,0 +1,81 @@
+//! Workflows that are submitted right before a backup, so that their payments happen after it.
+
+use std::time::Duration;
+
+use antfarm_model::OnDeadline;
+use antfarm_scheduler::State;
+use tokio::time::timeout;
+
+use super::{Scene, read, until};
+use crate::history::{Call, Items, Step, Tool, What, When, Workflow, WorkflowEvent};
+use crate::sim::workflows;
+use crate::work::Came;
+
+const PAYROLLS: usize = 2;
+
+/// The share of disasters that happen during a payment.
+const DURING_PAYMENT_PERCENT: u64 = 75;
+
+/// Longer than the wait for a previous cluster's leases.
+const PAYMENT_WITHIN: Duration = Duration::from_secs(8);
+
+impl Scene<'_> {
+    /// Returns the ids of those that were accepted. A cluster at feature level 1 refuses them.
+    pub(super) async fn submit_payrolls(&mut self) -> Vec<String> {
+        let mut accepted = Vec::new();
+        for number in 1..=PAYROLLS {
+            let workflow = payroll(format!("payroll-{}-{number}", self.cluster), self.random.percent(50));
+            let event = WorkflowEvent::Submitting(workflow.clone());
+            self.pen.write(What::Workflow { graph: workflow.id.clone(), event });
+            let (queen, call) =
+                (self.field.any_queen(&mut self.random), Call::SubmitWorkflow { workflow: workflow.clone() });
+            if self.field.ask(&mut self.pen, queen, &call).await == Came::Done {
+                accepted.push(workflow.id.clone());
+                workflows::adopt(&self.field, workflow, 1, self.random.next());
+            }
+        }
+        accepted
+    }
+
+    /// Waits until an item is being paid, or for a random time.
+    pub(super) async fn await_payment(&mut self, payrolls: &[String]) {
+        if payrolls.is_empty() || !self.random.percent(DURING_PAYMENT_PERCENT) {
+            return self.pause(2_000).await;
+        }
+        // A payroll with an empty list has no item to wait for.
+        let is_due = |state: &State| {
+            let mut graphs = payrolls.iter().filter_map(|id| state.graph_named(id));
+            graphs.clone().all(|graph| graph.finished_at.is_some())
+                || graphs.any(|graph| {
+                    let mut open = state.open_attempts(graph.no);
+                    open.any(|(id, _)| graph.shape().node(id.instance.node).is_some_and(|node| node.id == "each"))
+                })
+        };
+        let is_seen = || self.field.queens().iter().any(|queen| read(queen, is_due) == Some(true)).then_some(());
+        let _ = timeout(PAYMENT_WITHIN, until("a payment", is_seen)).await; // all slots may be taken
+        self.pause(150).await;
+    }
+}
+
+/// Two irrevocable nodes follow `list`, and have successors: one with an instance per item, and a single one.
+fn payroll(id: String, fail_graph: bool) -> Workflow {
+    let step = |id: &str, tool, after: &[&str]| Step {
+        id: id.to_owned(),
+        tool,
+        when: When::Success,
+        after: after.iter().map(ToString::to_string).collect(),
+        input: None,
+        for_each: None,
+        failing_attempts: 0,
+        deadline_ms: None,
+    };
+    let steps = vec![
+        step("list", Tool::Work, &[]),
+        Step { for_each: Some(Items::From("list".into())), ..step("each", Tool::Pay, &["list"]) },
+        Step { input: Some("each".into()), ..step("sum", Tool::Work, &["each"]) },
+        step("pay", Tool::Pay, &["list"]),
+        step("ship", Tool::Work, &["pay"]),
+        Step { when: When::Failure, ..step("alert", Tool::Work, &["pay"]) },
+    ];
+    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), steps }
+}

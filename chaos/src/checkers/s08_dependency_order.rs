@@ -20,15 +20,22 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 /// follow from the order of direct dependencies: a node in between can be settled without an attempt.
 fn through_all_ancestors(evidence: &Evidence) -> Result<(), Violation> {
     let starts = evidence.ledger.iter().filter(|line| line.event == Mark::Start);
-    let starts = starts.map(|line| (line.graph.as_str(), line.node.as_str(), line.fence, "assigned"));
-    let changes = evidence.log.changes().map(|change| (change.graph, change.node, change.index, change.state));
-    // By graph, run and node. Within an entry, a success precedes an assignment.
-    let (mut first_assigned, mut last_active) = (BTreeMap::new(), BTreeMap::new());
-    for (graph, node, index, state) in starts.chain(changes).filter(|it| matches!(it.3, "assigned" | "succeeded")) {
-        let (key, step) = ((graph, evidence.run_at(graph, index), node), (index, state == "assigned"));
-        last_active.entry(key).and_modify(|last| *last = step.max(*last)).or_insert(step);
-        if state == "assigned" {
-            first_assigned.entry(key).and_modify(|first| *first = step.min(*first)).or_insert(step);
+    let starts = starts.map(|line| (line.fence, true, line.instance()));
+    let changes = evidence.log.changes().filter(|change| matches!(change.state, "assigned" | "succeeded"));
+    let changes = changes.map(|it| (it.index, it.state == "assigned", (it.graph, it.node, it.instance)));
+    // In the order of the log. Within an entry, a success precedes an assignment.
+    let steps: BTreeSet<_> = starts.chain(changes).collect();
+    let (mut first_assigned, mut last_active, mut succeeded) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+    for (index, is_assignment, (graph, node, instance)) in steps {
+        let key = (graph, evidence.run_at(graph, index), node);
+        if succeeded.contains(&(key, instance)) {
+            continue; // S7 checks that nothing follows a success
+        }
+        last_active.insert(key, (index, is_assignment));
+        if is_assignment {
+            first_assigned.entry(key).or_insert((index, is_assignment));
+        } else {
+            succeeded.insert((key, instance));
         }
     }
     for ((graph, run, node), first) in first_assigned {

@@ -164,7 +164,7 @@ fn is_about_work(what: &What) -> bool {
 #[expect(clippy::wildcard_enum_match_arm, reason = "no checker compares the indexes of other records with fences")]
 fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record> {
     let resumed = resumptions(era, restored);
-    let to_fence = |index: &mut u64| *index += if *index >= restored.first_index { restored.offset } else { 0 };
+    let to_fence = |index: &mut u64| *index += if *index > 0 { restored.offset } else { 0 };
     let mut records = era.to_vec();
     for Record { by, what, .. } in &mut records {
         *by = format!("{by} of cluster {cluster}");

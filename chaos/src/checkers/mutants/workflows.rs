@@ -7,10 +7,8 @@ use crate::history::{Call, Line, Mark, RunEnd, What, WorkflowEvent};
 use crate::random::Random;
 
 pub(super) const MUTANTS: &[Mutant] = &[
-    mutant("S8", "the source of a list runs after an item", |history, random| {
-        let Some(start) = history.any_line(random, |line| line.node == "sum") else { return false };
-        history.ledger.push(Line { node: "list".into(), ..history.ledger[start].clone() });
-        true
+    mutant("S8", "a sum starts before its items", |history, random| {
+        change_start(history, random, "sum", |line| line.fence = 1)
     }),
     mutant("S9", "an acknowledged workflow is gone", |history, random| {
         let is_workflow = |what: &What| matches!(what, What::Final { graph, .. } if graph.id.starts_with('w'));

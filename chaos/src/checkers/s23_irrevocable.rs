@@ -9,22 +9,23 @@ use crate::history::{DecidedVerdict, Evidence, Mark, Tool};
 const EX_TEMPFAIL: i32 = 75;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    let mut allowed: BTreeMap<(&str, &str, u32), usize> = BTreeMap::new();
+    let mut asked_again: BTreeMap<(&str, &str, u32), usize> = BTreeMap::new();
     let mut starts: BTreeMap<(&str, &str, u32), usize> = BTreeMap::new();
-    for decision in evidence.decisions().filter(|one| one.verdict == DecidedVerdict::Retry && !one.is_refused) {
-        *allowed.entry((decision.graph, decision.node, decision.index)).or_default() += 1;
-    }
+    let retries = evidence.decisions().filter(|one| one.verdict == DecidedVerdict::Retry && !one.is_refused);
+    let retries: Vec<_> = retries.collect();
     for line in &evidence.ledger {
         match line.event {
             Mark::Start => *starts.entry(line.instance()).or_default() += 1,
-            Mark::End if line.exit == Some(EX_TEMPFAIL) => *allowed.entry(line.instance()).or_default() += 1,
+            Mark::End if line.exit == Some(EX_TEMPFAIL) => *asked_again.entry(line.instance()).or_default() += 1,
             Mark::Tick | Mark::End => {}
         }
     }
     for ((graph, node, index), starts) in starts {
         let runs = evidence.workflows.get(graph).into_iter().flat_map(|workflow| &workflow.runs);
-        let allowed =
-            1 + runs.filter(|run| run.confirmed).count() + allowed.get(&(graph, node, index)).copied().unwrap_or(0);
+        let decided =
+            retries.iter().filter(|it| (it.graph, it.node) == (graph, node) && (it.is_whole || it.index == index));
+        let asked_again = asked_again.get(&(graph, node, index)).copied().unwrap_or(0);
+        let allowed = 1 + runs.filter(|run| run.confirmed).count() + decided.count() + asked_again;
         if evidence.tool(graph, node).is_some_and(Tool::is_irrevocable) && starts > allowed {
             let what = format!("{graph}/{node}[{index}] started {starts} times, and {allowed} were allowed");
             return Err(Violation::new("S23 irrevocable", what));

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, Items, Line, RunEnd, Step, What, WorkflowEvent, WorkflowHistory};
+use crate::history::{DecidedVerdict, Evidence, Items, Line, RunEnd, Step, What, WorkflowEvent, WorkflowHistory};
 
 const PROPERTY: &str = "S32 retries";
 
@@ -18,7 +18,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, PROPERTY, |run| {
         ensure!(run.end.run == run.number, "the graph is in run {}", run.end.run);
         let Some(previous) = run.previous else { return Ok(()) };
-        run.spec.steps.iter().try_for_each(|step| check_step(run, previous, step))
+        run.spec.steps.iter().try_for_each(|step| check_step(evidence, run, previous, step))
     })
 }
 
@@ -100,7 +100,7 @@ fn check_last_runs(evidence: &Evidence) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn check_step(run: &Run<'_>, previous: &RunEnd, step: &Step) -> anyhow::Result<()> {
+fn check_step(evidence: &Evidence, run: &Run<'_>, previous: &RunEnd, step: &Step) -> anyhow::Result<()> {
     let ancestors = run.spec.ancestors(step);
     let is_requested = run.from.is_some_and(|from| from == step.id || ancestors.contains(from));
     let is_reevaluated = run.spec.is_handler(step) && !ancestors.iter().all(|node| previous.has_succeeded(node));
@@ -115,7 +115,11 @@ fn check_step(run: &Run<'_>, previous: &RunEnd, step: &Step) -> anyhow::Result<(
             let ran = run.starts(&step.id).any(|start| start.index == before.index.unwrap_or(0));
             ensure!(kept && !ran, "{id} had succeeded, but ran again or lost its result");
         } else if let Some(now) = now.filter(|now| now.state == "failed") {
-            ensure!(now.attempts > before.attempts, "{id} failed without a new attempt");
+            // After a restore, an operator can decide that an instance has failed before it has an attempt.
+            let is_decided = evidence.decisions().any(|it| {
+                (it.graph, it.node, it.verdict) == (&run.spec.id, &step.id, DecidedVerdict::Fail) && run.has(it.fence)
+            });
+            ensure!(now.attempts > before.attempts || is_decided, "{id} failed without a new attempt");
         }
     }
     Ok(())

@@ -114,8 +114,9 @@ impl Evidence {
     pub(crate) fn decisions(&self) -> impl Iterator<Item = Decision<'_>> {
         self.ops.iter().filter_map(|op| {
             let Call::Decide { graph, node, index, fence, verdict } = &op.call else { return None };
+            let is_whole = !node.contains('[');
             let (node, is_refused) = (node.split('[').next()?, matches!(op.returned, Some((_, Outcome::Fail { .. }))));
-            Some(Decision { graph, node, index: *index, fence: *fence, verdict: *verdict, is_refused })
+            Some(Decision { graph, node, index: *index, fence: *fence, verdict: *verdict, is_whole, is_refused })
         })
     }
 
@@ -184,6 +185,8 @@ pub(crate) struct Decision<'a> {
     pub(crate) index: u32,
     pub(crate) fence: u64,
     pub(crate) verdict: Verdict,
+    /// Whether it names a node and no instance. For a `for_each` node without a list, it is about all items.
+    pub(crate) is_whole: bool,
     pub(crate) is_refused: bool,
 }
 

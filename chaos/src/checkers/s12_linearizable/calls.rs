@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::history::{Call, Evidence, GraphShown, Op, Outcome};
+use crate::history::{Call, Evidence, GraphShown, Op, Outcome, What};
 
 const CREATED: u16 = 201;
 const NOT_FOUND: u16 = 404;
@@ -94,7 +94,7 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
             Call::Read { graph, stale: true } => (graph.as_str(), Asked::ReadStale),
             Call::Decide { .. } => continue, // about a node; what becomes of the graph is its own affair
         };
-        let said = said(op, asked);
+        let said = said(evidence, op, asked);
         let open = matches!(said, Said::Nothing { may_count: true });
         let returned = op.returned.as_ref().map(|(place, _)| *place).filter(|_| !open).unwrap_or(usize::MAX);
         let is_scheduled = schedules.iter().any(|schedule| schedule.owns(graph));
@@ -108,7 +108,9 @@ pub(super) fn is_scheduled(calls: &[Made<'_>]) -> bool {
     calls.iter().any(|made| made.is_scheduled)
 }
 
-fn said(op: &Op, asked: Asked) -> Said<'_> {
+fn said<'a>(evidence: &Evidence, op: &'a Op, asked: Asked) -> Said<'a> {
+    // A feature level that is too low has the same status as a conflict.
+    let is_about_graph = |place: usize| !matches!(&evidence.records[place].what, What::Fail { problem, .. } if problem == "feature-level-too-low");
     let submits = matches!(asked, Asked::Submit | Asked::SubmitOther);
     match &op.returned {
         Some((_, Outcome::Ok { status, index, graph: Some(graph), .. })) => {
@@ -116,7 +118,11 @@ fn said(op: &Op, asked: Asked) -> Said<'_> {
         }
         Some((_, Outcome::Fail { status: NOT_FOUND })) => Said::NotFound,
         // A retry can be refused in any state: for a missing confirmation, or while attempts stop.
-        Some((_, Outcome::Fail { status: CONFLICT })) if !matches!(asked, Asked::Retry(_)) => Said::Conflict,
+        Some((place, Outcome::Fail { status: CONFLICT }))
+            if is_about_graph(*place) && !matches!(asked, Asked::Retry(_)) =>
+        {
+            Said::Conflict
+        }
         Some((_, Outcome::Fail { .. })) => Said::Nothing { may_count: false },
         Some((_, Outcome::Ok { graph: None, .. } | Outcome::Unknown)) | None => Said::Nothing { may_count: true },
     }

@@ -118,11 +118,11 @@ pub(crate) enum What {
     Regressed { queen: u16 },
     /// `real`: a queen was removed from the cluster, and another took its place.
     Replaced { queen: u16, successor: u16 },
-    /// `sim`: the operator of a workflow did or saw something.
+    /// The operator of a workflow did or saw something.
     Workflow { graph: String, event: WorkflowEvent },
-    /// `sim`: the operator of a schedule did or saw something.
+    /// The operator of a schedule did or saw something.
     Schedule { id: String, event: ScheduleEvent },
-    /// `sim`: the graph that a schedule submits. Its id is the schedule's.
+    /// The graph that a schedule submits. Its id is the schedule's.
     Template { graph: GraphSpec },
     /// `sim`: the cluster and its clients are gone. Later records are about its successor.
     Destroyed,

@@ -32,7 +32,7 @@ pub(crate) const PROGRAMS: [Program; 6] = [
     program("endless", "io", "guarded", 36_000),
 ];
 
-/// The programs that only simulated runs with limits have.
+/// The programs of graphs with limits.
 pub(crate) const LIMITED_PROGRAMS: [Program; 2] =
     [program("capped", "io", "guarded", 3), program("paced", "cpu", "guarded", 1)];
 

@@ -18,7 +18,7 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    pub(super) fn add(&mut self, keys: &[AttemptKey], is_held: impl Fn(&AttemptRef) -> bool) {
+    pub(super) fn add(&mut self, keys: &[AttemptKey], mut is_held: impl FnMut(&AttemptRef) -> bool) {
         if self.all.len() >= MAX_KEYS {
             let received = self.received;
             self.all.retain(|attempt, (_, at)| received - *at < RECENT_KEYS || is_held(attempt));

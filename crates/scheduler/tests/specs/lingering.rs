@@ -69,7 +69,8 @@ fn lost(tool: &str, level: FeatureLevel) -> (Farm, AttemptId) {
 
 #[test]
 fn a_lost_irrevocable_program_counts_until_its_end_is_reported_or_decided() {
-    let releases: [fn(&mut Farm, AttemptId) -> Result<Reply, Refusal>; 7] = [
+    type Release = fn(&mut Farm, AttemptId) -> Result<Reply, Refusal>;
+    let releases: [Release; 7] = [
         |farm, attempt| farm.succeed(F, attempt, "1"),
         |farm, attempt| farm.fail(F, attempt),
         |farm, attempt| farm.end(F, attempt, interrupted()),

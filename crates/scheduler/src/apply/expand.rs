@@ -80,17 +80,8 @@ impl Step<'_> {
     /// Replaces the node's one instance by `count` of them. If it needed a decision after a restore, each does. O(chunks).
     fn expand(&mut self, graph: GraphNo, node: NodeNo, count: u32) {
         self.charge(cost::TRANSITION + count as usize / CHUNK);
-        let (is_restored, fence) = (self.is_restored(graph), self.fence());
+        let each = self.take_undecided(InstanceId { graph, node, index: 0 }).unwrap_or_default();
         let Some(record) = self.graph_mut(graph) else { return };
-        let mut each = Instance::default();
-        if is_restored && record.shape.is_irrevocable(node) {
-            record.restored_mut().listed_at.insert(node, fence);
-            let only = record.instance_mut(InstanceId { graph, node, index: 0 });
-            if let Some(only) = only.filter(|only| only.state == InstanceState::NeedsDecision) {
-                each = std::mem::take(only);
-                each.story_mut().text = Some(MAY_HAVE_RUN.into());
-            }
-        }
         let mut instances = Chunked::default();
         instances.push_copies(&each, count as usize);
         record.expanded.insert(node, instances);
@@ -107,6 +98,17 @@ impl Step<'_> {
         if each.state == InstanceState::NeedsDecision {
             self.recount_unproven(&Instances { graph, node, start: 0, len: count });
         }
+    }
+
+    /// Records when an irrevocable node of a restored graph gets its list. Takes its one instance if that needs a decision.
+    fn take_undecided(&mut self, id: InstanceId) -> Option<Instance> {
+        let (is_restored, fence) = (self.is_restored(id.graph), self.fence());
+        let record = self.graph_mut(id.graph).filter(|record| is_restored && record.shape.is_irrevocable(id.node))?;
+        record.restored_mut().listed_at.insert(id.node, fence);
+        let mut only = std::mem::take(record.instance_mut(id).filter(|it| it.state == InstanceState::NeedsDecision)?);
+        only.story_mut().text = Some(MAY_HAVE_RUN.into());
+        self.recount_unproven(&Instances::one(id));
+        Some(only)
     }
 
     /// Fails one instance if its item lacks a part that the arguments use, or makes them too large.

@@ -48,7 +48,10 @@ impl Unproven {
             self.indexes.remove(&(graph.no, node));
         }
         adjust(&mut self.by_tool, graph.shape.tool(node).tool, added, removed);
-        adjust(&mut self.by_graph, graph.no, added, removed);
+        // A node without its list can be decided item by item only after its own graph has computed the list.
+        if !graph.lacks_list(node) {
+            adjust(&mut self.by_graph, graph.no, added, removed);
+        }
     }
 
     pub(crate) fn of_tool(&self, tool: ToolNo) -> u32 {

@@ -93,6 +93,18 @@ fn a_list_that_was_unknown_at_the_backup_needs_a_decision_for_each_item() {
 }
 
 #[test]
+fn an_unknown_list_does_not_keep_its_graph_from_computing_it_under_max_parallel() {
+    let (mut old, _) = running_at(FeatureLevel::V2, "a: {tool: note}");
+    old.run_all("1");
+    old.submit(&format!("{{id: one, max_parallel: 1, nodes: {{{FOR_EACH}}}}}")).expect("it is valid");
+    let mut farm = restored(&old, NOW, 0);
+    let InstanceId { graph, node, .. } = farm.id("one", "pay");
+    farm.one(Command::ResumeGraph { graph }).expect("it is paused");
+    farm.run_all("[1, 2]");
+    assert_eq!(farm.state.graph(graph).map(|graph| graph.instance_count(node)), Some(2));
+}
+
+#[test]
 fn a_report_settles_its_own_item_of_a_list_in_the_backup() {
     let (mut old, forager) = running_at(FeatureLevel::V2, FOR_EACH);
     old.succeed(forager, old.open(forager)[0], "[1, 2, 3]").expect("it is open");

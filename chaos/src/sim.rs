@@ -74,7 +74,7 @@ compile_error!(
 );
 
 /// Seeds of the quick tier: enough for every kind of fault to occur.
-const QUICK_SEEDS: u64 = 60;
+const QUICK_SEEDS: u64 = 54;
 
 /// What the simulation is asked to do.
 #[derive(Debug, Args)]

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use antfarm_client::{Ask, ClientError};
+use antfarm_client::ClientError;
+use antfarm_client::api::Deadlines;
 use antfarm_scheduler::State;
 use anyhow::ensure;
 use tokio::time::{Instant, sleep};
@@ -170,14 +171,9 @@ impl Scene<'_> {
     async fn resume_all(&self, restored: &Restored) -> anyhow::Result<()> {
         let client = self.field.client(&self.reachable_queens(restored), WITHIN);
         for id in &restored.paused {
-            let mut resumed = client.resume(id).await.map(drop);
-            if matches!(&resumed, Err(ClientError::Refused(problem)) if problem.kind() == "confirmation-required") {
-                let expire = Ask::post(format!("/v1/graphs/{id}/resume?deadlines=expire"), "{}", "application/json");
-                resumed = client.ask(&expire).await.map(drop);
-            }
-            match resumed {
+            match client.resume_restored(id, Some(Deadlines::Expire)).await {
                 Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // a client cancelled it
-                resumed => resumed?,
+                resumed => drop(resumed?),
             }
         }
         schedules::resume(&client, self.plan).await

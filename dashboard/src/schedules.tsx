@@ -19,7 +19,7 @@ type Summary = Schemas["Schedule"];
 const PAGE_SIZE = 25;
 const MAX_OUTCOMES = 12;
 
-function load(id: string): Promise<Schemas["ScheduleDetails"]> {
+function load(id: string): Promise<Schemas["ScheduleReport"]> {
   return call(api.GET("/v1/schedules/{id}", { params: { path: { id } } }));
 }
 
@@ -103,7 +103,7 @@ export function Schedule({ id }: { id: string }): JSX.Element {
       </div>
       <Loaded from={polled}>
         {(schedule) => {
-          const { totals, params } = schedule;
+          const { totals, params, blocked_by: blockers = [] } = schedule;
           return (
             <>
               <section class="card">
@@ -114,6 +114,13 @@ export function Schedule({ id }: { id: string }): JSX.Element {
                     Overlap: schedule.overlap,
                     "Catch-up": schedule.catch_up,
                     Now: `${count(schedule.running)} running, ${count(schedule.queued)} queued`,
+                    "Blocked by":
+                      blockers.length > 0 &&
+                      blockers.map(({ graph, detail }) => (
+                        <div key={graph}>
+                          <a href={link(["graphs", graph])}>{detail}</a>
+                        </div>
+                      )),
                     Total: `${count(totals.started)} started, ${count(totals.skipped)} skipped, ${count(totals.refused)} refused`,
                     Parameters: Object.keys(params).length > 0 && (
                       <Tags of={Object.entries(params).map((pair) => pair.join("="))} />

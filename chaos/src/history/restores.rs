@@ -110,8 +110,14 @@ impl Lineage {
                 }
                 end.index <= kept
             }
-            What::Plan(_) | What::Clock { .. } | What::FaultOn { .. } | What::FaultOff { .. } => true,
-            What::Read { .. } | What::Gap { .. } | What::Schedule { .. } | What::Template { .. } => true,
+            What::Plan(_)
+            | What::Clock { .. }
+            | What::FaultOn { .. }
+            | What::FaultOff { .. }
+            | What::Read { .. }
+            | What::Gap { .. }
+            | What::Schedule { .. }
+            | What::Template { .. } => true,
             _ => false,
         });
         let fences = self.fences.iter().map(|fences| *fences.start()..=kept.min(*fences.end())).collect();

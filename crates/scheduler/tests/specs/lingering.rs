@@ -161,6 +161,7 @@ fn scheduled(tool: &str, overlap: Overlap, level: FeatureLevel) -> Farm {
     farm.one(put(Schedule { graph, ..every(10, overlap, CatchUp::Latest) })).expect("it is valid");
     farm.fire_after(0);
     farm.fire_after(10);
+    farm.hear_all();
     farm
 }
 
@@ -229,6 +230,7 @@ fn second_run(overlap: Overlap, level: FeatureLevel) -> Farm {
     let mut farm = scheduled("work", overlap, level);
     farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
     farm.fire_after(10);
+    farm.hear_all();
     farm
 }
 

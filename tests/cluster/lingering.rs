@@ -11,10 +11,11 @@ use crate::limits::{WAIT_FOR_FILE, runs};
 
 const SHORT_LEASE: &str = "[lease]\nttl = \"2s\"\nheartbeat = \"200ms\"\n";
 
-/// Applies the schedule `s`, whose first time is decades away.
+/// Applies the schedule `s` and pauses it, so that only triggers start runs.
 fn apply_schedule(cluster: &Cluster, node: &Value) {
-    let schedule = json!({"id": "s", "every": "36500d", "overlap": "skip", "graph": {"nodes": {"only": node}}});
+    let schedule = json!({"id": "s", "every": "3650d", "overlap": "skip", "graph": {"nodes": {"only": node}}});
     let _ = cluster.command(&["schedule", "apply", "-"]).stdin(&schedule.to_string()).run().exits(0);
+    let _ = cluster.antfarm(&["schedule", "pause", "s"]).exits(0);
 }
 
 /// Returns the id of the run's graph and its state.

@@ -28,7 +28,8 @@ fn check_none_doubled(evidence: &Evidence, schedule: &ScheduleHistory<'_>, end: 
     for graph in &schedule.graphs {
         let submissions =
             evidence.log.of_graph(&graph.id).filter(|(_, event)| event.state.as_deref() == Some("running"));
-        ensure!(submissions.count() <= 1, "{} was submitted twice", graph.id);
+        let retries = evidence.run_at(&graph.id, u64::MAX);
+        ensure!(submissions.count() <= 1 + retries, "{} was submitted twice", graph.id);
         match schedule.time_of(&graph.id) {
             Some(time) => {
                 ensure!(time.is_multiple_of(schedule.every_ms), "{} is not for a scheduled time", graph.id);

@@ -1,11 +1,13 @@
 //! Data written by each release opens with nothing lost, and can be raised to the latest feature level.
 
+use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::Path;
 
 use antfarm_model::FeatureLevel;
 use antfarm_testkit::{Command, Finished, Http, Running, Scratch, Turn, wait_until};
 use anyhow::ensure;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, SOON};
@@ -106,9 +108,9 @@ impl Fixture {
         }
         let queens = self.start_queens();
         self.assert_responses(|_| true);
-        for graph in self.expected["graphs"].as_array().expect("a list") {
+        for graph in self.submitted_graphs() {
             let status = wait_until("a resubmission", SOON, || {
-                let answer = self.http(QUEENS[0].1).post("/v1/graphs", &graph.to_string())?;
+                let answer = self.http(QUEENS[0].1).post("/v1/graphs", graph.get())?;
                 ensure!(answer.status < 500, "{}", answer.body);
                 Ok(answer.status)
             });
@@ -121,6 +123,13 @@ impl Fixture {
         }
         assert_eq!(self.get("/v1/cluster")["feature_level"], self.level, "new binaries alone do not raise the level");
         queens
+    }
+
+    /// As text, because the order of the nodes is part of a graph's digest.
+    fn submitted_graphs(&self) -> Vec<Box<RawValue>> {
+        let text = std::fs::read_to_string(self.scratch.path("expected.json")).expect("it was copied");
+        let fields: BTreeMap<String, Box<RawValue>> = serde_json::from_str(&text).expect("it is JSON");
+        serde_json::from_str(fields["graphs"].get()).expect("it is a list")
     }
 
     /// Raises the level and restarts the queens.
@@ -171,7 +180,12 @@ impl Fixture {
     fn assert_responses(&self, is_wanted: impl Fn(&str) -> bool) {
         let responses = self.expected["responses"].as_object().expect("a map");
         for (path, response) in responses.iter().filter(|(path, _)| is_wanted(path)) {
-            assert_contains(&self.get(path), response);
+            // A queen takes the test's bare requests for those of a 0.1.0 client, and hides a tool's limits from them.
+            let actual = match path.strip_prefix("/v1/tools/") {
+                Some(tool) => self.antfarm(&["tool", "show", tool, "--json"]).exits(0).json(),
+                None => self.get(path),
+            };
+            assert_contains(&actual, response);
         }
     }
 

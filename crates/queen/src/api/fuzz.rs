@@ -1,5 +1,6 @@
 //! Hostile bytes for the bodies of requests and for what members answer, and for configurations.
 
+use antfarm_api::RequestKey;
 use antfarm_api::requests::{DecideRequest, MemberRequest, TransferRequest};
 use antfarm_api::views::LocalStatus;
 use antfarm_fuzzing::Target;
@@ -110,6 +111,19 @@ fn bodies_with_a_decision() {
             format!("{{\"verdict\":\"fail\",\"fence\":1,\"why\":\"\\n{}\"}}", "x".repeat(elements)).into()
         })
         .run(|bytes| json::<DecideRequest>(bytes).ok(), |_, ruling| drop(ruling));
+}
+
+#[test]
+fn request_keys() {
+    Target::new(FOLDER, "request_keys")
+        .samples(["antfarm.17.0f", "\"order 17\""])
+        .tokens(&["antfarm.", ".", "\"", "18446744073709551616"])
+        .run(
+            |bytes| std::str::from_utf8(bytes).ok()?.parse::<RequestKey>().ok(),
+            |_, key| {
+                assert_eq!(key.position().is_some(), key.as_str().starts_with("antfarm."));
+            },
+        );
 }
 
 #[test]

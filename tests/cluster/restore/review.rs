@@ -195,14 +195,18 @@ fn the_assumed_lease_is_printed_and_corrected_by_a_forager_or_the_operator() {
     let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
     let set_ttl = |from: &str, to: &str| {
         for queen in cluster.queens() {
-            queen.kill();
             let text = fs::read_to_string(config(&cluster, queen)).expect("it exists");
             fs::write(config(&cluster, queen), text.replace(from, to)).expect("it is writable");
         }
     };
     back_up(&cluster);
     set_ttl("ttl = \"3s\"", "ttl = \"10m\"");
-    cluster.queens().iter().for_each(|queen| queen.start());
+    cluster.queens().iter().for_each(|queen| queen.kill_and_restart());
+    wait_until("the longer lease", GRAPH_WITHIN, || {
+        let settings = &cluster.get("/v1/cluster")?.ok()?["settings"];
+        ensure!(settings["lease.ttl"] == "10m", "{settings}");
+        Ok(())
+    });
     allow(&cluster, &["lock"]);
     cluster.submit(&json!({"id": "before", "nodes": {"n": step(&cluster, "lock", "lock", &[])}}));
     cluster.wait_for_success("before", GRAPH_WITHIN);

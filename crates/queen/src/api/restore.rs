@@ -38,20 +38,21 @@ pub(super) async fn show(
     let replica = &api.shared.replica;
     let base =
         replica.restore_base().ok_or_else(|| Problem::conflict("this cluster was never restored or recovered"))?;
-    let (predecessor, now, lease_wait, graphs, foragers) = replica.read(|state| {
+    let (_, now) = api.hearing().ok_or_else(Problem::no_leader)?;
+    let (predecessor, lease_wait, graphs, foragers) = replica.read(|state| {
         let is_wanted = |graph: &&GraphRecord| {
             (graph.restore_pause().is_some() || graph.counts().of(InstanceState::NeedsDecision) > 0)
                 && query.graph.as_ref().is_none_or(|id| id == graph.shape().graph().id.as_str())
         };
         let graphs: Vec<GraphRecord> = state.graphs_before(GraphNo(base)).filter(is_wanted).cloned().collect();
         let foragers: Vec<(ForagerNo, Name)> = state.foragers().map(|one| (one.no, one.name.clone())).collect();
-        let lease_wait = state.previous_leases_end().unwrap_or_default();
-        (state.predecessor(), state.wall(), lease_wait.since(state.elapsed()), graphs, foragers)
+        let leases_end = state.previous_leases_end().unwrap_or_default();
+        (state.predecessor(), leases_end.since(now.elapsed), graphs, foragers)
     });
     let first_lost = predecessor.map(|predecessor| predecessor.first_lost).unwrap_or_default();
     let only_graph = query.graph.clone();
     let (mut paused_graphs, mut evidence) = (api.shared.env)
-        .blocking(move || (paused(&graphs, now), Evidence::new(&graphs, Fence(base), first_lost, only_graph)))
+        .blocking(move || (paused(&graphs, now.wall), Evidence::new(&graphs, Fence(base), first_lost, only_graph)))
         .await;
 
     let from = predecessor.map(|predecessor| predecessor.oldest_open).unwrap_or_default();

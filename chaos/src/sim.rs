@@ -140,16 +140,23 @@ pub(crate) fn history(seed: u64) -> Evidence {
     run::run(&Plan::with_features(seed, Features::default().with(features.iter().copied()))).expect("it runs").evidence
 }
 
-/// The history of a run in which a follower is down for so long that it needs a snapshot.
+/// The history of a run in which a follower is down for so long that it needs a snapshot, and a forager is lost.
 #[cfg(test)]
 pub(crate) fn history_with_snapshot() -> Evidence {
     use std::time::Duration;
 
+    use features::{Feature, Features};
     use plan::{Fault, Trouble, Who};
-    let (lasts, trouble) = (Duration::from_secs(18), Trouble::Kill(Who::Follower));
-    let faults = vec![Fault { number: 0, at: Duration::ZERO, lasts, trouble, pick: 0 }];
-    let plan =
-        Plan { faults, pause_ms: 150, snapshot_floor: 36 << 10, entries_kept: 16, ..Plan::with_fixed_settings(5) };
+    let kill = |number, who, seconds| Fault {
+        number,
+        at: Duration::ZERO,
+        lasts: Duration::from_secs(seconds),
+        trouble: Trouble::Kill(who),
+        pick: 0,
+    };
+    let faults = vec![kill(0, Who::Follower, 18), kill(1, Who::Forager, 8)];
+    let busy = Plan::with_features(5, Features::default().with([Feature::Workflows, Feature::Schedules]));
+    let plan = Plan { faults, pause_ms: 150, snapshot_floor: 36 << 10, entries_kept: 16, ..busy };
     run::run(&plan).expect("it runs").evidence
 }
 

@@ -138,7 +138,7 @@ pub struct GraphRecord {
     pub(crate) gates: Chunked<Gate>,
     /// 1, plus the number of retries.
     pub(crate) run: u32,
-    /// It was submitted at feature level 3 or higher, with a `for_each` over a result: see [`Self::has_item_keys`].
+    /// It got item keys at its submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
     pub(crate) restored: Option<Box<RestoredGraph>>,
 }

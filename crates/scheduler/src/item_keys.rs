@@ -3,13 +3,14 @@
 //! A key ends with the item's digest and the number of equal items before it. Counting those needs the list up to the item,
 //! so the leader reads each list once, a bounded part at a time. Nothing here is replicated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{EffectClass, GraphNo, NodeNo, Results, item_digest};
+use antfarm_model::{EffectClass, FeatureLevel, GraphNo, NodeNo, Results, ToolNo, item_digest};
 use antfarm_planted::{Bug, planted};
 
 use crate::arguments::Template;
 use crate::graph_record::GraphRecord;
+use crate::shape::Shape;
 use crate::state::State;
 
 /// Bytes of items that are read between two calls of [`ItemKeys::renew_budget`].
@@ -104,9 +105,27 @@ fn scanned_per_item(Template { record, control, .. }: &Template<'_, GraphRecord>
     unindexed.and_then(|(node, index)| record.result(node, index)).map_or(0, str::len)
 }
 
+impl State {
+    /// Whether a new graph gets item keys. It keeps keys by index if one of its lists could otherwise run nowhere, because
+    /// only older foragers offer the tool.
+    pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
+        let lists =
+            || shape.controls().iter().filter(|(node, _)| shape.expands(*node)).map(|(node, _)| shape.tool(*node));
+        if self.feature_level() < FeatureLevel::V3 || lists().next().is_none() {
+            return false;
+        }
+        let tools: BTreeSet<ToolNo> =
+            lists().filter(|used| used.effects != EffectClass::Pure).map(|used| used.tool).collect();
+        tools.iter().all(|tool| {
+            let offering = self.foragers().filter(|forager| !forager.lost && forager.tools.contains(tool));
+            offering.map(|forager| self.forager_level(forager.no)).max().is_none_or(|level| level >= FeatureLevel::V3)
+        })
+    }
+}
+
 impl GraphRecord {
     /// Whether the idempotency keys of a node's instances follow their items. That is so if its list came from a result and
-    /// the graph was submitted at feature level 3 or higher. A literal list never changes, so its indexes identify its items.
+    /// the graph got item keys at its submission. A literal list never changes, so its indexes identify its items.
     pub fn has_item_keys(&self, node: NodeNo) -> bool {
         self.item_keys && self.expanded.get(&node).is_some() && !planted(Bug::KeyFollowsIndex)
     }

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use antfarm_api::views::{GraphPage, History, NodeView, Overview, Progress, Structure, Timeline};
 use antfarm_api::{AttemptState, DrillState, InstanceState, Role, TokenRole};
-use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, DrillId, EffectClass, Manifest, Name};
+use antfarm_model::DrillId;
 use antfarm_protocol::{Hello, JsonText, Outcome, TaskResult};
 use axum::http::Request;
 use serde::de::DeserializeOwned;
@@ -125,10 +124,6 @@ async fn graphs_are_searched_and_paged_in_both_orders() {
 #[tokio::test(start_paused = true)]
 async fn structure_progress_and_timeline_describe_a_running_graph() {
     let cluster = Cluster::of(1, &[]).await;
-    // The forager has protocol level 1, so it gets the items of a result only for a pure tool.
-    let echo =
-        Manifest { effects: EffectClass::Pure, ..Manifest::new(Name::new("echo").expect("a name"), CostClass::Io) };
-    cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     submit(
         &cluster,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, Manifest, Name};
+use antfarm_model::{GraphNo, Manifest, Name};
 
 use super::Answer;
 use super::step::Step;
@@ -108,8 +108,7 @@ impl Step<'_> {
             expanded: SharedMap::default(),
             gates,
             run: 1,
-            item_keys: state.core.feature_level >= FeatureLevel::V3
-                && shape.controls().iter().any(|(node, _)| shape.expands(*node)),
+            item_keys: state.gives_item_keys(&shape),
             restored: None,
         };
         state.index.timers.set_schedule(&record);

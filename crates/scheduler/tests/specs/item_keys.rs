@@ -12,14 +12,19 @@ const GRAPH: &str = "{id: g, nodes: {list: {tool: read}, send: {tool: send, for_
 const SEND: NodeNo = NodeNo(1);
 const OLD: ForagerNo = ForagerNo(0);
 
-/// A cluster whose only forager has protocol level 2.
+/// A cluster whose only forager has protocol level 2, and registers after the submission.
 fn farm(level: FeatureLevel, graph: &str) -> Farm {
+    let mut farm = with_tools(level);
+    farm.submit(graph).expect("it is valid");
+    add_forager(&mut farm, "old", FeatureLevel::V2);
+    farm
+}
+
+fn with_tools(level: FeatureLevel) -> Farm {
     let mut farm = Farm::new();
     farm.apply(vec![Command::RaiseFeatureLevel { level }]);
     farm.tool("read", CostClass::Io, EffectClass::Pure);
     farm.tool("send", CostClass::Io, EffectClass::Idempotent);
-    add_forager(&mut farm, "old", FeatureLevel::V2);
-    farm.submit(graph).expect("it is valid");
     farm
 }
 
@@ -83,6 +88,22 @@ fn a_graph_from_a_lower_level_keeps_its_keys_its_foragers_and_its_digest() {
     older.fail_over();
     assert!(!graph(&older).has_item_keys(SEND));
     assert_eq!(older.work(), ["g/send[0..2] to old"]);
+}
+
+#[test]
+fn a_graph_keeps_keys_by_index_if_only_older_foragers_offer_its_tool() {
+    for has_new_forager in [false, true] {
+        let mut farm = with_tools(FeatureLevel::V3);
+        add_forager(&mut farm, "old", FeatureLevel::V2);
+        if has_new_forager {
+            add_forager(&mut farm, "new", FeatureLevel::V3);
+        }
+        farm.submit(&GRAPH.replace("tool: read", "tool: read, pin: old")).expect("it is valid");
+        list(&mut farm, "[1, 2]");
+        let forager = if has_new_forager { "new" } else { "old" };
+        assert_eq!(farm.work(), [format!("g/send[0..2] to {forager}")]);
+        assert_eq!(farm.state.graph_named("g").map(|graph| graph.has_item_keys(SEND)), Some(has_new_forager));
+    }
 }
 
 #[test]

@@ -110,7 +110,7 @@ impl State {
     /// only older foragers offer the tool.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
         let lists =
-            || shape.controls().iter().filter(|(node, _)| shape.expands(*node)).map(|(node, _)| shape.tool(*node));
+            || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));
         if self.feature_level() < FeatureLevel::V3 || lists().next().is_none() {
             return false;
         }

@@ -131,12 +131,15 @@ pub(crate) fn check_slow(seed: u64) -> anyhow::Result<Vec<Violation>> {
     Ok(check_evidence(&run::run(&Plan::slow(seed))?.evidence))
 }
 
-/// The history of a seed with workflows if it is even, and with schedules and limits if it is odd.
+/// The history of a seed with workflows and a hanging disk if it is even, and otherwise with schedules and limits.
 #[cfg(test)]
 pub(crate) fn history(seed: u64) -> Evidence {
     use features::{Feature, Features};
-    let features: &[_] =
-        if seed.is_multiple_of(2) { &[Feature::Workflows] } else { &[Feature::Schedules, Feature::Limits] };
+    let features: &[_] = if seed.is_multiple_of(2) {
+        &[Feature::Workflows, Feature::HangingDisk]
+    } else {
+        &[Feature::Schedules, Feature::Limits]
+    };
     run::run(&Plan::with_features(seed, Features::default().with(features.iter().copied()))).expect("it runs").evidence
 }
 

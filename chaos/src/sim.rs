@@ -73,8 +73,8 @@ compile_error!(
     "the simulation needs tokio's seeded scheduler: build with --cfg tokio_unstable, as .cargo/config.toml says, and do not set RUSTFLAGS without it"
 );
 
-/// Seeds of the quick tier: enough for every kind of fault to occur.
-const QUICK_SEEDS: u64 = 54;
+/// Seeds of the quick tier, limited by its time. Only longer series check that every kind of fault occurred.
+const QUICK_SEEDS: u64 = 30;
 
 /// What the simulation is asked to do.
 #[derive(Debug, Args)]

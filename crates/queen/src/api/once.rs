@@ -200,15 +200,14 @@ impl Call {
 
     /// A request that took effect must not look refused because its subject has been removed since.
     fn after_success(&self, response: Response) -> Response {
-        let is_gone = |problem: &Problem| problem.kind.is_conclusive() || problem.kind == Kind::OutcomeUnknown;
-        let Some(problem) = response.extensions().get::<Problem>().filter(|problem| is_gone(problem)) else {
+        let Some(problem) = response.extensions().get::<Problem>().filter(|problem| problem.kind.is_conclusive())
+        else {
             return response;
         };
         if self.parts.method == Method::DELETE {
             return StatusCode::NO_CONTENT.into_response();
         }
-        let cause = if problem.kind == Kind::OutcomeUnknown { "it has changed since" } else { &problem.detail };
-        let detail = format!("the request took effect, but its result cannot be shown: {cause}");
+        let detail = format!("the request took effect, but its result cannot be shown: {}", problem.detail);
         Problem::new(Kind::RequestApplied, detail).into_response()
     }
 

@@ -1,6 +1,6 @@
 //! `antfarm cluster decide`: one decision about many instances after a restore, with a preview.
 
-use antfarm_client::api::requests::{DecideRequest, RestoreQuery};
+use antfarm_client::api::requests::RestoreQuery;
 use antfarm_client::api::{Reported, Verdict};
 use antfarm_client::views::{JsonText, UndecidedInstance};
 use antfarm_client::{Client, ClientError};
@@ -12,6 +12,7 @@ use sha2::{Digest, Sha256};
 use tokio::task::JoinSet;
 
 use super::review::warn_of_gaps;
+use crate::commands::decision::Decision;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::table::{self, Table};
@@ -26,33 +27,20 @@ const RESULT_CHARS: usize = 60;
 ///
 /// Selects the instances that have needed a decision since the restore, by what the foragers reported about them. By default
 /// `succeed` takes those that succeeded, `fail` those that failed, and `retry` those that no forager reported. An instance
-/// whose program still runs is never selected.
+/// whose program still runs is never selected. `succeed` records the reported result, or null, unless you pass --result.
 ///
 /// Without --confirm, this changes nothing and prints the selection with a code. The code is valid only for that selection.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-decide.txt"))]
 pub(super) struct Decide {
-    /// The decision
-    #[arg(value_parser = PossibleValuesParser::new(["retry", "succeed", "fail"]).map(|word| Verdict::from_name(&word)))]
-    verdict: Verdict,
+    #[command(flatten)]
+    decision: Decision,
     /// Only this graph, or only this node of it
     #[arg(value_name = "GRAPH[/NODE]")]
     only: Option<String>,
     /// Select the instances with these reports instead
     #[arg(long, value_name = "OUTCOME[,…]", value_delimiter = ',', value_parser = reports())]
     reported: Vec<Reported>,
-    /// With `succeed`: the result, as JSON; by default the reported result, or null
-    #[arg(long, value_name = "JSON")]
-    result: Option<String>,
-    /// With `retry`: assume that no attempt of the old cluster is still running, even without proof
-    #[arg(long)]
-    assume_ended: bool,
-    /// Who decided
-    #[arg(long = "as", value_name = "NAME", env = "USER", default_value = "somebody")]
-    by: String,
-    /// Reason for the decision
-    #[arg(long, value_name = "TEXT", default_value = "")]
-    why: String,
     /// Record the decisions of the preview that printed this code
     #[arg(long, value_name = "CODE")]
     confirm: Option<String>,
@@ -76,7 +64,12 @@ struct Plan {
 
 impl Decide {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let result = self.check_options()?;
+        let result = self.decision.checked_result()?;
+        if self.decision.verdict == Verdict::Retry && !self.decision.assume_ended {
+            return Err(Stop::usage(
+                "`retry` needs --assume-ended, because a forager that has not returned may still run an old attempt",
+            ));
+        }
         let (graph, node) = match self.only.as_deref().map(|only| only.split_once('/').ok_or(only)) {
             Some(Ok((graph, node))) => (Some(graph), Some(node)),
             Some(Err(graph)) => (Some(graph), None),
@@ -114,34 +107,19 @@ impl Decide {
         }
     }
 
-    /// Returns the value of `--result`.
-    fn check_options(&self) -> anyhow::Result<Option<JsonText>> {
-        if self.result.is_some() && self.verdict != Verdict::Succeed {
-            return Err(Stop::usage("--result is only allowed with `succeed`"));
-        }
-        if self.assume_ended != (self.verdict == Verdict::Retry) {
-            return Err(Stop::usage(if self.assume_ended {
-                "--assume-ended is only allowed with `retry`"
-            } else {
-                "`retry` needs --assume-ended, because a forager that has not returned may still run an old attempt"
-            }));
-        }
-        let result = self.result.as_deref().map(serde_json::from_str).transpose();
-        result.map_err(|why| Stop::usage(format!("--result is not valid JSON: {why}")))
-    }
-
     fn plan(&self, mut instances: Vec<UndecidedInstance>, result: Option<&JsonText>) -> anyhow::Result<Plan> {
+        let verdict = self.decision.verdict;
         let defaults = [(Verdict::Succeed, Reported::Succeeded), (Verdict::Fail, Reported::Failed)];
-        let default = defaults.iter().find(|(of, _)| *of == self.verdict).map_or(Reported::None, |(_, it)| *it);
+        let default = defaults.iter().find(|(of, _)| *of == verdict).map_or(Reported::None, |(_, it)| *it);
         let wanted = if self.reported.is_empty() { &[default][..] } else { &self.reported };
-        let (in_scope, succeeds) = (instances.len(), self.verdict == Verdict::Succeed);
+        let (in_scope, succeeds) = (instances.len(), verdict == Verdict::Succeed);
         instances.retain(|one| wanted.contains(&one.reported) && !(succeeds && one.list_unknown));
         for one in &mut instances {
             one.result = result.cloned().or(one.result.take()).filter(|_| succeeds);
         }
-        let digest = Sha256::digest(serde_json::to_vec(&(self.verdict, &instances))?);
+        let digest = Sha256::digest(serde_json::to_vec(&(verdict, &instances))?);
         let code = format!("{:08x}", u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]]));
-        Ok(Plan { verdict: self.verdict, not_selected: in_scope - instances.len(), instances, code, decided: 0 })
+        Ok(Plan { verdict, not_selected: in_scope - instances.len(), instances, code, decided: 0 })
     }
 
     /// Returns how many decisions were accepted. Each names its fence, so none can hit a later attempt.
@@ -156,10 +134,7 @@ impl Decide {
             for UndecidedInstance { graph, node, fence, result, .. } in
                 waiting.by_ref().take(CONCURRENT - in_flight.len()).cloned()
             {
-                let Self { verdict, assume_ended, .. } = *self;
-                let request =
-                    DecideRequest { verdict, fence, assume_ended, result, by: self.by.clone(), why: self.why.clone() };
-                let (client, body) = (client.clone(), serde_json::to_value(request)?);
+                let (client, body) = (client.clone(), self.decision.request(fence, result)?);
                 in_flight.spawn(async move { (client.decide(&graph, &node, &body).await, format!("{graph}/{node}")) });
             }
             match in_flight.join_next().await.transpose()? {

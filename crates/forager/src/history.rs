@@ -92,7 +92,7 @@ impl History {
             history.incarnation = incarnation;
         }
         history.catch_up(remembered, now);
-        history.compact()?;
+        history.compact()?; // also drops unreadable records, which would shorten the history at every start
         Ok(history)
     }
 
@@ -249,6 +249,10 @@ fn outcome_of(report: &Report) -> Option<(PastOutcome, Option<&str>)> {
     Some(match outcome {
         Outcome::Succeeded { result } => (PastOutcome::Succeeded, Some(result.as_str())),
         Outcome::Failed { kind: FailureKind::Signal, .. } | Outcome::Interrupted => (PastOutcome::Interrupted, None),
+        // The program exited with status 0, so it probably had its effect.
+        Outcome::Failed { kind: FailureKind::BadResult | FailureKind::ResultTooLarge, .. } => {
+            (PastOutcome::Unknown, None)
+        }
         Outcome::Failed { .. } => (PastOutcome::Failed, None),
     })
 }

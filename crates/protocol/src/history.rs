@@ -96,13 +96,13 @@ impl PastEnd {
 pub enum PastOutcome {
     /// With a result.
     Succeeded,
-    /// By itself, without a result.
+    /// The program reported an error or did not start.
     Failed,
     /// A leader stopped it.
     Cancelled,
     /// By a signal, or with its forager's process, lease or host.
     Interrupted,
-    /// A power cut lost the record of its end.
+    /// A power cut lost the record of its end, or the program exited with status 0 and its result was refused.
     Unknown,
 }
 

@@ -65,6 +65,18 @@ fn outcomes_survive_a_restart_and_an_attempt_that_never_ran_is_left_out() {
 }
 
 #[test]
+fn a_program_whose_result_was_refused_is_not_reported_as_failed() {
+    let mut history = open(&disk(), None, 0);
+    for (fence, kind) in (1..).zip([FailureKind::Exit, FailureKind::BadResult, FailureKind::ResultTooLarge]) {
+        let attempt = start(&mut history, fence, EffectClass::Irrevocable);
+        history.ended(&Report::result(attempt, Outcome::Failed { kind, message: "no".into() }), fence);
+    }
+    let outcomes: Vec<_> =
+        read_all(&history, 0, 99).0.iter().flat_map(|past| &past.end).map(|end| end.outcome).collect();
+    assert_eq!(outcomes, [PastOutcome::Failed, PastOutcome::Unknown, PastOutcome::Unknown]);
+}
+
+#[test]
 fn other_work_does_not_push_out_irrevocable_or_running_attempts() {
     let disk = disk();
     let mut history = open(&disk, None, 0);

@@ -8,7 +8,6 @@ use antfarm_planted::{Bug, planted};
 use crate::forager::Forager;
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instances::InstanceId;
-use crate::lease::LeaseTerms;
 use crate::state::{Core, State};
 
 /// The most blockers that are named.
@@ -106,9 +105,7 @@ impl State {
             let of_graph = leases.graph_graces.get(&no).and_then(|graces| graces.get(&used.tool));
             of_graph.max(leases.tool_graces.get(&used.tool)).copied().unwrap_or_default()
         });
-        let drift_percent = self.settings().map_or(0, |settings| settings.policy.drift_percent);
-        let until = activated.leases_end.plus(LeaseTerms { ttl: graces.max()?, drift_percent }.patience());
-        (now <= until).then(|| until.since(now))
+        self.previous_cluster_wait(graces.max()?, now)
     }
 
     fn run_blocker(&self, graph: &GraphRecord) -> Option<Blocker> {

@@ -173,17 +173,20 @@ impl State {
 
     /// How long an instance must still wait, because the previous cluster may be running it and it must not overlap.
     pub(crate) fn restore_wait(&self, id: InstanceId, now: Elapsed) -> Option<Span> {
-        let leases_end = self.activated()?.leases_end;
+        self.activated()?;
         let tool = self.graph(id.graph)?.shape().tool(id.node);
         if tool.effects.may_overlap() {
             return None;
         }
         // Graphs that were submitted after the backup have the manifest's grace, which may be longer than this graph's.
         let of_tool = self.core.leases.tool_graces.get(&tool.tool).filter(|_| self.feature_level() >= FeatureLevel::V3);
+        self.previous_cluster_wait(self.disconnect_grace(id).max(of_tool.copied()).unwrap_or_default(), now)
+    }
+
+    /// How long the previous cluster's leases, extended by this disconnect grace, may still last.
+    pub(crate) fn previous_cluster_wait(&self, grace: Span, now: Elapsed) -> Option<Span> {
         let drift_percent = self.settings().map_or(0, |settings| settings.policy.drift_percent);
-        let grace =
-            LeaseTerms { ttl: self.disconnect_grace(id).max(of_tool.copied()).unwrap_or_default(), drift_percent };
-        let until = leases_end.plus(grace.patience());
+        let until = self.activated()?.leases_end.plus(LeaseTerms { ttl: grace, drift_percent }.patience());
         (now <= until).then(|| until.since(now))
     }
 

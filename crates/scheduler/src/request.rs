@@ -11,10 +11,11 @@ use antfarm_model::{Elapsed, Epoch, FeatureLevel, Name, Span};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::memory;
 use crate::outcome::{Refusal, Reply};
 use crate::shared_map::SharedMap;
+use crate::snapshot::Record;
 use crate::state::State;
+use crate::{codec, memory};
 
 /// The most requests of each kind that one entry forgets because of their age.
 const EXPIRED_PER_ENTRY: usize = 256;
@@ -127,6 +128,22 @@ pub(crate) struct Remembered {
     pub(crate) answer: RequestAnswer,
 }
 
+impl Remembered {
+    fn digest(&self, id: RequestId) -> u128 {
+        let record = Record::Requests(RequestsRecord::Remembered(vec![(id, self.clone())]));
+        u128::from_le_bytes(hash([&[], &codec::encode_record(&record)]))
+    }
+
+    fn owned_bytes(&self) -> usize {
+        match &self.answer {
+            RequestAnswer::Failed(error) => {
+                memory::of_shared::<RequestError>() + memory::of_text(&error.kind) + memory::of_text(&error.detail)
+            }
+            RequestAnswer::Started(_) | RequestAnswer::Succeeded(_) => 0,
+        }
+    }
+}
+
 /// The remembered requests.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Requests {
@@ -137,6 +154,10 @@ pub(crate) struct Requests {
     keyed: SharedMap<RequestId, Remembered>,
     /// The keys of `keyed` in the order in which they expire.
     expiry: SharedMap<(Elapsed, RequestId), ()>,
+    /// The XOR of every request's [`Remembered::digest`], so that a digest of the state need not read them.
+    digest: u128,
+    /// The sum of every request's [`Remembered::owned_bytes`].
+    owned_bytes: usize,
 }
 
 /// The snapshot records of [`Requests`].
@@ -173,11 +194,26 @@ impl Requests {
     }
 
     fn insert(&mut self, id: RequestId, remembered: Remembered) {
+        self.remove(id);
+        self.digest ^= remembered.digest(id);
+        self.owned_bytes += remembered.owned_bytes();
         if id.position.is_some() {
             self.positioned.insert(id, remembered);
         } else {
             self.expiry.insert((remembered.until, id), ());
             self.keyed.insert(id, remembered);
+        }
+    }
+
+    fn remove(&mut self, id: RequestId) {
+        let Some(remembered) = self.get(&id).cloned() else { return };
+        self.digest ^= remembered.digest(id);
+        self.owned_bytes -= remembered.owned_bytes();
+        if id.position.is_some() {
+            self.positioned.remove(&id);
+        } else {
+            self.expiry.remove(&(remembered.until, id));
+            self.keyed.remove(&id);
         }
     }
 
@@ -189,34 +225,37 @@ impl Requests {
             self.forget_lowest_position();
         }
         for _ in 0..EXPIRED_PER_ENTRY {
-            let Some((&(until, id), ())) = self.expiry.iter().next().filter(|((until, _), ())| *until <= now) else {
+            let Some((&(_, id), ())) = self.expiry.iter().next().filter(|((until, _), ())| *until <= now) else {
                 break;
             };
-            self.expiry.remove(&(until, id));
-            self.keyed.remove(&id);
+            self.remove(id);
         }
     }
 
     fn forget_lowest_position(&mut self) {
         let Some((&id, _)) = self.positioned.iter().next() else { return };
         self.floor = self.floor.max(id.position.unwrap_or_default().saturating_add(1));
-        self.positioned.remove(&id);
+        self.remove(id);
     }
 
-    fn all(&self) -> impl Iterator<Item = (&RequestId, &Remembered)> + Send {
-        self.keyed.iter().chain(self.positioned.iter())
+    pub(crate) fn header(&self) -> Option<RequestsRecord> {
+        let Self { floor, last_started, .. } = *self;
+        (floor > 0 || last_started.is_some()).then_some(RequestsRecord::Header { floor, last_started })
+    }
+
+    /// The digest of the records after the header; `None` if there are none.
+    pub(crate) fn digest(&self) -> Option<[u8; 16]> {
+        (self.digest != 0).then(|| self.digest.to_le_bytes())
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = RequestsRecord> + Send + '_ {
         const PER_RECORD: usize = 256;
-        let Self { floor, last_started, .. } = *self;
-        let header = (floor > 0 || last_started.is_some()).then_some(RequestsRecord::Header { floor, last_started });
-        let mut all = self.all().map(|(id, remembered)| (*id, remembered.clone()));
+        let mut all = self.keyed.iter().chain(self.positioned.iter()).map(|(id, remembered)| (*id, remembered.clone()));
         let batches = std::iter::from_fn(move || {
             let batch: Vec<_> = all.by_ref().take(PER_RECORD).collect();
             (!batch.is_empty()).then_some(RequestsRecord::Remembered(batch))
         });
-        header.into_iter().chain(batches)
+        self.header().into_iter().chain(batches)
     }
 
     pub(crate) fn load(&mut self, record: RequestsRecord) {
@@ -231,13 +270,7 @@ impl Requests {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        let errors = self.all().map(|(_, remembered)| match &remembered.answer {
-            RequestAnswer::Failed(error) => {
-                memory::of_shared::<RequestError>() + memory::of_text(&error.kind) + memory::of_text(&error.detail)
-            }
-            RequestAnswer::Started(_) | RequestAnswer::Succeeded(_) => 0,
-        });
-        self.positioned.bytes() + self.keyed.bytes() + self.expiry.bytes() + errors.sum::<usize>()
+        self.positioned.bytes() + self.keyed.bytes() + self.expiry.bytes() + self.owned_bytes
     }
 }
 
@@ -247,7 +280,7 @@ impl State {
         (self.feature_level() >= FeatureLevel::V3).then(|| self.fence(self.applied().index).0)
     }
 
-    /// What is remembered of a request; `None` if it is new.
+    /// What is remembered of a request; `None` if it is new, or if this state has not reached its position yet.
     ///
     /// # Errors
     /// The id belongs to a different request, or the state cannot tell whether the request is new.
@@ -257,11 +290,10 @@ impl State {
             let is_copy = known.fingerprint == request.fingerprint;
             return if is_copy { Ok(Some(&known.answer)) } else { Err(Refusal::RequestIdReused) };
         }
-        // The cluster before a restore may have applied it after the backup. A position that lies ahead would pass
-        // this check again once it was forgotten.
+        // The cluster before a restore may have applied it after the backup.
         let floor = requests.floor.max(self.restore_base().unwrap_or(0));
-        let is_in_window = |position| self.request_position().is_some_and(|now| (floor..=now).contains(&position));
-        if request.id.position.is_none_or(is_in_window) { Ok(None) } else { Err(Refusal::RequestExpired) }
+        let may_be_forgotten = |position| position < floor || self.request_position().is_none();
+        if request.id.position.is_some_and(may_be_forgotten) { Err(Refusal::RequestExpired) } else { Ok(None) }
     }
 
     /// How many requests are remembered.

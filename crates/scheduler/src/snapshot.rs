@@ -150,14 +150,15 @@ impl Snapshot {
 
 fn records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
     let graphs = core.graphs.values().flat_map(|graph| graph_records(graph));
-    records_before_graphs(core)
+    leading_records(core)
+        .chain(core.requests.records().map(Record::Requests))
         .chain(graphs)
         .chain(BacklogRecord::all(core).map(Record::Backlog))
         .chain(core.schedules.records().map(Record::Schedules))
         .chain([Record::End])
 }
 
-fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
+fn leading_records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
     let Core { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager, .. } = *core;
     let header = Record::Header { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager };
     let tools = core.tools.iter().map(|(no, tool)| Record::Tool {
@@ -199,7 +200,6 @@ fn records_before_graphs(core: &Core) -> impl Iterator<Item = Record> + Send + '
         .chain(removed)
         .chain(core.leases.records().map(Record::Lease))
         .chain(core.access.records().map(Record::Access))
-        .chain(core.requests.records().map(Record::Requests))
 }
 
 impl State {

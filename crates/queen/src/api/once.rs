@@ -22,14 +22,9 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use bytes::Bytes;
-use hyper::service::Service;
-use hyper_util::service::TowerToHyperService;
 
-use super::Api;
 use super::problem::{Kind, Problem};
-
-/// Larger bodies are hashed on a blocking thread.
-const MAX_INLINE_BYTES: usize = 256 << 10;
+use super::{Api, MAX_INLINE_BYTES};
 
 /// How the handler of a change runs.
 #[derive(Clone)]
@@ -63,7 +58,7 @@ pub(super) fn at_most_once(operation: Operation, handler: MethodRouter<Api>) -> 
 }
 
 /// The key in a request's headers.
-pub(super) fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
+fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
     let mut values = headers.get_all(headers::IDEMPOTENCY_KEY).iter();
     let Some(value) = values.next() else { return Ok(None) };
     if values.next().is_some() {
@@ -173,15 +168,7 @@ impl Call {
     }
 
     fn remembered(&self, request: &Identified) -> Result<Option<RequestAnswer>, Refusal> {
-        self.api.shared.replica.read(|state| match state.request(request) {
-            // A new leader may not have applied this position yet. `apply` decides then.
-            Err(Refusal::RequestExpired)
-                if request.id.position > state.request_position() && state.request_position().is_some() =>
-            {
-                Ok(None)
-            }
-            known => known.map(Option::<&RequestAnswer>::cloned),
-        })
+        self.api.shared.replica.read(|state| state.request(request).map(Option::<&RequestAnswer>::cloned))
     }
 
     /// The response to a request that already has its answer.
@@ -216,10 +203,7 @@ impl Call {
     }
 
     async fn run(&self, handling: Handling) -> Response {
-        let handler: MethodRouter =
-            self.handler.clone().with_state(Api { handling: Some(handling), ..self.api.clone() });
         let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
-        let Ok(response) = TowerToHyperService::new(handler).call(request).await;
-        response
+        Api { handling: Some(handling), ..self.api.clone() }.call(self.handler.clone(), request).await
     }
 }

@@ -61,6 +61,8 @@ impl Step<'_> {
     /// Fails unless the request has started, or is new and can be remembered.
     fn has_started(&self, request: &Request) -> Result<bool, Refusal> {
         match self.state.request(request)? {
+            // No queen of this cluster issued that position. Forgetting it would raise the floor above valid ones.
+            None if request.id.position > self.state.request_position() => Err(Refusal::RequestExpired),
             None if self.state.core.requests.has_room_for(request.id) => Ok(false),
             None => Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)),
             Some(RequestAnswer::Started(_)) => Ok(true),

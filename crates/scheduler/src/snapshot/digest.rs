@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 
 use super::graph::node_records;
-use super::{GraphHead, Record, WorkflowRecord, records_before_graphs};
+use super::{GraphHead, Record, WorkflowRecord, leading_records};
 use crate::backlog::BacklogRecord;
 use crate::chunked::Chunked;
 use crate::codec;
@@ -17,7 +17,9 @@ use crate::state::Core;
 /// The digest of everything that is stored.
 pub(super) fn of_core(core: &Core) -> [u8; 32] {
     let mut hash = Sha256::new();
-    records_before_graphs(core).for_each(|record| add_record(&mut hash, &record));
+    leading_records(core).for_each(|record| add_record(&mut hash, &record));
+    core.requests.header().into_iter().for_each(|record| add_record(&mut hash, &Record::Requests(record)));
+    core.requests.digest().into_iter().for_each(|digest| hash.update(digest));
     core.graphs.values().for_each(|graph| add_graph(&mut hash, graph));
     BacklogRecord::all(core).for_each(|record| add_record(&mut hash, &Record::Backlog(record)));
     for (_, schedule) in core.schedules.records.iter() {

@@ -110,6 +110,28 @@ fn a_forgotten_position_is_refused_and_a_forgotten_key_is_new() {
 }
 
 #[test]
+fn a_replica_that_lags_does_not_take_a_later_position_for_a_forgotten_one() {
+    let farm = upgraded();
+    let ahead = request(farm.state.request_position().map(|now| now + 1), 1);
+    assert_eq!(farm.state.request(&ahead), Ok(None));
+    assert_eq!(Farm::new().state.request(&ahead), Err(Refusal::RequestExpired), "level 1 issues no position");
+}
+
+#[test]
+fn the_digest_covers_each_remembered_answer() {
+    let digest = |key, detail: &str| {
+        let (mut farm, request) = (upgraded(), request(None, key));
+        let error = Some(Arc::new(RequestError { kind: "conflict".into(), detail: detail.into() }));
+        farm.apply(vec![record(RequestCommand::Start(request)), record(RequestCommand::Finish { request, error })]);
+        reload(&mut farm);
+        farm.state.snapshot().digest()
+    };
+    assert_eq!(digest(1, "no"), digest(1, "no"));
+    assert_ne!(digest(1, "no"), digest(1, "never"));
+    assert_ne!(digest(1, "no"), digest(2, "no"));
+}
+
+#[test]
 fn a_full_table_forgets_the_lowest_position_and_refuses_new_keys() {
     let mut farm = upgraded();
     let oldest = positioned(&farm, 0);

@@ -60,6 +60,11 @@ mod wording;
 use std::sync::Arc;
 
 use antfarm_model::TokenHash;
+use axum::extract::Request;
+use axum::response::Response;
+use axum::routing::MethodRouter;
+use hyper::service::Service as _;
+use hyper_util::service::TowerToHyperService;
 use tokio::sync::Semaphore;
 
 use crate::shared::Shared;
@@ -70,6 +75,9 @@ pub(crate) use server::serve;
 
 /// Bodies that may be held in memory at the same time, in KiB; more requests with bodies are refused.
 const MAX_BODIES_KIB: usize = 256 << 10;
+
+/// Larger bodies are parsed and hashed on a blocking thread.
+const MAX_INLINE_BYTES: usize = 256 << 10;
 
 /// Graphs beyond the size that is read at once, which may be read at the same time: each value of a text takes some forty
 /// bytes while it is, and a text has millions.
@@ -132,5 +140,12 @@ impl Api {
             digest: Arc::default(),
         };
         Self { parts: Arc::new(parts), caller: None, handling: None }
+    }
+
+    /// Runs a handler with this clone as its state, so that it sees `caller` and `handling`.
+    async fn call(self, handler: MethodRouter<Self>, request: Request) -> Response {
+        let handler: MethodRouter = handler.with_state(self);
+        let Ok(response) = TowerToHyperService::new(handler).call(request).await;
+        response
     }
 }

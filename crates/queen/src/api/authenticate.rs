@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::Api;
 use super::dated::INDEX;
 use super::forward::FORWARDED;
-use super::leader::{Certainty, Copies};
+use super::leader::{Certainty, Resend};
 use super::problem::{Kind, Problem};
 
 /// Unknown tokens that may be checked with the leader at the same time. This bounds the load that invalid tokens cause.
@@ -137,7 +137,7 @@ impl Api {
         }
         let answer_here = |_| std::future::ready(self.own_token(hash).into_response());
         let response =
-            self.have_answered(request, &Bytes::new(), (Certainty::Current, Copies::Harmless), answer_here).await;
+            self.have_answered(request, &Bytes::new(), (Certainty::Current, Resend::Harmless), answer_here).await;
         match response.status() {
             StatusCode::OK => {
                 let unreadable = Problem::new(Kind::NotReady, "cannot read the leader's check of the token");

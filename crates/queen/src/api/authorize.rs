@@ -18,8 +18,6 @@ use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
-use hyper::service::Service;
-use hyper_util::service::TowerToHyperService;
 
 use super::authenticate::{Caller, Denial, Unauthenticated};
 use super::forward::FORWARDED;
@@ -65,9 +63,7 @@ async fn run(api: Api, operation: Operation, handler: MethodRouter<Api>, request
     if let Err(denial) = api.check_caller() {
         return api.deny(&parts, denial);
     }
-    let handler: MethodRouter = handler.with_state(api.clone());
-    let handled = TowerToHyperService::new(handler).call(Request::from_parts(parts.clone(), body));
-    let Ok(response) = handled.await;
+    let response = api.clone().call(handler, Request::from_parts(parts.clone(), body)).await;
     let is_read = operation.method() == Method::GET;
     // A read can wait for a minute.
     if is_read && let Err(denial) = api.check_caller() {

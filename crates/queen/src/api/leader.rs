@@ -1,4 +1,4 @@
-//! Who answers: this queen if it leads, else the leader, wherever the request came in.
+//! Runs a request on this queen if it leads, and otherwise forwards it to the leader.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use antfarm_replication::Leadership;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -18,29 +18,29 @@ use tokio::time::{Instant, timeout};
 
 use super::Api;
 use super::forward::{FORWARDED, Lost};
-use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem};
+use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, concerns_one_copy};
 
-/// How long a leader is looked for: many elections long, and short enough that a client that then tries the others for
-/// 2 s more has its answer within 4 s. The time of a failover at the measured latency is added.
+/// How long to wait for a leader, plus the time of a failover at the measured latency. This covers many elections, and
+/// a client that then tries the other queens for 2 s still has its response within 4 s.
 const FIND_WITHIN: Duration = Duration::from_millis(1_200);
 
-/// How long to wait before looking again, unless something changes earlier: a quarter of the time for which a leader has been
-/// looked for, within these bounds. A new leader needs some milliseconds to open its office.
+/// The bounds of the pause between tries, which is a quarter of the time waited so far. A change of leadership ends the
+/// pause. A new leader needs a few milliseconds to confirm its leadership.
 const LOOK_AGAIN: Duration = Duration::from_millis(3);
 const LOOK_AGAIN_MOST: Duration = Duration::from_millis(50);
 
-/// What must be certain before a leader answers.
+/// What a leader confirms before it runs a handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Certainty {
-    /// Everything that was committed before is applied: for what looks at the state.
+    /// It has applied everything that was committed. For handlers that read the state.
     Current,
-    /// A quorum answered not long ago: for what is only proposed.
+    /// A quorum responded recently. For handlers that only propose.
     Quorum,
 }
 
 /// Whether a request may be sent again after a copy that may have arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Copies {
+pub(super) enum Resend {
     /// It has a key.
     Keyed,
     /// A late copy of a success is harmless.
@@ -48,10 +48,24 @@ pub(super) enum Copies {
     /// It may once this queen has given it a key.
     NeedKey,
     /// It may not.
-    One,
+    Never,
 }
 
-/// How a route is to be answered.
+/// A request on its way to the leader.
+struct Delivery<'a> {
+    parts: Parts,
+    body: &'a Bytes,
+    resend: Resend,
+    began: Instant,
+    /// Whether it is a write, and a copy that got no response may have arrived.
+    may_take_effect: bool,
+    /// The leader that last failed to respond.
+    silent_leader: Option<MemberId>,
+    /// The position of its key, if this queen supplied the key.
+    own_position: Option<u64>,
+}
+
+/// How the leader runs a route.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Care {
     pub(super) certainty: Certainty,
@@ -59,7 +73,7 @@ pub(super) struct Care {
     pub(super) body_bytes: fn(Limits) -> u64,
 }
 
-/// Answers here if this queen leads, or as it is here if that was asked for; else has the leader answer.
+/// Middleware that runs the handler on the leader, or on this queen for a stale read.
 pub(super) async fn at_leader(
     State((api, operation, care)): State<(Api, Operation, Care)>,
     request: Request,
@@ -70,14 +84,14 @@ pub(super) async fn at_leader(
     }
     let (parts, body) = request.into_parts();
     let held = api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await?;
-    let copies = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
-        Copies::Keyed
+    let resend = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
+        Resend::Keyed
     } else if operation.takes_request_key() && api.request_position().is_some() {
-        Copies::NeedKey
+        Resend::NeedKey
     } else if operation.is_safe_to_repeat(&held.bytes) || planted(Bug::RepeatedWithoutId) {
-        Copies::Harmless
+        Resend::Harmless
     } else {
-        Copies::One
+        Resend::Never
     };
     let (api, next) = (&api, &next);
     let answer_here = |request| async move {
@@ -87,10 +101,9 @@ pub(super) async fn at_leader(
         }
         response
     };
-    Ok(api.have_answered(parts, &held.bytes, (care.certainty, copies), answer_here).await)
+    Ok(api.have_answered(parts, &held.bytes, (care.certainty, resend), answer_here).await)
 }
 
-/// Only what reads may read here.
 fn asks_for_stale(request: &Request) -> bool {
     let query = request.uri().query().unwrap_or_default();
     request.method() == Method::GET && query.split('&').any(|part| part == "consistency=stale")
@@ -100,66 +113,69 @@ impl Api {
     /// Responds with `answer_here` if this queen leads, and otherwise forwards the request.
     pub(super) async fn have_answered<F: Future<Output = Response>>(
         &self,
-        mut parts: Parts,
+        parts: Parts,
         body: &Bytes,
-        (certainty, copies): (Certainty, Copies),
+        (certainty, resend): (Certainty, Resend),
         answer_here: impl Fn(Request) -> F,
     ) -> Response {
         let is_forwarded = parts.headers.contains_key(FORWARDED);
         let mut leadership = self.shared.replica.leadership();
         let began = Instant::now();
-        let mut was_sent = false;
-        let mut was_silent = None;
-        let mut supplied = None;
-        let is_write = parts.method != Method::GET && parts.method != Method::HEAD;
+        let mut delivery =
+            Delivery { parts, body, resend, began, may_take_effect: false, silent_leader: None, own_position: None };
         loop {
             let now = *leadership.borrow_and_update();
-            match now {
-                Leadership::Leading { .. } => {
-                    if self.is_certain(certainty).await {
-                        let response = answer_here(rebuilt(&parts, body)).await;
-                        if is_forwarded || !response.headers().contains_key(NOT_LEADING) {
-                            return if was_sent && is_write { after_lost_copy(response, copies) } else { response };
-                        }
-                    }
+            let response = match now {
+                Leadership::Leading { .. } if self.is_certain(certainty).await => {
+                    let response = answer_here(delivery.request()).await;
+                    (is_forwarded || !response.headers().contains_key(NOT_LEADING)).then_some(response)
                 }
                 Leadership::Following { leader: Some(leader) } if !is_forwarded => {
-                    // A leader that was silent once is asked for a sign of life first.
-                    if was_silent != Some(leader) || self.is_alive(leader).await {
-                        if copies == Copies::NeedKey && supplied.is_none() {
-                            supplied = self.request_position();
-                            set_key(&mut parts, &self.new_key(supplied.unwrap_or_default()));
-                        }
-                        match self.forward(leader, rebuilt(&parts, body), copies != Copies::One).await {
-                            Ok(response) if was_sent && is_write => return after_lost_copy(response, copies),
-                            Ok(response) => match position_after_expiry(&response)
-                                .filter(|at| supplied.is_some_and(|own| own < *at))
-                            {
-                                // This queen lags so far that its key was too old. No copy has taken effect.
-                                Some(position) if began.elapsed() < self.find_within() => {
-                                    supplied = Some(position);
-                                    set_key(&mut parts, &self.new_key(position));
-                                    continue;
-                                }
-                                Some(_) | None => return response,
-                            },
-                            Err(Lost { may_have_arrived: true }) if copies == Copies::One => return lost_copy(),
-                            Err(Lost { may_have_arrived }) => was_sent |= may_have_arrived,
-                        }
-                        was_silent = Some(leader);
-                    }
+                    self.send_to(leader, &mut delivery).await
                 }
-                Leadership::Following { leader: None | Some(_) } => {}
+                Leadership::Leading { .. } | Leadership::Following { .. } => None,
+            };
+            if let Some(response) = response {
+                return if delivery.is_misleading(&response) { lost_copy() } else { response };
             }
             if is_forwarded {
                 return Problem::no_leader().into_response();
             }
             let within = self.find_within();
             if began.elapsed() >= within {
-                return no_quorum(within, was_sent && is_write).into_response();
+                return no_quorum(within, delivery.may_take_effect).into_response();
             }
             let pause = (began.elapsed() / 4).clamp(LOOK_AGAIN, LOOK_AGAIN_MOST);
             let _ = timeout(pause, leadership.changed()).await; // either way, look again
+        }
+    }
+
+    /// Forwards the request. `None` if there was no response and it may be sent again.
+    async fn send_to(&self, leader: MemberId, delivery: &mut Delivery<'_>) -> Option<Response> {
+        // Do not send another copy to a leader that was silent, until it passes a health check.
+        if delivery.silent_leader == Some(leader) && !self.is_alive(leader).await {
+            return None;
+        }
+        if delivery.resend == Resend::NeedKey && delivery.own_position.is_none() {
+            delivery.set_key(&self.new_key(self.request_position().unwrap_or_default()));
+        }
+        loop {
+            let response = match self.forward(leader, delivery.request(), delivery.resend != Resend::Never).await {
+                Ok(response) => response,
+                Err(Lost { may_have_arrived: true }) if delivery.resend == Resend::Never => return Some(lost_copy()),
+                Err(Lost { may_have_arrived }) => {
+                    delivery.may_take_effect |=
+                        may_have_arrived && ![Method::GET, Method::HEAD].contains(&delivery.parts.method);
+                    delivery.silent_leader = Some(leader);
+                    return None;
+                }
+            };
+            match delivery.fresh_position(&response) {
+                Some(position) if delivery.began.elapsed() < self.find_within() => {
+                    delivery.set_key(&self.new_key(position));
+                }
+                Some(_) | None => return Some(response),
+            }
         }
     }
 
@@ -196,52 +212,47 @@ impl Api {
         }
     }
 
-    /// Where a member takes requests.
+    /// The address of a member's API.
     pub(super) fn http_address(&self, member: MemberId) -> Option<String> {
         let members = self.shared.replica.status().members;
         members.get(&member).map(|status| status.member.http.clone())
     }
 }
 
-fn rebuilt(parts: &Parts, body: &Bytes) -> Request {
-    Request::from_parts(parts.clone(), Body::from(body.clone()))
+impl Delivery<'_> {
+    fn request(&self) -> Request {
+        Request::from_parts(self.parts.clone(), Body::from(self.body.clone()))
+    }
+
+    fn set_key(&mut self, key: &RequestKey) {
+        self.own_position = key.position();
+        let value = HeaderValue::from_str(key.as_str()).expect("a key is ASCII");
+        self.parts.headers.insert(headers::IDEMPOTENCY_KEY, value);
+    }
+
+    /// The leader's position, if this queen lags so far that its own key was too old and no copy can take effect.
+    fn fresh_position(&self, response: &Response) -> Option<u64> {
+        let own = self.own_position.filter(|_| !self.may_take_effect && response.headers().contains_key(EXPIRED))?;
+        response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok().filter(|position| own < *position)
+    }
+
+    /// Whether this error would hide that an earlier copy may take effect. Without a key, every error would.
+    fn is_misleading(&self, response: &Response) -> bool {
+        let is_unkeyed_refusal = self.resend == Resend::Harmless && response.status().is_client_error();
+        self.may_take_effect && (is_unkeyed_refusal || concerns_one_copy(response))
+    }
 }
 
-fn set_key(parts: &mut Parts, key: &RequestKey) {
-    parts.headers.insert(headers::IDEMPOTENCY_KEY, HeaderValue::from_str(key.as_str()).expect("a key is ASCII"));
-}
-
-/// The leader's position, if it refused the request's key as too old.
-fn position_after_expiry(response: &Response) -> Option<u64> {
-    response.headers().get(EXPIRED)?;
-    response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok()
-}
-
-/// An error that concerns only this copy would hide that an earlier one may take effect.
-fn after_lost_copy(response: Response, copies: Copies) -> Response {
-    let status = response.status();
-    let concerns_this_copy = status.is_server_error()
-        || (status.is_client_error() && copies == Copies::Harmless)
-        || [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status)
-        || response.headers().contains_key(header::RETRY_AFTER);
-    if concerns_this_copy { lost_copy() } else { response }
+fn lost_copy_detail() -> String {
+    format!("the request was sent to a leader that did not respond, so it {}", antfarm_api::Problem::MAY_TAKE_EFFECT)
 }
 
 fn lost_copy() -> Response {
-    let effect = antfarm_api::Problem::MAY_TAKE_EFFECT;
-    let detail = format!("the request was sent to a leader that did not respond, so it {effect}");
-    Problem::new(Kind::OutcomeUnknown, detail).into_response()
+    Problem::new(Kind::OutcomeUnknown, lost_copy_detail()).into_response()
 }
 
 fn no_quorum(within: Duration, was_sent: bool) -> Problem {
-    let meaning = if was_sent {
-        format!(
-            "the request was sent to a leader that did not respond, so it {}",
-            antfarm_api::Problem::MAY_TAKE_EFFECT
-        )
-    } else {
-        "this try changed nothing".to_owned()
-    };
+    let meaning = if was_sent { lost_copy_detail() } else { "this try changed nothing".to_owned() };
     let within = within.as_millis();
     Problem::new(
         Kind::NoQuorum,

@@ -101,9 +101,26 @@ impl IntoResponse for Problem {
     }
 }
 
+/// Whether this error says nothing about other copies of the request. It is read from the head, because a forwarded
+/// body is passed on unread.
+pub(super) fn concerns_one_copy(response: &Response) -> bool {
+    let status = response.status();
+    status.is_server_error()
+        || [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status)
+        || response.headers().contains_key(header::RETRY_AFTER)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_forwarding_queen_and_a_client_agree_on_which_problems_end_a_request() {
+        for &kind in Kind::ALL {
+            let ends_all_copies = kind.is_conclusive() || kind == Kind::RequestExpired;
+            assert_eq!(concerns_one_copy(&Problem::new(kind, "").into_response()), !ends_all_copies, "{kind:?}");
+        }
+    }
 
     #[test]
     fn a_problem_names_its_type_and_every_fault_with_its_place() {

@@ -14,15 +14,12 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
-use super::Api;
 use super::ask::Asked;
 use super::problem::{Kind, Problem};
 use super::resubmit::was_removed;
 use super::upload::turn;
+use super::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, rounded};
-
-/// Larger bodies are read on a thread that may be held up.
-const MAX_INLINE_BYTES: usize = 256 << 10;
 
 /// What a graph's bytes may take of an entry: the rest is for what travels with them.
 const SHARE_OF_AN_ENTRY: usize = 2;

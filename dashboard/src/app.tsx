@@ -4,6 +4,7 @@ import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { denial, liveAt, overview, server, setToken, status } from "./api/connection";
 import { Cluster } from "./cluster/cluster";
+import { Restore } from "./cluster/restore";
 import { notice } from "./components/action";
 import { Empty } from "./components/feedback";
 import { Forager, Foragers } from "./foragers";
@@ -67,7 +68,7 @@ export function App(): JSX.Element {
 function View({ section, id }: { section: string; id?: string }): JSX.Element {
   switch (section) {
     case "cluster":
-      return <Cluster />;
+      return id === "restore" ? <Restore /> : <Cluster />;
     case "graphs":
       return id === undefined ? <Graphs /> : <Graph id={id} />;
     case "submit":

@@ -16,6 +16,11 @@ command = ["sleep", "60"]
 cost_class = "io"
 effects = "irrevocable"
 
+[tools.pay]
+command = ["echo", "7"]
+cost_class = "io"
+effects = "irrevocable"
+
 [tools.locate]
 command = ["echo", "/srv/warehouse/day.csv"]
 output = "text"
@@ -34,6 +39,7 @@ export class Cluster {
   queens: Queen[] = [];
   dashboard = "";
   private child?: ChildProcess;
+  private options: string[] = [];
   private env: Record<string, string> = {};
 
   /** Starts it on random ports, and on others if one of them is in use. */
@@ -42,34 +48,47 @@ export class Cluster {
     writeFileSync(`${this.dir}/password`, "warehouse");
     for (;;) {
       rmSync(`${this.dir}/farm`, { recursive: true, force: true });
-      const port = String(11_000 + Math.floor(Math.random() * 9_000));
-      const common = ["dev", "--json", "--dir", "farm", "--base-port", port, "--tools", "tools.toml", "--allow-shell"];
-      const child = (this.child = spawn(BINARY, [...common, ...options], { cwd: this.dir }));
-      let [output, errors] = ["", ""];
-      child.stdout.on("data", (chunk) => (output += chunk));
-      child.stderr.on("data", (chunk) => (errors += chunk));
-      await expect.poll(() => child.exitCode !== null || output.endsWith("}\n"), { intervals: [20] }).toBe(true);
-      if (child.exitCode === null) {
-        const { queens, dashboard, client_env } = JSON.parse(output);
-        Object.assign(this, { queens, dashboard });
-        this.env = {
-          ANTFARM_SERVER: this.queens.map(({ http }) => http).join(),
-          CLIENT_ENV: client_env ?? "/dev/null",
-        };
-        await expect.poll(() => this.run("tool", "show", "send").catch(String)).toContain("irrevocable");
-        return;
-      }
+      this.options = ["--base-port", String(11_000 + Math.floor(Math.random() * 9_000)), ...options];
+      const errors = await this.launch();
+      if (errors === undefined) return;
       expect(errors).toContain("in use");
     }
   }
 
-  async stop(): Promise<void> {
-    if (this.child?.exitCode === null) {
-      this.child.kill("SIGINT");
-      this.child.kill("SIGTERM"); // the second signal skips the wait for running attempts
-      await once(this.child, "exit");
+  /** Restarts it from a backup. The foragers keep their data. */
+  async restore(backup: string): Promise<void> {
+    await this.halt();
+    for (const { id } of this.queens) {
+      await this.run("cluster", "restore", backup, "--force", "--config", `farm/queen-${id}/queen.toml`);
     }
+    expect(await this.launch()).toBeUndefined();
+  }
+
+  async stop(): Promise<void> {
+    await this.halt();
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 20 });
+  }
+
+  /** Returns the error output if `antfarm dev` exits. */
+  private async launch(): Promise<string | undefined> {
+    const common = ["dev", "--json", "--dir", "farm", "--tools", "tools.toml", "--allow-shell"];
+    const child = (this.child = spawn(BINARY, [...common, ...this.options], { cwd: this.dir }));
+    let [output, errors] = ["", ""];
+    child.stdout.on("data", (chunk) => (output += chunk));
+    child.stderr.on("data", (chunk) => (errors += chunk));
+    await expect.poll(() => child.exitCode !== null || output.endsWith("}\n"), { intervals: [20] }).toBe(true);
+    if (child.exitCode !== null) return errors;
+    const { queens, dashboard, client_env } = JSON.parse(output);
+    Object.assign(this, { queens, dashboard });
+    this.env = { ANTFARM_SERVER: this.queens.map(({ http }) => http).join(), CLIENT_ENV: client_env ?? "/dev/null" };
+    await expect.poll(() => this.run("tool", "show", "send").catch(String)).toContain("irrevocable");
+  }
+
+  private async halt(): Promise<void> {
+    if (this.child?.exitCode !== null) return;
+    this.child.kill("SIGINT");
+    this.child.kill("SIGTERM"); // the second signal skips the wait for running attempts
+    await once(this.child, "exit");
   }
 
   /** Runs an `antfarm` command, and returns what it prints. */

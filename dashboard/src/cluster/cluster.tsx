@@ -13,6 +13,7 @@ import { bytes, count } from "../format";
 import { link } from "../router";
 import { Charts, recentRate } from "./charts";
 import { Leaders } from "./leaders";
+import { RestoreNotice } from "./restore";
 
 export function Cluster(): JSX.Element {
   const history = usePoll("history", () => call(api.GET("/v1/cluster/history")), 2_000);
@@ -41,6 +42,7 @@ export function Cluster(): JSX.Element {
         ))}
       </dl>
       <Alarms alarms={cluster.alarms} />
+      <RestoreNotice />
       {cluster.ready_foragers === 0 && (
         <p class="callout warn">
           No <a href={link(["foragers"])}>forager</a> is ready, so no node can start.

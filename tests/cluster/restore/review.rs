@@ -68,6 +68,18 @@ fn await_review(cluster: &Cluster, is_ready: impl Fn(&Value) -> bool) -> Value {
     })
 }
 
+/// Waits until every queen reports these numbers of paused graphs and undecided instances.
+fn await_metrics(cluster: &Cluster, expected: [f64; 2]) {
+    wait_until("the metrics", SOON, || {
+        for queen in cluster.queens() {
+            let found =
+                ["paused_graphs", "undecided_instances"].map(|it| queen.metric(&format!("antfarm_restore_{it}")).ok());
+            ensure!(found == expected.map(Some), "{found:?}");
+        }
+        Ok(())
+    });
+}
+
 /// The fields of each item of a list, joined by spaces.
 fn rows(list: &Value, fields: &[&str]) -> Vec<String> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -158,9 +170,11 @@ fn confirmed_results_are_reported_after_a_forager_restart_and_decided_in_bulk() 
         [format!("{} reported true", present.name()), format!("{} not_reported false", absent.name())]
     );
     assert!(cluster.antfarm(&["cluster", "decide", "succeed"]).exits(0).stderr.contains(absent.name()));
+    await_metrics(&cluster, [2.0, 3.0]);
     assert_eq!(decide_all(&cluster, &["succeed"]), ["paid pay"]);
     assert_eq!(decide_all(&cluster, &["retry", "--assume-ended"]), ["unpaid pay", "held pay"]);
     assert!(cluster.antfarm(&["graph", "resume", "--restored"]).exits(0).stderr.contains("held stays paused"));
+    await_metrics(&cluster, [0.0, 0.0]);
 
     await_count(&cluster, "paid.began", 2);
     assert_eq!(get(&cluster, "/v1/graphs/paid/nodes/last")["state"], "waiting", "its dependency `a` runs again");

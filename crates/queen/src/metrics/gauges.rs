@@ -1,9 +1,9 @@
 //! The metrics that are read from the queen's parts at each scrape.
 
 use antfarm_api::AlarmName;
-use antfarm_model::CostClass;
+use antfarm_model::{CostClass, GraphNo};
 use antfarm_replication::ReplicaStatus;
-use antfarm_scheduler::{ForagerState, State};
+use antfarm_scheduler::{ForagerState, InstanceState, RestorePause, State};
 use antfarm_storage::LogEngine;
 use antfarm_tls::Expiry;
 
@@ -15,6 +15,7 @@ pub(super) fn add(page: &mut Page, shared: &Shared, status: &ReplicaStatus) {
     log(page, shared.log.as_ref());
     replication(page, status);
     shared.replica.read(|state| work(page, state));
+    shared.replica.read(|state| restore(page, state));
     let now = shared.env.monotonic();
     let ages = CostClass::ALL.into_iter().zip(shared.alarms.ready_since());
     let ages = ages.map(|(class, since)| (class.as_str(), now.saturating_sub(since.unwrap_or(now))));
@@ -60,6 +61,18 @@ fn replication(page: &mut Page, status: &ReplicaStatus) {
         let help = "Entries of the leader's log that a member has not acknowledged. Only on the leader.";
         page.gauges("antfarm_replication_lag_entries", help, "member", lags);
     }
+}
+
+/// O(graphs from before the latest restore).
+fn restore(page: &mut Page, state: &State) {
+    let (mut paused, mut undecided) = (0_u64, 0_u64);
+    for graph in state.graphs_before(GraphNo(state.restore_base().unwrap_or(0))) {
+        paused += u64::from(graph.restore_pause() == Some(RestorePause::ByRestore));
+        undecided += u64::from(graph.counts().of(InstanceState::NeedsDecision));
+    }
+    page.gauge("antfarm_restore_paused_graphs", "Graphs that a restore paused and nobody has resumed.", paused);
+    let help = "Instances of graphs from before the latest restore that need a decision.";
+    page.gauge("antfarm_restore_undecided_instances", help, undecided);
 }
 
 /// O(foragers).

@@ -9,7 +9,7 @@ use crate::cluster_identity::ClusterIdentity;
 
 const VERSION: u8 = 1;
 
-/// A file of its own, which Antfarm 0.1.0 ignores.
+/// The binding is kept in a separate file, which Antfarm 0.1.0 ignores.
 pub(crate) struct BindingFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,

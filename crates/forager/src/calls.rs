@@ -1,35 +1,35 @@
-//! The calls of tools, counted, so that others can tell whether everything that they submitted ran, and once.
+//! Counts tool calls, so that a client can verify that every submitted instance ran exactly once.
 
 use antfarm_model::{GraphNo, NodeNo};
 
-/// How many calls there were, and of which instances, in a number that does not depend on their order.
+/// The number of tool calls, and an order-independent digest of their instances.
 ///
-/// Two sets of calls of the same number and digest are the same set: another one with both is as unlikely as to guess a
-/// number of 64 bits. It takes no memory, however much a forager runs.
+/// Two different sets of calls have the same count and digest with a probability of about 2^-64. Memory use is
+/// constant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Calls {
-    /// How many.
+    /// The number of calls.
     pub number: u64,
-    /// The sum over all calls of a number that an instance has.
+    /// The wrapping sum of the hashes of the called instances.
     pub digest: u64,
 }
 
 impl Calls {
-    /// Counts the call of a tool for an instance.
+    /// Records a tool call for an instance.
     pub fn note(&mut self, graph: GraphNo, node: NodeNo, index: u32) {
         let instance = mixed(graph.0) ^ (u64::from(node.0) << 32 | u64::from(index));
         self.number += 1;
         self.digest = self.digest.wrapping_add(mixed(instance));
     }
 
-    /// Counts what somebody else has counted.
+    /// Merges another set of calls into this one.
     pub fn add(&mut self, others: Self) {
         self.number += others.number;
         self.digest = self.digest.wrapping_add(others.digest);
     }
 }
 
-/// A bijection after which neighbours have nothing in common: the last steps of SplitMix64 (Steele, Lea and Flood, 2014).
+/// The SplitMix64 finalizer (Steele, Lea and Flood, 2014), a bijection that decorrelates adjacent inputs.
 const fn mixed(number: u64) -> u64 {
     let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

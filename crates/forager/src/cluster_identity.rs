@@ -1,4 +1,4 @@
-//! What a queen's handshake says about its cluster, and which clusters may be the same one.
+//! The cluster identity in a queen's handshake, and the rules for comparing identities.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use antfarm_protocol::headers;
 use serde::{Deserialize, Serialize};
 use tokio_tungstenite::tungstenite::http::HeaderMap;
 
-/// A cluster, as far as it is known. Its stored fields are version 1 of the binding file's payload.
+/// The known parts of a cluster's identity. Its stored fields are version 1 of the binding file's payload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterIdentity {
     /// `None` from a 0.1.0 queen.
@@ -22,7 +22,7 @@ pub(crate) struct ClusterIdentity {
 }
 
 impl ClusterIdentity {
-    /// Nothing is known, so it admits every cluster.
+    /// The identity of an unbound forager, which admits every cluster.
     pub(crate) const ANY: Self = Self { name: None, uid: None, uid_from_bootstrap: true, restore_base: None };
 
     pub(crate) fn from_headers(response: &HeaderMap) -> Self {
@@ -47,7 +47,7 @@ impl ClusterIdentity {
 
     /// Returns the restore base of `other` if it was restored from a backup of this cluster or of a common ancestor.
     ///
-    /// A restore keeps the first half of the unique id. That half is zero if the backup had no id; the name then decides.
+    /// A restore keeps the first half of the unique id. It is zero if the backup had no id; the name then decides.
     pub(crate) fn restored_as(&self, other: &Self) -> Option<u64> {
         let families = self.family().zip(other.family());
         let is_related = other.may_be_named(self.name.as_ref()) && families.is_none_or(|(ours, theirs)| ours == theirs);

@@ -54,55 +54,55 @@ use crate::executor::BUILT_IN;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ForagerConfig {
-    /// The name; no two foragers of a cluster have the same.
+    /// The forager's name, unique within its cluster.
     pub name: Name,
-    /// The cluster that it belongs to; any, if none.
+    /// The name of the cluster to join. `None` accepts any cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<Name>,
-    /// Queens to begin with; the others are learned from them.
+    /// The seed queens. The forager discovers the others through them.
     pub queens: Vec<QueenAddress>,
-    /// Where the journal, the epoch and the working folders are.
+    /// The directory for the journal, the epoch file and working directories.
     pub data_dir: PathBuf,
-    /// How many attempts it runs at once.
+    /// The maximum number of concurrent attempts.
     #[serde(default = "default_slots")]
     pub slots: u32,
-    /// How many attempts it takes beyond its slots, to begin each as soon as a slot is free. For programs that take less
-    /// time than the way to the leader and back; longer ones are better kept where anybody can take them.
+    /// The number of attempts to queue beyond the slots; each starts as soon as a slot is free. This helps programs
+    /// shorter than a round trip to the leader. Longer ones are better left with the leader, for any forager to take.
     #[serde(default = "default_prefetch")]
     pub prefetch: u32,
-    /// How many of one class it runs at once.
+    /// The maximum number of concurrent attempts per cost class.
     #[serde(default)]
     pub class_slots: BTreeMap<CostClass, u32>,
     /// How long a program has between SIGTERM and SIGKILL.
     #[serde(default = "default_kill_grace", with = "fields::span")]
     pub kill_grace: Span,
-    /// Whether it has the built-in tools.
+    /// Whether the forager offers the built-in tools.
     #[serde(default = "default_builtin_tools")]
     pub builtin_tools: bool,
     /// Matched against the `requires` of nodes.
     #[serde(default)]
     pub labels: BTreeMap<Name, String>,
-    /// Its programs.
+    /// The tools that are external programs, by name.
     #[serde(default)]
     pub tools: BTreeMap<Name, ToolProgram>,
 }
 
-/// Attempts at once, where a configuration does not say another number.
+/// The default of `slots`.
 pub const DEFAULT_SLOTS: u32 = 8;
 
-/// Attempts kept beyond the slots, where a configuration does not say another number.
+/// The default of `prefetch`.
 pub const DEFAULT_PREFETCH: u32 = 0;
 
-/// Between SIGTERM and SIGKILL, where a configuration does not say another time.
+/// The default of `kill_grace`.
 pub const DEFAULT_KILL_GRACE: Span = Span::from_secs(2);
 
-/// More attempts at once than this would not fit into one list of a message.
+/// The upper bound of `slots`, so that all running attempts fit into one list in a protocol message.
 pub const MAX_SLOTS: u32 = 16_384;
 
-/// More tools than this would not fit into a hello.
+/// The maximum number of tools, so that they fit into a hello.
 const MAX_TOOLS: usize = 1_000;
 
-/// More queens than this no configuration needs.
+/// The maximum number of configured queen addresses.
 const MAX_QUEENS: usize = 64;
 
 const KILL_GRACE_BOUNDS: (Span, Span) = (Span(1), Span::from_secs(600));
@@ -123,33 +123,33 @@ fn default_builtin_tools() -> bool {
     true
 }
 
-/// What is wrong with a configuration.
+/// An error in a forager configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// It is no TOML, a key is unknown or missing, or a value has another type.
+    /// The text is not valid TOML, a key is unknown or missing, or a value has the wrong type.
     #[error("invalid configuration: {0}")]
     Toml(String),
-    /// There is no queen, or there are too many.
+    /// `queens` is empty or too long.
     #[error("`queens` lists {found} queens, but must list 1 to {MAX_QUEENS}: give the HTTP address of at least one")]
     Queens {
-        /// How many there are.
+        /// The number of configured queens.
         found: usize,
     },
     /// `slots` is out of bounds.
     #[error("`slots` is {found}, but must be from 1 to {MAX_SLOTS}")]
     Slots {
-        /// The value.
+        /// The configured value.
         found: u32,
     },
-    /// It keeps more than it may.
+    /// The sum of `prefetch` and `slots` is too large.
     #[error("`prefetch` is {found} and `slots` is {slots}: their sum must be at most {MAX_SLOTS}")]
     Prefetch {
-        /// The value.
+        /// The configured `prefetch`.
         found: u32,
-        /// All slots.
+        /// The configured `slots`.
         slots: u32,
     },
-    /// A class has more slots than there are.
+    /// A class limit exceeds `slots`.
     #[error(
         "`class_slots.{class}` is {limit} and `slots` is {slots}: a class limit cannot exceed `slots`; lower the \
          first or raise the second"
@@ -157,19 +157,19 @@ pub enum ConfigError {
     ClassSlots {
         /// The class.
         class: CostClass,
-        /// Its slots.
+        /// The class's limit.
         limit: u32,
-        /// All slots.
+        /// The configured `slots`.
         slots: u32,
     },
     /// `kill_grace` is out of bounds.
     #[error("`kill_grace` is {found}, but must be from {min} to {max}")]
     KillGrace {
-        /// The value.
+        /// The configured value.
         found: Span,
-        /// The least.
+        /// The minimum.
         min: Span,
-        /// The most.
+        /// The maximum.
         max: Span,
     },
     /// A tool has no command.
@@ -178,7 +178,7 @@ pub enum ConfigError {
     /// A tool has the name of a built-in one.
     #[error("`tools.{0}` has the name of a built-in tool: choose another name, or set `builtin_tools = false`")]
     BuiltIn(Name),
-    /// A program is neither found by the search path nor stated from the root.
+    /// A program is a relative path, instead of an absolute path or a name in `PATH`.
     #[error(
         "`tools.{tool}.command` begins with the relative path {program:?}, but each attempt has its own working \
          directory: give an absolute path, or the name of a program in PATH"
@@ -192,10 +192,10 @@ pub enum ConfigError {
     /// There are too many tools.
     #[error("{found} tools are configured, and at most {MAX_TOOLS} are allowed")]
     Tools {
-        /// How many there are.
+        /// The number of configured tools.
         found: usize,
     },
-    /// There is no tool.
+    /// No tool is configured.
     #[error("no tool is configured: add one under `[tools]`, or set `builtin_tools = true`")]
     NoTools,
 }
@@ -218,12 +218,12 @@ impl ForagerConfig {
         }
     }
 
-    /// Reads TOML, without looking at relations: [`ForagerConfig::check`] does that.
+    /// Parses TOML. [`ForagerConfig::check`] validates the values.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         toml::from_str(text).map_err(|error| ConfigError::Toml(error.to_string()))
     }
 
-    /// Takes relative paths, those of `data_dir` and of programs with a slash, as relative to `folder`.
+    /// Resolves relative paths against `folder`: `data_dir`, and programs that contain a slash.
     #[must_use]
     pub fn resolved_in(mut self, folder: &Path) -> Self {
         self.data_dir = folder.join(&self.data_dir);
@@ -233,7 +233,7 @@ impl ForagerConfig {
         self
     }
 
-    /// Holds values to their bounds and to each other.
+    /// Checks that the values are within bounds and consistent with each other.
     pub fn check(&self) -> Result<(), ConfigError> {
         if self.queens.is_empty() || self.queens.len() > MAX_QUEENS {
             return Err(ConfigError::Queens { found: self.queens.len() });

@@ -1,4 +1,4 @@
-//! The highest epoch that was ever seen, on disk.
+//! Stores the highest epoch that the forager has seen.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,17 +13,17 @@ use crate::error::StartError;
 const BYTES: usize = 2 + 8 + 4;
 const VERSION: u16 = 1;
 
-/// Keeps the highest epoch. It is durable before anything follows from it.
+/// The highest epoch seen. A new epoch is durable before the forager acts on it.
 pub(crate) struct EpochFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    /// The file, since it is there.
+    /// The open file, once it exists.
     file: Option<Box<dyn DiskFile>>,
     seen: Epoch,
 }
 
 impl EpochFile {
-    /// Reads the file; an epoch of 0 if there is none yet.
+    /// Reads the file. The epoch is 0 if the file does not exist yet.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: PathBuf) -> Result<Self, StartError> {
         let (file, seen) = match disk.read(&path) {
             Ok(bytes) => (Some(disk.open_file(&path)?), decode(&bytes).ok_or(StartError::EpochDamaged)?),
@@ -33,13 +33,13 @@ impl EpochFile {
         Ok(Self { disk, path, file, seen })
     }
 
-    /// The highest epoch that was ever seen.
+    /// The highest epoch seen so far.
     pub(crate) fn seen(&self) -> Epoch {
         self.seen
     }
 
-    /// Takes note of a higher epoch, durably. The new one is written over the former one, within one sector, which a disk
-    /// writes whole: every failover waits for this, and a file beside it would cost two syncs more.
+    /// Stores a higher epoch durably. It is overwritten in place, within one sector, which a disk writes atomically.
+    /// Every failover waits for this write, and replacing the file would cost two more syncs.
     pub(crate) fn raise(&mut self, epoch: Epoch) -> Result<(), StorageError> {
         assert!(epoch > self.seen, "an epoch only rises");
         let kept = if planted(Bug::EpochInMemory) { Epoch(1) } else { epoch };

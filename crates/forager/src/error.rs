@@ -1,4 +1,4 @@
-//! Why a forager does not start, and why one stops.
+//! Errors that prevent a forager from starting, or make it stop.
 
 use std::path::PathBuf;
 
@@ -7,46 +7,46 @@ use antfarm_storage::StorageError;
 use crate::config::ConfigError;
 use crate::keeper::KeeperError;
 
-/// Why a forager does not start. Nothing runs.
+/// Why a forager failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The configuration contradicts itself or a bound.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The data folder cannot be used.
+    /// The data directory cannot be used.
     #[error("cannot use the forager's data directory: {0}")]
     Storage(#[from] StorageError),
-    /// The journal's checksums are right, but this program does not understand a record.
+    /// The journal's checksums are valid, but this version cannot read one of its records.
     #[error(
         "the forager's journal has a record that this version cannot read: run the version that wrote it, or a newer \
          one"
     )]
     JournalVersion,
-    /// The epoch file is not what was written.
+    /// The epoch file is corrupt.
     #[error(
         "the forager's epoch file is damaged, so it cannot distinguish a deposed queen from the leader: wipe the data \
          directory once the attempts of this forager are decided"
     )]
     EpochDamaged,
-    /// Of the two files that show each other to have been there, one is gone.
+    /// The journal or the epoch file is missing, although the other one shows that it existed.
     #[error(
         "{} is missing, so this forager does not know what it ran or which queens were deposed: restore the data \
          directory, or wipe it once the attempts of this forager are decided",
         missing.display()
     )]
     MemoryIncomplete {
-        /// The file that should be there.
+        /// The missing file.
         missing: PathBuf,
     },
-    /// Programs run under a keeper, and there is none.
+    /// The keeper, which programs need, cannot be started or reached.
     #[error(transparent)]
     Keeper(#[from] KeeperError),
-    /// A folder of the operating system's cannot be read or made.
+    /// An operation on a file or directory failed.
     #[error("{what} failed: {source}")]
     System {
-        /// What was attempted.
+        /// The operation that failed.
         what: &'static str,
-        /// The operating system's answer.
+        /// The cause.
         source: std::io::Error,
     },
 }
@@ -54,10 +54,10 @@ pub enum StartError {
 /// Why a forager stopped without being asked to. Its programs have been killed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StopError {
-    /// What must be remembered cannot be written.
+    /// The journal or the epoch file cannot be written.
     #[error("the forager stopped because it cannot write its journal or epoch file: {0}")]
     Storage(#[from] StorageError),
-    /// Its task ended, as happens when its runtime is shut down.
+    /// The forager's task was dropped, for example because its runtime shut down.
     #[error("the forager's task was aborted; the state of its attempts is unknown until it restarts")]
     Abandoned,
 }

@@ -1,4 +1,4 @@
-//! Running tools: built-in ones in this process, programs under the keeper.
+//! Runs tools: built-in ones in this process, and programs under the keeper.
 
 mod arguments;
 mod built_in;
@@ -31,16 +31,15 @@ pub(crate) use tools::{Program, Tool, Tools};
 use crate::logs::{Request, Slice, Snapshot};
 use crate::process::ProcessMark;
 
-/// What happens while an attempt runs.
+/// An event about an attempt, sent to the event loop.
 #[derive(Debug)]
 pub(crate) enum Happening {
-    /// Its program runs.
+    /// The attempt's program has started.
     Process(ProcessMark),
-    /// It has ended, and nothing of it runs any more.
+    /// The attempt has ended, and none of its processes remains.
     Ended {
-        /// How.
         end: End,
-        /// What a program wrote to its standard error.
+        /// The program's log.
         log: Option<Arc<Log>>,
         /// Whether masking changed its standard output.
         masked: bool,
@@ -53,25 +52,24 @@ pub(crate) enum Happening {
     Checkpoint(Snapshot),
 }
 
-/// How a run ended.
+/// How an attempt's execution ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum End {
-    /// By itself.
+    /// It ended without being stopped.
     Itself(Outcome),
-    /// Because it was stopped. A program may have exited of its own accord all the same, and this is what it said then.
+    /// It was stopped.
     Stopped {
-        /// Why.
         cause: StopCause,
-        /// What it came to, if it was not a signal that ended it.
+        /// The outcome, if the program still exited with a status instead of being killed by a signal.
         own: Option<Outcome>,
     },
 }
 
-/// Where the foreman hears of it.
+/// The channel that carries attempt events to the event loop.
 pub(crate) type Happenings = mpsc::Sender<(AttemptRef, Happening)>;
 
-/// Starts a run in the background. Exactly one [`Happening::Ended`] follows, unless the process ends first: then that of a
-/// program is told to the next process.
+/// Starts an attempt in the background. Exactly one [`Happening::Ended`] follows. If the forager exits first, the
+/// keeper reports a program's end to the next forager process.
 pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happenings: Happenings) -> Run {
     let attempt = job.assign.attempt;
     match tool {
@@ -83,7 +81,8 @@ pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happ
             Err(error) => {
                 let end = End::Itself(exit::failure(FailureKind::NotStarted, error.to_string()));
                 surroundings.env.spawn(async move {
-                    let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await; // the foreman may be gone
+                    // The event loop may have exited.
+                    let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await;
                 });
                 Run::built_in(oneshot::channel().0)
             }
@@ -93,7 +92,7 @@ pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happ
             let around = Arc::clone(surroundings);
             surroundings.env.spawn(async move {
                 let end = built_in::run(tool, &job, &around, StopSignal::new(stopped)).await;
-                // Without a foreman nobody wants to know.
+                // The event loop may have exited.
                 let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await;
             });
             Run::built_in(stop)

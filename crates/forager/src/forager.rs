@@ -1,4 +1,4 @@
-//! Starting a forager, and the handle by which it is drained, stopped and waited for.
+//! Starts a forager, and provides the handle to drain it, stop it and wait for it.
 
 use std::io;
 use std::sync::Arc;
@@ -26,20 +26,20 @@ use crate::session;
 use crate::status::Status;
 use crate::take_over::{take_over, unwanted};
 
-/// What sessions may tell before the foreman has listened, in frames.
+/// The capacity of the channel from sessions to the event loop, in frames.
 const EVENTS: usize = 1_024;
 
-/// What runs may tell before the foreman has listened.
+/// The capacity of the channel from running attempts to the event loop.
 const HAPPENINGS: usize = 4_096;
 
-/// Orders that wait.
+/// The capacity of the channel from the handle to the event loop.
 const ORDERS: usize = 4;
 
 /// Starts foragers.
 #[derive(Debug, Clone, Copy)]
 pub struct Forager;
 
-/// A forager that runs. It goes on when this is dropped.
+/// A handle to a running forager. Dropping it does not stop the forager.
 #[derive(Debug)]
 pub struct ForagerHandle {
     orders: mpsc::Sender<Order>,
@@ -48,10 +48,10 @@ pub struct ForagerHandle {
 }
 
 impl Forager {
-    /// Starts a forager: takes its data folder, goes on with what a former process left under its keeper, ends the rest of
-    /// that, and begins to talk to queens.
+    /// Starts a forager. It locks the data directory, resumes the attempts that the keeper still has, kills what is
+    /// left of other attempts of the previous process, and connects to the queens.
     ///
-    /// `disk` holds journal, epoch and ledgers; the keeper and programs get folders of the operating system's under `data_dir`.
+    /// The journal, epoch file and ledgers are on `disk`. The keeper and programs use real directories in `data_dir`.
     pub async fn start(
         env: Env,
         disk: Arc<dyn Disk>,
@@ -63,7 +63,7 @@ impl Forager {
     }
 
     /// Like [`Forager::start`], with the result of [`ForagerConfig::parse_with_options`].
-    // Boxed to keep the forager's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
+    // Boxed to keep the forager's code in this crate: an `async fn` body is compiled in every crate that polls it.
     #[inline(never)]
     pub fn start_with_options(
         env: Env,
@@ -116,7 +116,7 @@ impl Forager {
             happenings: happenings.clone(),
         };
         let found = match found {
-            // Whoever has programs should hear now, and not from each of them, that there can be no keeper.
+            // Start the keeper early, so that a failure is reported at startup and not by each attempt.
             None if !config.tools.is_empty() || options.allow_shell => Some(keeper::start(&line).await?),
             found => found,
         };
@@ -178,7 +178,7 @@ impl Forager {
         let (ending, ended) = oneshot::channel();
         env.spawn(async move {
             let inboxes = Inboxes { orders: orders_in, events: events_in, happenings: happenings_in };
-            // Nobody may be waiting.
+            // The handle may have been dropped.
             let _ = ending.send(foreman.run(inboxes).await);
         });
         Ok(ForagerHandle { orders, status, ended })
@@ -186,39 +186,39 @@ impl Forager {
 }
 
 impl ForagerHandle {
-    /// Finishes what runs, hands back what was not started, takes nothing more, then ends.
+    /// Stops accepting work, returns unstarted attempts, and exits once the running ones have finished.
     pub fn drain(&self) {
         self.order(Order::Drain);
     }
 
-    /// Leaves running programs to the keeper, for the next process with this data folder; ends built-in tools, hands back what
-    /// was not started, takes nothing more, then ends.
+    /// Stops accepting work, returns unstarted attempts, stops built-in tools and exits. Running programs stay with
+    /// the keeper, for the next forager process with this data directory.
     pub fn hand_over(&self) {
         self.order(Order::HandOver);
     }
 
-    /// Ends what runs, with SIGTERM and then SIGKILL, reports it as interrupted, then ends.
+    /// Stops running attempts with SIGTERM and then SIGKILL, reports them as interrupted, and exits.
     pub fn stop(&self) {
         self.order(Order::Stop);
     }
 
-    /// Waits for the end.
+    /// Waits for the forager to exit.
     pub async fn wait(self) -> Result<(), StopError> {
         self.ended.await.unwrap_or(Err(StopError::Abandoned))
     }
 
-    /// What it says of itself.
+    /// The current status.
     pub fn status(&self) -> Status {
         self.status.borrow().clone()
     }
 
-    /// To wait for what it will say.
+    /// Subscribes to status changes.
     pub fn watch(&self) -> watch::Receiver<Status> {
         self.status.clone()
     }
 
     fn order(&self, order: Order) {
-        // One that has ended, or has orders waiting already, needs no other.
+        // The command is dropped if the forager has exited, or already has a full queue of commands.
         let _ = self.orders.try_send(order);
     }
 }

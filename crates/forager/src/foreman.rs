@@ -1,7 +1,7 @@
-//! The one task that owns all state of a forager.
+//! The event loop: the single task that owns all state of a forager.
 //!
-//! It works in turns: take what has arrived, decide, write the journal, and only then start programs and speak. So nothing
-//! is started or said that a crash could make untrue, and one write serves everything that arrived together.
+//! Each iteration reads input, decides, writes the journal, and only then starts programs and sends messages. So a
+//! crash cannot invalidate anything that was started or sent, and one write covers all input of the iteration.
 
 mod assign;
 mod binding;
@@ -55,24 +55,24 @@ use prefetch::Prefetcher;
 pub(crate) use sessions::{Lines, Sessions};
 use wind_down::Phase;
 
-/// Events of either kind that one turn takes.
+/// The maximum number of events that one iteration reads from each channel.
 const EVENTS_IN_A_TURN: usize = 1_024;
 
-/// Without anything to do it looks around this often.
+/// The longest sleep between iterations.
 const IDLE: Duration = Duration::from_secs(1);
 
-/// What others ask of it.
+/// A shutdown command from the forager's handle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Order {
-    /// Finish what runs, hand back the rest, then end.
+    /// Finish running attempts, return the others, then exit.
     Drain,
-    /// Leave programs to the keeper and hand back the rest, then end.
+    /// Leave programs to the keeper, return unstarted attempts, then exit.
     HandOver,
-    /// End what runs, then end.
+    /// Stop running attempts, then exit.
     Stop,
 }
 
-/// Where it hears of everything.
+/// The input channels of the event loop.
 pub(crate) struct Inboxes {
     pub(crate) orders: mpsc::Receiver<Order>,
     pub(crate) events: mpsc::Receiver<Event>,
@@ -89,10 +89,10 @@ impl Inboxes {
     }
 }
 
-/// What it is made of.
+/// The components that the event loop is built from.
 pub(crate) struct Parts {
     pub(crate) config: Arc<ForagerConfig>,
-    /// Whether it sizes its own prefetch.
+    /// Whether the forager sizes its prefetch automatically.
     pub(crate) auto_prefetch: bool,
     pub(crate) tools: Tools,
     pub(crate) around: Arc<executor::Surroundings>,
@@ -106,11 +106,11 @@ pub(crate) struct Parts {
     pub(crate) holdings: Holdings,
     pub(crate) sessions: Sessions,
     pub(crate) status: watch::Sender<Status>,
-    /// The lease under which the keeper goes on with what a former process left.
+    /// The lease that the keeper received from the previous forager process.
     pub(crate) lease: Due,
     /// The disconnect graces of attempts that have not ended.
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
-    /// Who keeps the programs of this machine.
+    /// The kind of keeper: a real process or a simulation.
     pub(crate) keeping: Keeping,
     pub(crate) logs: LogStore,
 }
@@ -126,13 +126,13 @@ pub(crate) struct Foreman {
     keys: keys::Keys,
     /// The highest epoch that an assignment came from.
     assigned: Epoch,
-    /// Attempts that this turn starts once the journal is written.
+    /// Attempts that this iteration starts once the journal is written.
     starts: Vec<AttemptRef>,
     /// Attempts that the keeper may forget once the journal is written.
     forgets: Vec<AttemptRef>,
-    /// Attempts that the leader is told to run.
+    /// Attempts that this iteration reports to the leader in `task.accept`.
     accepted: Vec<AttemptRef>,
-    /// What waited in the inboxes when this turn began.
+    /// The lengths of the input channels when this iteration began.
     waited: [QueueLength; 2],
     /// The monotonic time at which this iteration began.
     now: Duration,
@@ -181,8 +181,8 @@ impl Foreman {
         }
     }
 
-    /// Works until it is drained or stopped, hands over, or cannot write any more. When this returns, nothing of it runs but
-    /// what it has handed over.
+    /// Runs until the forager is drained, stopped or handed over, or a write fails. On return, only programs that were
+    /// handed over are still running.
     pub(crate) async fn run(mut self, mut inboxes: Inboxes) -> Result<(), StopError> {
         self.publish();
         let ended = self.work(&mut inboxes).await;
@@ -272,7 +272,7 @@ impl Foreman {
         }
     }
 
-    /// What time demands, then the journal, then what follows from it.
+    /// Ends an iteration: handles timers, commits the journal, and then starts attempts and sends messages.
     fn end_turn(&mut self) -> Result<(), StorageError> {
         self.watch_lease();
         self.fill_slots()?;

@@ -1,4 +1,4 @@
-//! Hostile bytes for what a forager keeps on its disk and is given by hand.
+//! Fuzzes the decoders of a forager's files and configuration.
 
 use antfarm_fuzzing::Target;
 use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo};
@@ -12,13 +12,13 @@ use crate::{binding_file, epoch_file};
 
 pub(crate) const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// The peak memory of a growing `Vec` relative to its contents: the old buffer plus a new one of twice the size.
 pub(crate) const GROWTH: usize = 3;
 
-/// What a shared text takes beside its bytes.
+/// The overhead of an `Arc<str>`: its reference counts.
 const TEXT_BYTES: usize = 16;
 
-/// What TOML's reader takes for each byte: its tokens, its tree and the texts in it.
+/// The memory that the TOML parser uses per input byte, for tokens, tree and strings.
 const TOML_FACTOR: usize = 400;
 
 fn attempt(fence: u64) -> AttemptRef {
@@ -55,9 +55,9 @@ fn records_of_the_journal() {
     Target::new(FOLDER, "records_of_the_journal")
         .samples(records().iter().map(|record| written(std::slice::from_ref(record))))
         .sample(written(&records()))
-        // Three bytes for each, and the counts of a shared text beside the record.
+        // Three input bytes can decode to a record and the reference counts of its `Arc<str>`.
         .takes((GROWTH * size_of::<Record>() + 2 * TEXT_BYTES) / 3)
-        // A range is short, however many ends it stands for.
+        // A range of a few bytes can expand to many reports.
         .beside(2 * GROWTH * MAX_ATTEMPTS * (size_of::<Report>() + size_of::<ForagerMessage>()))
         .dense(move |elements| written(&(0..elements).map(registered).collect::<Vec<_>>()))
         .run(decode, |_, records| {

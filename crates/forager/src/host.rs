@@ -1,4 +1,4 @@
-//! The machine that a forager runs on, as far as a test may want another.
+//! The properties of a forager's machine that tests can replace.
 
 use std::io;
 use std::sync::Arc;
@@ -6,17 +6,17 @@ use std::sync::Arc;
 use crate::keeper::{KeeperCommand, Keeping};
 use crate::process::boot_id;
 
-/// What a forager takes from its machine besides clocks, disk and network.
+/// What a forager needs from its machine besides clocks, disk and network.
 #[derive(Debug, Clone)]
 pub struct Host {
-    /// The identity of this boot: what an earlier one left running is certainly gone.
+    /// Identifies the current boot. No process from another boot can still be running.
     pub boot_id: Arc<str>,
-    /// Who keeps its programs.
+    /// The kind of keeper that runs the forager's programs.
     pub keeper: Keeping,
 }
 
 impl Host {
-    /// This machine.
+    /// Describes the real machine.
     pub fn this(keeper: KeeperCommand) -> io::Result<Self> {
         Ok(Self { boot_id: boot_id()?.into(), keeper: keeper.into() })
     }

@@ -1,4 +1,4 @@
-//! What a forager remembers of its attempts, across the end of its process.
+//! The journal, which preserves the state of attempts across forager restarts.
 
 mod record;
 mod remembered;
@@ -17,16 +17,16 @@ pub(crate) use remembered::{Open, Registered, Remembered};
 use crate::error::StartError;
 use crate::report::Report;
 
-/// A journal grows at least to this before it is rewritten, in bytes.
+/// The minimum journal size for a compaction.
 const COMPACT_AFTER_BYTES: u64 = 16 << 20;
 
-/// Records that wait for the end of a turn are written earlier when they are more than this, in bytes.
+/// Buffered records are written before the end of the iteration once they exceed this size.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// The journal. Records are noted during a turn and written at its end, all of them together.
+/// The journal. Records are buffered during an iteration of the event loop, and written together at its end.
 pub(crate) struct Journal {
     file: JournalFile,
-    /// Ends that are not in the buffer yet, so that neighbours become one record; and how many the batch tells of in all.
+    /// Reports that are not in `buffer` yet, so that adjacent ones share a record. `batch_ends` counts the whole batch.
     ends: Vec<Report>,
     batch_ends: usize,
     buffer: Vec<u8>,
@@ -36,7 +36,7 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal, and says what it knows.
+    /// Opens the journal, and replays it into the state of the previous process.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Remembered), StartError> {
         let (file, batches) = JournalFile::open(disk, path)?;
         let mut remembered = Remembered::default();
@@ -50,33 +50,33 @@ impl Journal {
         Ok((Self { file, ends, batch_ends: 0, buffer, must_sync: false, unsynced: false, live_bytes }, remembered))
     }
 
-    /// Notes a record. It is written with the turn, and survives the end of the process from then on.
+    /// Buffers a record. After the next commit it survives a process crash.
     pub(crate) fn note(&mut self, record: &Record) -> Result<(), StorageError> {
         self.gather_ends();
         record::encode(record, &mut self.buffer);
         if self.buffer.len() > BUFFER_BYTES { self.write() } else { Ok(()) }
     }
 
-    /// Notes a record that must survive a power cut, too, before anything follows from it.
+    /// Buffers a record that must also survive a power cut, so the next commit syncs.
     pub(crate) fn note_durably(&mut self, record: &Record) -> Result<(), StorageError> {
         self.must_sync = true;
         self.note(record)
     }
 
-    /// Notes the end of an attempt, as [`Journal::note`] does.
+    /// Buffers an attempt's final report, like [`Journal::note`].
     pub(crate) fn note_end(&mut self, report: Report) -> Result<(), StorageError> {
         self.ends.push(report);
         self.batch_ends += 1;
         if self.batch_ends >= MAX_ENDS { self.write() } else { Ok(()) }
     }
 
-    /// Notes the end of an attempt, as [`Journal::note_durably`] does.
+    /// Buffers an attempt's final report, like [`Journal::note_durably`].
     pub(crate) fn note_end_durably(&mut self, report: Report) -> Result<(), StorageError> {
         self.must_sync = true;
         self.note_end(report)
     }
 
-    /// Ends the turn: when this returns, everything noted survives what it must.
+    /// Writes all buffered records, and syncs if any of them must be durable.
     pub(crate) fn commit(&mut self) -> Result<(), StorageError> {
         self.write()?;
         if std::mem::take(&mut self.must_sync) && std::mem::take(&mut self.unsynced) {
@@ -85,12 +85,12 @@ impl Journal {
         Ok(())
     }
 
-    /// Whether most of the journal is about attempts that are forgotten.
+    /// Whether the journal has reached the minimum size and doubled since it was opened or last compacted.
     pub(crate) fn wants_compaction(&self) -> bool {
         self.file.length() > COMPACT_AFTER_BYTES.max(2 * self.live_bytes)
     }
 
-    /// Puts these records in place of all others, durably.
+    /// Durably replaces the journal's contents with these records.
     pub(crate) fn compact(&mut self, records: impl Iterator<Item = Record>) -> Result<(), StorageError> {
         let mut batches = Vec::new();
         let mut batch = Vec::new();

@@ -1,4 +1,4 @@
-//! The keeper: a small process beside the forager, under which its programs run.
+//! The keeper: a small process that supervises a forager's programs.
 //!
 //! ```text
 //!  forager ── socket ── keeper ──┬── sentry ── program ── whatever that starts
@@ -6,10 +6,10 @@
 //!                                └── …         one sentry for each attempt that runs
 //! ```
 //!
-//! Keeper and sentry are the same program as the forager, started under other names, each with a session of its own.
-//! Both know when an attempt has to be dead, and either alone brings it about; if one of them is gone, the other ends what
-//! both were there for. The keeper outlives its forager and keeps what programs said until the next one has it.
-//! `DESIGN.md` of this crate has the argument.
+//! The keeper and sentries run the forager's binary with other subcommands, each in its own session. Both know an
+//! attempt's kill deadline and can enforce it alone. If one of them dies, the other kills the attempt. The keeper
+//! outlives its forager, and retains each program's output until the next forager has journaled it. The crate's
+//! `DESIGN.md` has the proof.
 
 mod address;
 mod command;
@@ -41,14 +41,14 @@ pub(crate) use wire::{Ended, Exit, SIGKILL, Start, StartOptions};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-/// Below the data folder: the keeper's socket, lock and log.
+/// The subdirectory of the data directory for the keeper's socket, lock and log.
 const FOLDER: &str = "keeper";
 
-/// Below the data folder: the working folders of programs.
+/// The subdirectory of the data directory for the working directories of programs.
 pub(crate) const WORK_FOLDER: &str = "work";
 
-/// What those sentries of a data folder's keeper carry in their environment that guard one attempt after the other. Whoever has
-/// the folder knows it, so that they are found when the keeper is gone.
+/// The mark in the environment of reusable sentries. It is derived from the data directory, so that a forager can find
+/// them after their keeper has died.
 pub(crate) fn spare_mark(data: &Path) -> Result<u64, KeeperError> {
     match std::fs::metadata(data) {
         Ok(folder) => Ok(folder.ino().rotate_left(32) ^ folder.dev()),

@@ -1,4 +1,4 @@
-//! The forager: keeps a session with every queen, runs attempts, and remembers what it must.
+//! The forager: a worker that keeps a session with every queen, runs attempts, and journals their state.
 //!
 //! ```text
 //!  queens ── WebSocket ── sessions ──▶ foreman ──▶ executor ── built-in tools
@@ -8,8 +8,8 @@
 //!                                             foreman ◀── ends ─────┘
 //! ```
 //!
-//! The foreman owns all state. It works in turns: it takes what has arrived, decides, writes the journal, and only then
-//! starts programs and speaks. Nothing here is global, reads a signal, or opens a socket of its own.
+//! The event loop (`foreman`) owns all state. Each iteration reads input, decides, writes the journal, and only then
+//! starts programs and sends messages. The forager uses no globals or signals, and reaches queens only through `Net`.
 
 mod binding_file;
 mod calls;

@@ -27,7 +27,7 @@ pub(crate) use content::{Buffer, Slice, Snapshot};
 use files::Files;
 use unsaved::{Entry, Unsaved};
 
-/// Reads that wait for the disk. Further ones get no reply.
+/// The maximum number of pending disk reads. Further ones get no reply.
 const MAX_READS: usize = 64;
 
 /// The longest interval between checks for expired logs.

@@ -1,4 +1,4 @@
-//! What a forager's data folder remembers: the highest epoch and the journal, each of which shows that the other was there.
+//! Opens a forager's persistent state, the epoch file and the journal, and detects that one of them is missing.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::epoch_file::EpochFile;
 use crate::error::StartError;
 use crate::journal::{Journal, Remembered};
 
-/// The memory of a forager, opened.
+/// The persistent state of a forager.
 pub(crate) struct Memory {
     pub(crate) epoch: EpochFile,
     pub(crate) journal: Journal,
@@ -18,8 +18,8 @@ pub(crate) struct Memory {
 }
 
 impl Memory {
-    /// Opens both, and refuses one without the other: the journal is made before any epoch is noted, and an epoch is
-    /// noted before any registration.
+    /// Opens both files, and fails if one was lost. That is detectable because the journal is created before any epoch
+    /// is stored, and an epoch is stored before any registration.
     pub(crate) fn open(disk: &Arc<dyn Disk>, data: &Path) -> Result<Self, StartError> {
         let epoch = EpochFile::open(Arc::clone(disk), data.join("epoch"))?;
         let path = data.join("journal");

@@ -1,4 +1,4 @@
-//! Processes of the machine: groups, descendants, identities, and what a former forager left running.
+//! Finds, identifies and kills processes: groups, descendants, and leftovers of a previous forager.
 //!
 //! A lookup has three results: found, gone, or an error. An error never counts as gone.
 
@@ -25,12 +25,12 @@ pub(crate) use requirements::check_requirements;
 pub(crate) use search::{Search, sum_all};
 pub(crate) use tree::{children, kill_below};
 
-/// The variable by which the sentry of an attempt is known. Programs do not inherit it.
+/// The environment variable that identifies a sentry. Programs do not inherit it.
 pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";
 
-/// Precedes the mark of a sentry that runs one guarded attempt after another. A 0.1.0 forager cannot read such a mark, and so
-/// kills the sentry and its descendants when the lease ends.
+/// Precedes the mark of a sentry that runs one guarded attempt after another. A 0.1.0 forager cannot read such a mark,
+/// and so kills the sentry and its descendants when the lease ends.
 pub(crate) const LEASE_PREFIX: &str = "lease-";
 
-/// The variable by which the other processes of an attempt are known, even those that left its group.
+/// The environment variable that identifies an attempt's processes, even those that left its process group.
 pub(crate) const MARK_VARIABLE: &str = "ANTFARM_RUN";

@@ -1,37 +1,37 @@
-//! What closes an attempt, as it is told to queens until one confirms it.
+//! The final report of an attempt, which the forager resends until a leader confirms it.
 
 use antfarm_protocol::{
     AttemptRef, Cancelled, Codec, ForagerMessage, Frame, LARGEST_FRAME_BYTES, Outcome, Reject, RejectReason, Returned,
     TaskResult,
 };
 
-/// The end of an attempt: a result, a cancellation, a reject or a return.
+/// The final report of an attempt: a result, a cancellation, a rejection or a return.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Report {
     attempt: AttemptRef,
-    /// Apart, since a journal has many smaller records, too.
+    /// Boxed, so that it does not enlarge the other journal records.
     message: Box<ForagerMessage>,
     /// Whether it is a success whose result was changed by masking.
     masked: bool,
 }
 
 impl Report {
-    /// It ran, and this is what came of it.
+    /// The attempt ran, with this outcome.
     pub(crate) fn result(attempt: AttemptRef, outcome: Outcome) -> Self {
         Self { attempt, masked: false, message: Box::new(TaskResult { attempt, outcome }.into()) }
     }
 
-    /// It was cancelled.
+    /// The attempt was cancelled.
     pub(crate) fn cancelled(attempt: AttemptRef, started: bool) -> Self {
         Self { attempt, masked: false, message: Box::new(Cancelled { attempt, started }.into()) }
     }
 
-    /// It was not taken.
+    /// The forager refused the attempt.
     pub(crate) fn rejected(attempt: AttemptRef, reason: RejectReason) -> Self {
         Self { attempt, masked: false, message: Box::new(Reject { attempt, reason }.into()) }
     }
 
-    /// It is handed back, never started.
+    /// The forager returns the attempt without having started it.
     pub(crate) fn returned(attempt: AttemptRef) -> Self {
         Self { attempt, masked: false, message: Box::new(Returned { attempts: vec![attempt] }.into()) }
     }
@@ -49,17 +49,16 @@ impl Report {
         self.masked
     }
 
-    /// Which attempt has ended.
     pub(crate) fn attempt(&self) -> AttemptRef {
         self.attempt
     }
 
-    /// What the queens are told.
+    /// The message to send to the leader.
     pub(crate) fn message(&self) -> &ForagerMessage {
         &self.message
     }
 
-    /// How much memory it takes, nearly.
+    /// The approximate memory use, in bytes.
     pub(crate) fn size(&self) -> usize {
         let text = match &*self.message {
             ForagerMessage::Result(TaskResult { outcome: Outcome::Succeeded { result }, .. }) => result.as_str().len(),
@@ -76,8 +75,8 @@ impl Report {
         size_of::<Self>() + text
     }
 
-    /// The bytes of reports for the journal: the protocol's own binary frames, which are frozen and versioned already, and
-    /// in which neighbours that ended in the same way are one.
+    /// Encodes reports for the journal as binary protocol frames. Those are already frozen and versioned, and merge
+    /// consecutive instances with the same outcome.
     pub(crate) fn encode(reports: &[Self]) -> Vec<Vec<u8>> {
         let messages: Vec<ForagerMessage> = reports.iter().map(|report| report.message().clone()).collect();
         let frames = Codec::Binary.encode(&messages, LARGEST_FRAME_BYTES);

@@ -1,4 +1,4 @@
-//! Connections to queens: one line for each address, which always has a session or tries to open one.
+//! Connections to queens. Each address has one task, which keeps a session open and reconnects when it closes.
 
 mod labels;
 mod large_arguments;
@@ -18,13 +18,13 @@ pub(crate) use labels::announce;
 pub(crate) use line::{Line, Surroundings};
 pub(crate) use socket::secure;
 
-/// Messages that wait to be sent. A session that falls further behind is closed. A whole presentation fits in four times.
+/// The capacity of a session's send queue, four times that of a hello with all reports. A full queue ends the session.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;
 
 /// Extensions that wait to be sent. Most are replies to log reads, of which a queen has at most this many open.
 const OUTGOING_EXTENSIONS: usize = 64;
 
-/// The queues from the foreman to a session. Dropping them ends the session.
+/// The queues from the event loop to a session. Dropping them ends the session.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     /// Messages that are queued together become one frame.
@@ -52,36 +52,33 @@ impl Queued {
     }
 }
 
-/// One connection; never used twice.
+/// Identifies one connection. Numbers are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SessionNo(pub(crate) u64);
 
-/// What a session tells the foreman.
+/// An event that a session sends to the event loop.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// It is there. What is sent together becomes one frame; dropping the sender ends it.
+    /// A session has opened.
     Opened {
-        /// Which.
         session: SessionNo,
-        /// With whom.
         address: QueenAddress,
         /// The queen's cluster, from the handshake.
         cluster: ClusterIdentity,
-        /// To talk to it.
+        /// The send queues. Dropping them ends the session.
         outgoing: Outgoing,
     },
-    /// A queen said something.
+    /// A queen sent messages.
     Received {
-        /// Which.
         session: SessionNo,
-        /// What, in order.
+        /// The messages, in order.
         messages: Vec<QueenMessage>,
     },
     /// A queen sent a message above level 1.
     Extension { session: SessionNo, extension: Extension },
-    /// It is gone.
+    /// A session has closed.
     Closed {
-        /// Which.
+        /// The closed session.
         session: SessionNo,
     },
 }

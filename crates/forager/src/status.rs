@@ -1,4 +1,4 @@
-//! What a forager says of itself, for tests and displays.
+//! A forager's status, for tests and displays.
 
 use antfarm_model::{Epoch, Incarnation};
 use antfarm_storage::QueueLength;
@@ -6,30 +6,30 @@ use antfarm_storage::QueueLength;
 use crate::calls::Calls;
 use crate::config::QueenAddress;
 
-/// A forager at the end of one of its turns.
+/// A snapshot of a forager, taken at the end of an iteration of its event loop.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Status {
-    /// The highest epoch that it ever saw; 0 before the first.
+    /// The highest epoch seen so far, or 0.
     pub epoch_seen: Epoch,
     /// Its incarnation, once a leader has given it one.
     pub incarnation: Option<Incarnation>,
-    /// The queen that it takes work from.
+    /// The address of the current leader.
     pub leader: Option<QueenAddress>,
     /// Open sessions with queens.
     pub sessions: usize,
-    /// Attempts that it runs.
+    /// The number of running attempts.
     pub running: usize,
-    /// Attempts that it holds and has not started.
+    /// The number of queued attempts that have not started.
     pub unstarted: usize,
-    /// Attempts that have ended and are not confirmed.
+    /// The number of ended attempts that the leader has not confirmed.
     pub unconfirmed: usize,
-    /// Messages that were ignored because they came from a lower epoch.
+    /// The number of messages that were ignored because of a stale epoch or another incarnation.
     pub stale_messages: u64,
-    /// The calls of its tools, since it was started.
+    /// The tool calls since the forager started.
     pub calls: Calls,
-    /// It takes no more work.
+    /// Whether the forager has stopped accepting work.
     pub draining: bool,
-    /// How much waits in its queues: what sessions and runs had told when this turn began; what is not sent to the queen who
-    /// is furthest behind; what it holds, and of that what is not confirmed.
+    /// Queue lengths, in order: session events and attempt events at the start of the iteration, the longest send
+    /// queue to a queen, held attempts, and bytes of unconfirmed reports.
     pub queues: [QueueLength; 5],
 }

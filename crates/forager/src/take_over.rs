@@ -1,4 +1,4 @@
-//! What a former process left: its keeper goes on with some of it, and the rest is of unknown fate.
+//! Recovery after a restart. Attempts that the keeper still has continue; the others have an unknown outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,8 +13,8 @@ use crate::process::Leftover;
 use crate::remove_tree::{make_writable, remove_tree};
 use crate::report::Report;
 
-/// Leaves in `remembered.open` what the keeper has, running or ended. Everything else that was started is interrupted, after
-/// making sure that nothing of it is alive.
+/// Keeps in `remembered.open` the attempts that the keeper has, running or ended. Every other started attempt is
+/// journaled as interrupted, after its remaining processes have been killed.
 pub(crate) async fn take_over(
     journal: &mut Journal,
     remembered: &mut Remembered,
@@ -27,7 +27,7 @@ pub(crate) async fn take_over(
     let (open, lost): (BTreeMap<_, _>, BTreeMap<_, _>) =
         open.into_iter().partition(|(attempt, _)| kept.contains(attempt));
     remembered.open = open;
-    // What ran before the machine booted is gone, and its numbers are strangers'.
+    // After a reboot no process remains, and the journaled pids belong to unrelated processes.
     if !rebooted {
         end(keeping, &lost, found.is_none().then_some(data)).await?;
     }
@@ -42,13 +42,13 @@ pub(crate) async fn take_over(
     Ok(journal.commit()?)
 }
 
-/// What the keeper runs and the journal does not want to be run.
+/// The attempts that are running under the keeper, but are not open in the journal.
 pub(crate) fn unwanted(remembered: &Remembered, found: Option<&Connection>) -> Vec<AttemptRef> {
     let running = found.iter().flat_map(|found| &found.inventory.held).filter(|held| !held.has_ended);
     running.map(|held| held.attempt).filter(|attempt| !remembered.open.contains_key(attempt)).collect()
 }
 
-/// Makes the folder for programs. What is in it is the keeper's, if there is one, and of no use otherwise.
+/// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
 pub(crate) async fn tidy(folder: &Path, found: Option<&Connection>) -> io::Result<()> {
     tokio::fs::create_dir_all(folder).await?;
     // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.

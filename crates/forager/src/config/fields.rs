@@ -1,6 +1,6 @@
-//! How values that TOML has no type for are written.
+//! Serde adapters for values that have no TOML type.
 
-/// A length of time, such as `2s`.
+/// A duration, such as `2s`.
 pub(super) mod span {
     use antfarm_model::Span;
     use serde::de::Error as _;

@@ -18,7 +18,7 @@ const KEYS: [&str; 5] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "tls
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ForagerOptions {
-    /// Whether it runs the `run` commands of nodes.
+    /// Whether the forager runs the `run` commands of nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_shell: bool,
     /// The working directory of those commands. Without it, each attempt gets an empty one.
@@ -30,7 +30,7 @@ pub struct ForagerOptions {
     /// The keys beside `command`, for the tools that have any.
     #[serde(skip)]
     pub programs: BTreeMap<Name, ProgramOptions>,
-    /// The directories below which the built-in `append` may write. `None` means nowhere with TLS, and anywhere without.
+    /// The directories below which the built-in `append` may write. `None` means nowhere with TLS, anywhere without.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_dirs: Option<Vec<PathBuf>>,
     /// Bounds of the attempt logs on disk.
@@ -44,7 +44,7 @@ pub struct ForagerOptions {
     pub canary_token: Option<TokenSecret>,
 }
 
-/// The `[tls]` section. Only a drill's canaries do without a certificate.
+/// The `[tls]` section. Only a drill's canaries may omit the certificate.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]

@@ -46,15 +46,15 @@ pub struct ProgramOptions {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum OnMasked {
-    /// It succeeds with the masked result, and is marked.
+    /// The attempt succeeds with the masked result, and is marked as masked.
     #[default]
     Warn,
-    /// It fails without a retry.
+    /// The attempt fails without a retry.
     Fail,
 }
 
 impl ProgramOptions {
-    /// The keys that it is read from.
+    /// The TOML keys of these options.
     pub(super) const KEYS: [&str; 7] =
         ["argv", "output", "cwd", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
 

@@ -1,4 +1,4 @@
-//! Where a queen's HTTP interface is.
+//! Parses the HTTP address of a queen.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "String", into = "String")]
 pub struct QueenAddress(Arc<str>);
 
-/// Why a text is no [`QueenAddress`].
+/// The text is not a valid [`QueenAddress`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a queen address: expected http://host:port or host:port")]
 pub struct InvalidQueenAddress(String);
 
-/// No address is longer.
+/// The maximum length of an address.
 const MAX_BYTES: usize = 300;
 
 impl QueenAddress {

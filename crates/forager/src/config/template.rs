@@ -28,10 +28,10 @@ pub(crate) enum Part {
     Value(Field),
 }
 
-/// A place in `args`.
+/// A path into `args`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Field {
-    /// As it was written, such as `rows.0`.
+    /// The path as written, such as `rows.0`.
     pub(crate) name: String,
     /// The same as a JSON pointer.
     pub(crate) pointer: String,
@@ -41,7 +41,7 @@ pub(crate) struct Field {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidTemplate {
-    /// A placeholder has no end.
+    /// A placeholder has no closing braces.
     #[error("`{{{{` has no closing `}}}}`; write `{{{{{{{{` for a literal `{{{{`")]
     Unclosed,
     /// A placeholder does not hold the name of a field.

@@ -1,4 +1,4 @@
-//! What a configuration may say.
+//! Tests of parsing and validating forager configurations.
 
 use super::*;
 

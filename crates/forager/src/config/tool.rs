@@ -1,19 +1,19 @@
-//! A tool that is a program.
+//! The configuration of a tool that is an external program.
 
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-/// A tool that is a program of this machine. A graph can name it, and cannot bring one.
+/// A tool that runs a program on the forager's machine. A graph can name a tool, but cannot define one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ToolProgram {
-    /// The program, as an absolute path or a bare name that `PATH` knows, and its arguments. No shell is involved.
+    /// The program and its arguments. The program is an absolute path or a name in `PATH`. No shell is involved.
     pub command: Vec<String>,
 }
 
 impl ToolProgram {
-    /// Whether the program is a path, and not from the root.
+    /// Whether the program is a relative path.
     pub(super) fn is_relative(&self) -> bool {
         self.command.first().is_some_and(|program| program.contains('/') && !program.starts_with('/'))
     }

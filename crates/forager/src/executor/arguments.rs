@@ -96,7 +96,7 @@ impl<'a> ShellCall<'a> {
     }
 }
 
-/// A string as it is, and any other value as its JSON text, so that numbers keep their digits.
+/// Returns a string unquoted, and any other value as its JSON text, so that numbers keep their digits.
 fn text<'a>(name: &str, json: &'a str) -> Result<Cow<'a, str>, ArgumentError> {
     if !json.starts_with('"') {
         return Ok(Cow::Borrowed(json));

@@ -1,4 +1,4 @@
-//! The tools that are part of the forager: for tests, drills and measurements.
+//! The built-in tools, for tests, drills and benchmarks.
 
 mod append;
 mod spin;
@@ -11,23 +11,23 @@ use serde::Deserialize;
 
 use crate::executor::{End, Job, StopSignal, Surroundings};
 
-/// The names of all.
+/// The names of all built-in tools.
 pub(crate) const BUILT_IN: [&str; 6] = ["append", "echo", "fail", "noop", "sleep", "spin"];
 
-/// A tool that is part of the forager.
+/// A tool that runs inside the forager process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BuiltIn {
-    /// Writes to a ledger, works, writes again.
+    /// Appends a start line to a ledger, sleeps, and appends an end line.
     Append,
-    /// Its result is its arguments.
+    /// Returns its arguments as the result.
     Echo,
-    /// Fails.
+    /// Always fails.
     Fail,
-    /// Nothing.
+    /// Succeeds immediately.
     Noop,
-    /// Waits.
+    /// Sleeps for `ms` milliseconds.
     Sleep,
-    /// Burns CPU.
+    /// Uses the CPU for `ms` milliseconds.
     Spin,
 }
 
@@ -43,7 +43,6 @@ struct Failure {
 }
 
 impl BuiltIn {
-    /// The tool with that name.
     pub(crate) fn named(name: &str) -> Option<Self> {
         match name {
             "append" => Some(Self::Append),
@@ -56,7 +55,7 @@ impl BuiltIn {
         }
     }
 
-    /// What comes of it, if that takes no time: then it needs neither a task nor a start that is remembered.
+    /// Returns the outcome of a tool that finishes instantly, and so needs no task and no start record in the journal.
     pub(crate) fn at_once(self, args: &JsonText, result_bytes: usize) -> Option<Outcome> {
         match self {
             Self::Noop => Some(succeeded()),
@@ -111,14 +110,14 @@ fn read<T: for<'a> Deserialize<'a>>(args: &JsonText) -> Result<T, Outcome> {
 }
 
 fn fail(args: &JsonText) -> Outcome {
-    // Arguments that say nothing, `null` among them, are as good as none.
+    // Arguments without a valid `message`, including `null`, select the default message.
     let message = read::<Failure>(args).ok().and_then(|failure| failure.message);
     let message: String =
         message.unwrap_or_else(|| "it was asked to fail".into()).chars().take(MESSAGE_CHARACTERS).collect();
     failed(FailureKind::Exit, message)
 }
 
-/// No message of `fail` is longer.
+/// The maximum length of the message of `fail`.
 const MESSAGE_CHARACTERS: usize = 1_024;
 
 fn succeeded() -> Outcome {

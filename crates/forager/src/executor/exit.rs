@@ -14,7 +14,7 @@ use crate::keeper::{Ended, Exit, SIGKILL};
 /// `EX_TEMPFAIL`: failed, and worth a retry.
 const TEMPORARY: i32 = 75;
 
-/// Refused by the target's fence.
+/// The exit status by which a program reports that its target rejected the fencing token.
 const FENCED: i32 = 76;
 
 /// The status with which a shell reports that its child was killed by SIGKILL.
@@ -26,10 +26,10 @@ const FOREIGN_KILL: &str =
 const MASKED_RESULT: &str = "the program succeeded, but masking replaced a secret in its result and the tool sets \
     `on_masked = \"fail\"`; do not print the secret, or use one that does not occur in ordinary output";
 
-/// So much of the end of the log is in a failure's message.
+/// How much of the end of the log a failure message includes.
 const MESSAGE_BYTES: usize = 4 << 10;
 
-/// Enough of an output to recognise it by.
+/// How much of an unusable output a failure message quotes.
 const EXCERPT_CHARACTERS: usize = 80;
 
 /// Separates standard error from standard output in the log of a failed program.
@@ -44,7 +44,7 @@ pub(crate) struct ExitRules {
     pub(crate) is_shell: bool,
 }
 
-/// How a run ended, and its log: standard error, then standard output unless that became the result.
+/// Returns how an attempt ended, and its log: standard error, then standard output unless that became the result.
 pub(crate) fn end_of(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> (End, Arc<Log>) {
     let log = Arc::new(Log::default());
     log.push(&ended.log);

@@ -1,4 +1,4 @@
-//! What a run is given.
+//! The inputs of the executor: one attempt, and the context that all attempts share.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,41 +11,38 @@ use antfarm_storage::Disk;
 
 use crate::keeper::Keeper;
 
-/// One attempt, and how its processes are recognised.
+/// An attempt to execute.
 #[derive(Debug)]
 pub(crate) struct Job {
-    /// What was assigned.
     pub(crate) assign: Arc<Assign>,
-    /// What its processes carry in their environment; in the journal, too.
+    /// Identifies the attempt's processes. It is set in their environment and recorded in the journal.
     pub(crate) mark: u64,
-    /// By how much it may outlive the lease.
+    /// The disconnect grace: how long the attempt may outlive the lease.
     pub(crate) grace: Span,
-    /// The idempotency key, if the leader sent one apart from the assignment.
+    /// The idempotency key, if the leader sent one separately from the assignment.
     pub(crate) key: Option<String>,
 }
 
-/// What all runs of a forager share.
+/// The context that all attempts of a forager share.
 pub(crate) struct Surroundings {
-    /// Clocks, random numbers, tasks.
     pub(crate) env: Env,
-    /// Where ledgers are.
+    /// The disk on which `append` writes its ledgers.
     pub(crate) disk: Arc<dyn Disk>,
     /// The forager's name.
     pub(crate) forager: Name,
     /// The directories that `append` is confined to, if it is.
     pub(crate) append_dirs: Option<Vec<PathBuf>>,
-    /// Under whom programs run.
+    /// The keeper client, through which programs are started.
     pub(crate) keeper: Keeper,
-    /// The largest result, in bytes.
     pub(crate) result_bytes: ResultLimit,
 }
 
-/// The size of the largest result, which the leader can change. Clones share the value.
+/// The maximum result size, which the leader can change. Clones share the value.
 #[derive(Debug, Clone)]
 pub(crate) struct ResultLimit(Arc<AtomicUsize>);
 
 impl ResultLimit {
-    /// No queen accepts more.
+    /// No queen accepts a larger result.
     const MAX_BYTES: usize = 1 << 20;
 
     pub(crate) fn new(bytes: usize) -> Self {

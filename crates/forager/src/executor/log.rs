@@ -4,12 +4,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::logs::Buffer;
 
-/// What a program has written.
+/// The captured output of a program.
 #[derive(Debug, Default)]
 pub(crate) struct Log(Mutex<Buffer>);
 
 impl Log {
-    /// Adds what was written. The middle of a long log is dropped.
+    /// Appends output. The middle of a long log is dropped.
     pub(crate) fn push(&self, bytes: &[u8]) {
         self.buffer().push(bytes);
     }
@@ -19,7 +19,7 @@ impl Log {
         self.buffer().slice(None).bytes
     }
 
-    /// All that is kept.
+    /// Locks the buffer with all retained output.
     pub(crate) fn buffer(&self) -> MutexGuard<'_, Buffer> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

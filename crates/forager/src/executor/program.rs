@@ -23,7 +23,7 @@ pub(super) enum PrepareError {
     Secret(#[from] SecretError),
 }
 
-/// What the keeper is told to run. Secrets are read for each attempt, so that a changed file takes effect.
+/// Builds the keeper's start request. Secrets are read for each attempt, so that a changed file takes effect.
 pub(super) fn prepare(
     program: &Program,
     job: &Job,

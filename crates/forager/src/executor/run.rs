@@ -1,4 +1,4 @@
-//! A run that goes on.
+//! The handle to a running attempt.
 
 use antfarm_protocol::AttemptRef;
 use tokio::sync::oneshot;
@@ -6,39 +6,37 @@ use tokio::sync::oneshot;
 use crate::executor::{Stop, StopCause};
 use crate::keeper::Keeper;
 
-/// How a run is stopped.
+/// A handle for stopping a running attempt.
 #[derive(Debug)]
 pub(crate) struct Run(Kind);
 
 #[derive(Debug)]
 enum Kind {
-    /// Dropped, it is stopped.
+    /// A task in this process. Dropping the handle stops it.
     BuiltIn(Option<oneshot::Sender<StopCause>>),
-    /// Dropped, it goes on.
+    /// A program under the keeper. It keeps running when the handle is dropped.
     Kept(AttemptRef, Keeper),
 }
 
 impl Run {
-    /// One in this process.
     pub(super) fn built_in(stop: oneshot::Sender<StopCause>) -> Self {
         Self(Kind::BuiltIn(Some(stop)))
     }
 
-    /// One under the keeper.
     pub(crate) fn kept(attempt: AttemptRef, keeper: Keeper) -> Self {
         Self(Kind::Kept(attempt, keeper))
     }
 
-    /// Whether it is the keeper's, and outlives this process.
+    /// Whether the attempt runs under the keeper, and so outlives this process.
     pub(crate) fn is_kept(&self) -> bool {
         matches!(self.0, Kind::Kept(..))
     }
 
-    /// Stops it. Stopped again, the earlier end and the first cause count.
+    /// Stops the attempt. If it is stopped twice, the earlier deadline and the first cause apply.
     pub(crate) fn stop(&mut self, Stop { grace, cause }: Stop) {
         match &mut self.0 {
             Kind::BuiltIn(stop) => {
-                // It may have been stopped before, or have ended by itself in this moment.
+                // The task may have been stopped already, or may have just finished.
                 let _ = stop.take().map(|stop| stop.send(cause));
             }
             Kind::Kept(attempt, keeper) => keeper.stop(*attempt, grace, cause),

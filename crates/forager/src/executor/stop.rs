@@ -1,4 +1,4 @@
-//! Asking a run to stop.
+//! Requests to stop a running attempt.
 
 use std::time::Duration;
 
@@ -10,20 +10,19 @@ use tokio::sync::oneshot;
 pub(crate) struct Stop {
     /// How long a program has between SIGTERM and SIGKILL.
     pub(crate) grace: Duration,
-    /// Why.
     pub(crate) cause: StopCause,
 }
 
-/// Why a run is stopped. Sent to the keeper: variants are appended.
+/// Why an attempt is stopped. This is sent to the keeper, so variants may only be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StopCause {
     /// The leader cancelled it.
     Cancelled,
-    /// The lease is over, or the forager ends.
+    /// The lease has expired, or the forager is shutting down.
     Interrupted,
 }
 
-/// Where a built-in tool hears that it must stop.
+/// Delivers a stop request to a built-in tool.
 #[derive(Debug)]
 pub(crate) struct StopSignal(oneshot::Receiver<StopCause>);
 
@@ -32,7 +31,7 @@ impl StopSignal {
         Self(receiver)
     }
 
-    /// Waits for the request. A foreman that is gone wants nothing to go on.
+    /// Waits for a stop request. A dropped sender counts as an interruption.
     pub(crate) async fn wait(&mut self) -> StopCause {
         (&mut self.0).await.unwrap_or(StopCause::Interrupted)
     }

@@ -1,4 +1,4 @@
-//! The tools that a forager has.
+//! The tools that a forager offers.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,12 +9,10 @@ use antfarm_model::{FeatureLevel, Manifest, Name};
 use crate::config::{ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
 use crate::executor::built_in::{BUILT_IN, BuiltIn};
 
-/// A tool, found.
+/// A tool that this forager can run.
 #[derive(Debug, Clone)]
 pub(crate) enum Tool {
-    /// A part of the forager.
     BuiltIn(BuiltIn),
-    /// A program.
     Program(Arc<Program>),
 }
 
@@ -28,7 +26,7 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// The keeper level that it needs. The forager alone handles `argv` and `env`.
+    /// The keeper protocol level that the program needs. The forager alone handles `argv` and `env`.
     fn keeper_level(&self) -> FeatureLevel {
         let Self::Configured { options, .. } = self else { return FeatureLevel::V2 };
         if options.on_masked == OnMasked::Fail {
@@ -46,7 +44,7 @@ impl Program {
 pub(crate) struct Tools(BTreeMap<Name, Tool>);
 
 impl Tools {
-    /// Those of a checked configuration that a keeper of this level can run.
+    /// Builds the tools of a validated configuration, omitting those that need a higher keeper level.
     pub(crate) fn of(config: &ForagerConfig, options: &ForagerOptions, keeper: FeatureLevel) -> Self {
         let built_in = BUILT_IN.iter().filter(|_| config.builtin_tools);
         let built_in = built_in.filter_map(|name| Some((Name::new(name).ok()?, Tool::BuiltIn(BuiltIn::named(name)?))));
@@ -66,7 +64,6 @@ impl Tools {
         Self(built_in.chain(programs).collect())
     }
 
-    /// The tool with that name.
     pub(crate) fn find(&self, name: &Name) -> Option<&Tool> {
         self.0.get(name)
     }

@@ -1,4 +1,4 @@
-//! A run without a forager around it, for tests. Its keeper is the real program's.
+//! A test harness that runs attempts without an event loop, under a real keeper process.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,13 +14,12 @@ use crate::executor::{End, Happening, Happenings, Job, Run, Stop, StopCause, Sur
 use crate::keeper::{self, Due, Keeper, KeeperCommand};
 use crate::process::ProcessMark;
 
-/// Longer than anything takes that works.
+/// The timeout for any wait in a test.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// Between two looks at what another process does.
+/// The polling interval when waiting for another process.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// A name that is one.
 pub(super) fn name(text: &str) -> Name {
     Name::new(text).expect("a name")
 }
@@ -47,7 +46,7 @@ pub(super) fn assign(fence: u64, args: &str) -> Assign {
     }
 }
 
-/// Runs in a folder.
+/// An executor with its own data directory.
 pub(super) struct Trial {
     around: Arc<Surroundings>,
     data: PathBuf,
@@ -55,14 +54,14 @@ pub(super) struct Trial {
     happened: Mutex<mpsc::Receiver<(AttemptRef, Happening)>>,
 }
 
-/// A run that goes on.
+/// A running attempt.
 pub(super) struct Going<'a> {
     trial: &'a Trial,
     run: Run,
 }
 
 impl Trial {
-    /// With real files under `folder`, and results of at most 1,000 bytes.
+    /// Uses real files under `folder`, and limits results to 1,000 bytes.
     pub(super) fn new(folder: &Path) -> Self {
         Self::on(Arc::new(SystemDisk), folder)
     }
@@ -72,7 +71,7 @@ impl Trial {
         std::fs::create_dir_all(data.join("work")).expect("a temporary folder takes everything");
         let env = Env::new(SystemEnvironment::current());
         let (happenings, happened) = mpsc::channel(8);
-        // A keeper whose trial is over has nothing to do; should a test fail, it ends with the tests.
+        // The keeper exits with the test process, so a failed test does not leave it behind.
         let exit_with = ProcessMark::of(std::process::id());
         let line = keeper::Surroundings {
             env: env.clone(),
@@ -107,7 +106,7 @@ impl Trial {
         end
     }
 
-    /// Ends the keeper, which waits for what runs and leaves no working folder.
+    /// Shuts the keeper down, and checks that it removes all working directories.
     pub(super) async fn over(self) {
         self.around.keeper.end().await;
         let work = self.data.join("work");
@@ -127,7 +126,7 @@ impl Trial {
 }
 
 impl Going<'_> {
-    /// Its process, once there is one.
+    /// Waits for the program to start, and returns its pid.
     pub(super) async fn process(&mut self) -> u32 {
         match self.trial.next().await {
             Happening::Process(process) => process.id,
@@ -138,7 +137,7 @@ impl Going<'_> {
         }
     }
 
-    /// How it ends, and what it has written to its standard error.
+    /// Waits for the attempt to end, and returns its end and its log.
     pub(super) async fn end(&mut self) -> (End, String) {
         loop {
             if let Happening::Ended { end, log, .. } = self.trial.next().await {
@@ -147,7 +146,7 @@ impl Going<'_> {
         }
     }
 
-    /// How it ends when it is stopped.
+    /// Cancels the attempt, and waits for its end.
     pub(super) async fn stop(mut self, grace: Duration) -> End {
         self.run.stop(Stop { grace, cause: StopCause::Cancelled });
         self.end().await.0

@@ -1,4 +1,4 @@
-//! `task.assign`: an attempt is to be run. Heard again, it is not started again.
+//! Handles `task.assign`. A repeated assignment never starts the attempt twice.
 
 use std::sync::Arc;
 
@@ -57,8 +57,8 @@ impl Foreman {
         }
     }
 
-    /// Starts what was held for want of a lease or of a slot, if the leader of today has sent it to the incarnation of
-    /// today: what was meant for a former one was closed when that was lost, and may have been given to another.
+    /// Starts queued attempts that were waiting for a lease or a slot, if they were assigned in the current epoch to
+    /// the current incarnation. Those of a lost incarnation were closed, and may have been reassigned.
     pub(super) fn begin_held(&mut self) -> Result<(), StorageError> {
         let today = (self.parts.epoch.seen(), self.parts.identity.incarnation());
         let is_ready = |assign: &&Assign| {
@@ -80,7 +80,7 @@ impl Foreman {
         Ok(())
     }
 
-    /// Starts what was kept beyond the slots as far as slots have become free.
+    /// Starts queued attempts in the slots that have become free.
     pub(super) fn fill_slots(&mut self) -> Result<(), StorageError> {
         let holdings = &self.parts.holdings;
         let has_free = holdings.running_count() < self.parts.config.slots as usize;
@@ -93,8 +93,8 @@ impl Foreman {
         running < self.parts.config.slots && limit.is_none_or(|limit| of_class < *limit)
     }
 
-    /// Calls the tools of the attempts whose start is in the journal now. If writing it took so long that the lease is over,
-    /// the attempt waits for another one, and the leader hears that it does: this turn may have told it that it runs.
+    /// Launches the attempts whose start has been journaled. If the lease expired during the write, the attempt is
+    /// queued again, and a new hello corrects the leader, to which this iteration may have reported it as running.
     pub(super) fn launch(&mut self) {
         let mut held_back = false;
         for attempt in std::mem::take(&mut self.starts) {
@@ -124,7 +124,7 @@ impl Foreman {
         }
     }
 
-    /// The tool is called for an instance.
+    /// Counts and traces a tool call.
     fn note_call(&mut self, attempt: &AttemptRef) {
         let AttemptRef { graph, node, index, .. } = *attempt;
         tracing::trace!(target: "antfarm_timing", "called {graph} {node} {index}");
@@ -134,7 +134,7 @@ impl Foreman {
     fn objection(&self, assign: &Assign) -> Option<RejectReason> {
         let config = &self.parts.config;
         let (taken, taken_of_class) = self.parts.holdings.taken(assign.work.class);
-        // What is irrevocable is never kept beside what runs.
+        // Irrevocable attempts are never prefetched.
         let prefetch = self.prefetcher.as_ref().map_or(config.prefetch, Prefetcher::accepted_depth);
         let beyond = if assign.work.effects == EffectClass::Irrevocable { 0 } else { prefetch };
         let class_is_full = config
@@ -154,13 +154,13 @@ impl Foreman {
         }
     }
 
-    /// What must not overlap begins only under a lease. Without one the forager may be lost by now, and what a broken link
-    /// delivers late may have been decided upon, and given to another.
+    /// Whether the attempt must wait for a lease, as attempts that may not overlap do. Without a lease the forager may
+    /// have been declared lost, and a delayed assignment may already have been resolved or reassigned.
     fn needs_lease(&self, assign: &Assign) -> bool {
         !assign.work.effects.may_overlap() && !self.lease.holds(self.parts.around.env.boot_time())
     }
 
-    /// A pure tool that takes no time needs neither a start that is remembered nor a task.
+    /// Returns the outcome of a pure built-in tool that finishes instantly. It needs no start record and no task.
     fn outcome_at_once(&self, assign: &Assign) -> Option<Outcome> {
         match self.parts.tools.find(&assign.work.tool) {
             Some(Tool::BuiltIn(tool)) if assign.work.effects == EffectClass::Pure => {
@@ -170,7 +170,8 @@ impl Foreman {
         }
     }
 
-    /// The start is remembered before it happens: for what must not run twice unnoticed even across a power cut.
+    /// Journals the start before the launch. The record is synced for guarded and irrevocable attempts, which must not
+    /// run twice unnoticed even after a power cut.
     fn begin(&mut self, assign: Assign) -> Result<(), StorageError> {
         let attempt = assign.attempt;
         let Work { class, effects, .. } = *assign.work;

@@ -85,7 +85,7 @@ impl Foreman {
         false
     }
 
-    /// Call before a session's epoch has any effect. Stores its cluster durably, and closes the sessions of other clusters.
+    /// Stores a session's cluster durably, and closes other clusters' sessions. Call before its epoch has any effect.
     pub(super) fn bind(&mut self, session: SessionNo) -> Result<(), StorageError> {
         let Binding { file, sessions, restore_base, .. } = &mut self.parts.binding;
         *restore_base = sessions.get(&session).and_then(|cluster| cluster.restore_base).unwrap_or(0).max(*restore_base);

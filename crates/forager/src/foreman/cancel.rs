@@ -1,4 +1,4 @@
-//! `task.cancel`: an attempt is not wanted any more. One that never came will never be started.
+//! Handles `task.cancel`. An attempt that is cancelled before its assignment arrives is never started.
 
 use antfarm_model::EffectClass;
 use antfarm_protocol::Cancel;

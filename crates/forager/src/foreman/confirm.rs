@@ -1,4 +1,4 @@
-//! `task.confirmed`: ends are committed, or nobody knows them; they can be forgotten.
+//! Handles `task.confirmed`: forgets the outcomes that the leader has committed or discarded.
 
 use antfarm_protocol::Confirmed;
 use antfarm_storage::StorageError;
@@ -7,7 +7,7 @@ use crate::foreman::Foreman;
 use crate::journal::Record;
 
 impl Foreman {
-    /// The journal need not be synced: an end that is reported again is confirmed again.
+    /// The journal need not be synced, because the leader confirms a repeated report again.
     pub(super) fn confirm(&mut self, confirmed: &Confirmed) -> Result<(), StorageError> {
         if let Some(prefetcher) = &mut self.prefetcher {
             prefetcher.confirmed(&confirmed.attempts, self.now);

@@ -1,4 +1,4 @@
-//! The end of an attempt: remembered first, then reported.
+//! Handles the end of an attempt: journals the outcome, then reports it.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::logs::Stage;
 use crate::report::Report;
 
 impl Foreman {
-    /// A run has ended, and nothing of it is left. The keeper may forget it once the journal has its end.
+    /// Handles an attempt whose processes have all exited. The keeper may forget it once the outcome is journaled.
     pub(super) fn ended(
         &mut self,
         attempt: AttemptRef,
@@ -31,14 +31,14 @@ impl Foreman {
         if let Some(snapshot) = snapshot {
             self.parts.logs.save(attempt, snapshot, if is_success { Stage::Succeeded } else { Stage::Failed });
         }
-        // Otherwise the journal has the end already, from a former process.
+        // If the attempt is not running, a previous forager process has already journaled its outcome.
         let Some(running) = running else { return Ok(()) };
         if let Some(assign) = &running.assign {
             self.note_run(assign, running.began);
         }
         let report = match end {
             End::Itself(outcome) => Report::result(attempt, outcome),
-            // Whether an irrevocable effect took place is worth more than why it was stopped.
+            // For an irrevocable attempt, whether the effect took place matters more than why it was stopped.
             End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => {
                 Report::result(attempt, outcome)
             }
@@ -52,8 +52,8 @@ impl Foreman {
         self.close(report, running.effects)
     }
 
-    /// Keeps and reports an end. A power cut may take the end of a pure attempt, since that is only computed again: it
-    /// needs no sync.
+    /// Journals and reports an outcome. That of a pure attempt is not synced, because it can be recomputed after a
+    /// power cut.
     pub(super) fn close(&mut self, report: Report, effects: EffectClass) -> Result<(), StorageError> {
         tracing::debug!(attempt = %report.attempt(), "attempt ended");
         if effects == EffectClass::Pure {

@@ -42,7 +42,7 @@ impl Foreman {
         }
     }
 
-    /// Makes every session end with a goodbye, unless the next process is to take over. No turn may follow.
+    /// Makes every session end with a goodbye, unless the forager is handing over. No iteration may follow.
     pub(super) fn prepare_goodbye(&self) {
         let Parts { sessions, holdings, config, identity, .. } = &self.parts;
         if self.phase != Phase::HandingOver {

@@ -1,4 +1,4 @@
-//! What a queen said: fenced by its epoch and its addressee, then passed to what it is about.
+//! Fences each message from a queen by its epoch and incarnation, then dispatches it to its handler.
 
 use std::cmp::Ordering;
 
@@ -57,7 +57,7 @@ impl Foreman {
         }
     }
 
-    /// Says so when work of an epoch arrives for the first time: from here on a failover is over for this forager.
+    /// Logs the first assignment of each epoch, which marks the end of a failover for this forager.
     fn note_assignment(&mut self, epoch: Epoch) {
         tracing::trace!(target: "antfarm_assignments", %epoch, "assignment accepted"); // read by drills
         if epoch > self.assigned {
@@ -66,8 +66,8 @@ impl Foreman {
         }
     }
 
-    /// A higher epoch is on disk before anything follows from it. What is held unstarted stays, until the new leader sends
-    /// it again: [`Foreman::begin_held`] compares its epoch.
+    /// Persists a higher epoch before the forager acts on it. Queued attempts do not start until the new leader
+    /// assigns them again, because [`Foreman::begin_held`] compares their epoch.
     fn learn(&mut self, epoch: Epoch) -> Result<(), StorageError> {
         tracing::info!(%epoch, "new leader");
         self.parts.epoch.raise(epoch)?;

@@ -1,4 +1,4 @@
-//! Heartbeats to every queen, and their answers.
+//! Sends heartbeats to every queen, and handles their acknowledgements.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use antfarm_storage::StorageError;
 use crate::foreman::Foreman;
 use crate::session::SessionNo;
 
-/// Before a queen has said how often.
+/// The heartbeat interval until a queen has announced one.
 const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Whatever a queen says, heartbeats are sent at least and at most this often.
+/// The bounds to which an announced interval is clamped.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(10));
 
-/// When the next heartbeats are due.
+/// The heartbeat timer.
 pub(super) struct Pulse {
     interval: Duration,
     last: Duration,

@@ -14,13 +14,13 @@ use crate::journal::{Open, Record, Remembered};
 use crate::process::ProcessMark;
 use crate::report::Report;
 
-/// Reports that no queen has confirmed take at most about this much memory; nothing new is begun beyond, in bytes.
+/// The approximate memory limit for unconfirmed reports. At the limit, the forager accepts no new attempts.
 const UNCONFIRMED_BYTES: usize = 64 << 20;
 
-/// Confirmed attempts that are still recognised, should a message about them have been on its way.
+/// How many confirmed attempts are remembered, in case a message about one is still in flight.
 const RECENT: usize = 4_096;
 
-/// Every attempt that must not be forgotten. In all never more than [`MAX_ATTEMPTS`], so that a hello can name them.
+/// The running, queued and unconfirmed attempts. There are at most [`MAX_ATTEMPTS`], so that a hello can list them.
 #[derive(Default)]
 pub(crate) struct Holdings {
     running: BTreeMap<AttemptRef, Running>,
@@ -30,15 +30,15 @@ pub(crate) struct Holdings {
     recent: BTreeSet<AttemptRef>,
     recent_order: VecDeque<AttemptRef>,
     taken: [u32; CostClass::ALL.len()],
-    /// Of those, what is unstarted.
+    /// The part of `taken` that is queued and not started, per cost class.
     kept: [u32; CostClass::ALL.len()],
     guarded: usize,
     digest: RunningDigest,
 }
 
-/// An attempt that runs, or is started at the end of this turn.
+/// An attempt that is running, or is launched at the end of this iteration.
 pub(super) struct Running {
-    /// What was assigned; not known of what a former process started.
+    /// The assignment. `None` if a previous forager process started the attempt.
     pub(super) assign: Option<Arc<Assign>>,
     pub(super) effects: EffectClass,
     pub(super) mark: u64,
@@ -52,17 +52,17 @@ pub(super) struct Running {
     pub(super) is_spared: bool,
 }
 
-/// What is known of an attempt.
+/// The local state of an attempt.
 pub(super) enum Known<'a> {
-    /// Nothing.
+    /// The forager has no record of it.
     New,
-    /// It is held, unstarted.
+    /// It is queued and has not started.
     Unstarted,
     /// It runs, or is about to.
     Running(&'a mut Running),
-    /// It has ended.
+    /// It has ended, and the leader has not confirmed that yet.
     Ended(&'a Report),
-    /// It had ended, and that was confirmed.
+    /// It has ended, and the leader confirmed that recently.
     Confirmed,
 }
 
@@ -72,12 +72,12 @@ impl Running {
         self.run.is_some()
     }
 
-    /// Whether it goes on when this process ends.
+    /// Whether it runs under the keeper, and so outlives this process.
     pub(super) fn is_kept(&self) -> bool {
         self.run.as_ref().is_some_and(Run::is_kept)
     }
 
-    /// Stops it. Stopped again, the earlier end and the first cause count.
+    /// Stops the attempt. If it is stopped twice, the earlier deadline and the first cause apply.
     pub(super) fn stop(&mut self, stop: Stop) {
         self.is_stopping = true;
         if let Some(run) = &mut self.run {
@@ -87,7 +87,7 @@ impl Running {
 }
 
 impl Holdings {
-    /// What a former process left: ends that nobody has confirmed, and attempts that still run.
+    /// Restores the unconfirmed reports and running attempts of the previous forager process.
     pub(crate) fn of(remembered: Remembered, run: impl Fn(AttemptRef) -> Run) -> Self {
         let mut holdings = Self::default();
         remembered.reports.into_values().for_each(|report| holdings.end(report));
@@ -126,23 +126,23 @@ impl Holdings {
         }
     }
 
-    /// Whether one more attempt can be remembered to its end.
+    /// Whether there is room to track one more attempt until it is confirmed.
     pub(super) fn has_memory(&self) -> bool {
         self.queues().iter().all(|queue| queue.length < queue.limit)
     }
 
-    /// Attempts that run or are kept for later, in all and of one class.
+    /// The number of running or queued attempts: in total, and of `class`.
     pub(super) fn taken(&self, class: CostClass) -> (u32, u32) {
         (self.taken.iter().sum(), self.taken[class.index()])
     }
 
-    /// Attempts that run, in all and of one class.
+    /// The number of running attempts: in total, and of `class`.
     pub(super) fn slots_taken(&self, class: CostClass) -> (u32, u32) {
         let (taken, of_class) = self.taken(class);
         (taken - self.kept.iter().sum::<u32>(), of_class - self.kept[class.index()])
     }
 
-    /// Keeps an attempt for later.
+    /// Queues an attempt.
     pub(super) fn hold(&mut self, assign: Assign, now: Duration) {
         let class = assign.work.class.index();
         if self.unstarted.insert(assign, now) {
@@ -151,7 +151,7 @@ impl Holdings {
         }
     }
 
-    /// Gives up an attempt that was kept for later.
+    /// Removes an attempt from the queue.
     pub(super) fn release(&mut self, attempt: &AttemptRef) -> Option<Assign> {
         let assign = self.unstarted.remove(attempt)?;
         self.taken[assign.work.class.index()] -= 1;
@@ -159,7 +159,7 @@ impl Holdings {
         Some(assign)
     }
 
-    /// An attempt is about to be started.
+    /// Takes a slot for an attempt that is about to be launched.
     pub(super) fn begin(&mut self, assign: Assign, mark: u64, began: Duration) {
         let attempt = assign.attempt;
         let Work { class, effects, .. } = *assign.work;
@@ -192,20 +192,20 @@ impl Holdings {
         self.running.get_mut(attempt)
     }
 
-    /// The tool of an attempt was called.
+    /// Stores the handle of a launched attempt.
     pub(super) fn launched(&mut self, attempt: &AttemptRef, run: Run) {
         if let Some(running) = self.running.get_mut(attempt) {
             running.run = Some(run);
         }
     }
 
-    /// Notes an attempt's process, and says whether the attempt runs.
+    /// Records an attempt's process. Returns whether the attempt is running.
     pub(super) fn note_process(&mut self, attempt: &AttemptRef, process: ProcessMark) -> bool {
         let running = self.running.get_mut(attempt);
         running.map(|running| running.process = Some(process)).is_some()
     }
 
-    /// An attempt runs no more.
+    /// Removes a running attempt and frees its slot.
     pub(super) fn finish(&mut self, attempt: &AttemptRef) -> Option<Running> {
         let running = self.running.remove(attempt)?;
         self.taken[running.class.index()] -= 1;
@@ -214,14 +214,14 @@ impl Holdings {
         Some(running)
     }
 
-    /// Keeps the end of an attempt until it is confirmed.
+    /// Keeps an attempt's final report until the leader confirms it.
     pub(super) fn end(&mut self, report: Report) {
         self.ended_bytes += report.size();
         let before = self.ended.insert(report.attempt(), report);
         assert!(before.is_none(), "an attempt ends once");
     }
 
-    /// Forgets an end, and says whether there was one.
+    /// Drops a confirmed report. Returns whether it was held.
     pub(super) fn forget(&mut self, attempt: &AttemptRef) -> bool {
         let Some(report) = self.ended.remove(attempt) else { return false };
         self.ended_bytes -= report.size();
@@ -243,7 +243,7 @@ impl Holdings {
         self.running.iter_mut()
     }
 
-    /// In order of arrival, each with its time.
+    /// The queued attempts in order of arrival, each with its arrival time.
     pub(super) fn unstarted(&self) -> impl Iterator<Item = (&Assign, Duration)> {
         self.unstarted.iter()
     }
@@ -260,7 +260,7 @@ impl Holdings {
         self.running.len()
     }
 
-    /// How many of those that run end with this process.
+    /// The number of running attempts that would die with this process.
     pub(super) fn unkept_count(&self) -> usize {
         self.running.values().filter(|running| !running.is_kept()).count()
     }
@@ -277,7 +277,7 @@ impl Holdings {
         self.ended.len()
     }
 
-    /// What it remembers, and what of that no queen has confirmed: before either is full nothing new is taken.
+    /// The number of held attempts and the size of unconfirmed reports. If either is full, no attempt is accepted.
     pub(super) fn queues(&self) -> [QueueLength; 2] {
         let held = self.running.len() + self.unstarted.len() + self.ended.len();
         [
@@ -290,7 +290,7 @@ impl Holdings {
         self.guarded > 0
     }
 
-    /// All that a journal must know of it.
+    /// The journal records that reproduce this state, for compaction.
     pub(super) fn records(&self) -> impl Iterator<Item = Record> {
         let started = self.running.iter().flat_map(|(attempt, running)| {
             let Running { mark, class, effects, .. } = *running;

@@ -1,4 +1,4 @@
-//! Who this process is to the cluster.
+//! The identity of this forager process in the cluster.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use antfarm_storage::StorageError;
 use crate::foreman::Foreman;
 use crate::journal::{Record, Registered};
 
-/// Who this process is, and whose journal it holds.
+/// The identity of this process, and of the previous one whose journal it inherited.
 pub(crate) struct Identity {
     former: Option<Registered>,
     incarnation: Option<Incarnation>,
@@ -17,12 +17,12 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// A process on this boot of the machine that has not been registered, and drew this number.
+    /// The identity of a process that is not registered yet. `process` is a random number.
     pub(crate) fn new(former: Option<Registered>, process: u64, boot_id: Arc<str>) -> Self {
         Self { former, incarnation: None, process, boot_id }
     }
 
-    /// The number that only this process has.
+    /// The random number that identifies this process.
     pub(super) fn process(&self) -> u64 {
         self.process
     }
@@ -37,12 +37,12 @@ impl Identity {
         self.incarnation
     }
 
-    /// The machine booted since the former process was registered.
+    /// Whether the machine has rebooted since the previous process was registered.
     pub(crate) fn rebooted(&self) -> bool {
         self.former.as_ref().is_some_and(|former| former.boot_id != self.boot_id)
     }
 
-    /// What the journal must know: the last registration.
+    /// The journal record of the latest registration.
     pub(super) fn record(&self) -> Option<Record> {
         let former = || {
             self.former.clone().map(|Registered { incarnation, boot_id }| Record::Registered { incarnation, boot_id })
@@ -53,7 +53,7 @@ impl Identity {
 }
 
 impl Foreman {
-    /// A leader gave this process an incarnation. The journal knows it before any work comes.
+    /// Records the incarnation that a leader assigned. It is journaled durably before any of its work starts.
     pub(super) fn register(&mut self, incarnation: Incarnation) -> Result<(), StorageError> {
         let identity = &mut self.parts.identity;
         if identity.incarnation == Some(incarnation) {

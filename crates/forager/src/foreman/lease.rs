@@ -1,4 +1,4 @@
-//! The right to run guarded attempts.
+//! Tracks the lease, which permits the forager to run guarded attempts.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use crate::foreman::Foreman;
 use crate::keeper::{Due, Suspension};
 use crate::session::SessionNo;
 
-/// What a kill may need beyond the grace: until the processes are gone.
+/// The time allowed for processes to exit after SIGKILL.
 const KILL_MARGIN: Duration = Duration::from_millis(100);
 
 /// A lease, measured on the clock that counts suspension.
 pub(super) struct Lease {
-    /// Nothing guarded begins, and what runs is stopped, from here on.
+    /// From this time on, no guarded attempt starts and the running ones are stopped.
     stop_at: Duration,
-    /// How long what is stopped has.
+    /// The time between SIGTERM and SIGKILL.
     grace: Duration,
     suspension: Suspension,
     /// The longest recent grant, and when the last one of its epoch ends.
@@ -25,18 +25,19 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    /// The lease of the process before this one, under which the keeper goes on with what that left; none is [`Due::PAST`].
+    /// Continues the lease that the keeper has from the previous process. [`Due::PAST`] means that there is none.
     pub(super) fn inherited(due: Due, boot_time: Duration, monotonic: Duration) -> Self {
         let grace = due.kill_at.saturating_sub(due.stop_at);
         Self { stop_at: due.stop_at, grace, suspension: Suspension::since(boot_time, monotonic), longest: None }
     }
 
-    /// When the keeper has to end what is guarded.
+    /// The deadlines at which the keeper must stop and kill guarded attempts.
     fn due(&self) -> Due {
         Due { stop_at: self.stop_at, kill_at: self.stop_at + self.grace }
     }
 
-    /// A leader granted `length`, counted from `sent_at`. The kill begins early enough that everything is dead at the end.
+    /// Applies a grant of `length`, counted from `sent_at`. The stop begins early enough for all processes to be dead
+    /// when the lease ends.
     fn renew(&mut self, sent_at: Duration, length: Duration, kill_grace: Duration) {
         let grace = kill_grace.min(length / 4);
         let margin = KILL_MARGIN.min(length / 20);
@@ -61,12 +62,12 @@ impl Lease {
         boot_time < self.stop_at
     }
 
-    /// When what is guarded must be stopped; nothing if there is no lease.
+    /// The time until guarded attempts must be stopped, or `None` without a lease.
     pub(super) fn stop_in(&self, boot_time: Duration) -> Option<Duration> {
         self.holds(boot_time).then(|| self.stop_at.saturating_sub(boot_time))
     }
 
-    /// A process that was suspended has no lease any more.
+    /// Revokes the lease if the machine was suspended.
     fn notice_suspension(&mut self, boot_time: Duration, monotonic: Duration) {
         if self.suspension.is_noticed(boot_time, monotonic) {
             (self.stop_at, self.grace) = (Duration::ZERO, Duration::ZERO);
@@ -75,7 +76,7 @@ impl Lease {
 }
 
 impl Foreman {
-    /// Takes a lease that counts from `sent_at`, and begins what waited for one.
+    /// Applies a lease grant that counts from `sent_at`, and starts the attempts that were waiting for one.
     pub(super) fn renew_lease(
         &mut self,
         sent_at: Duration,

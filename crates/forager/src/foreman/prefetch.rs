@@ -1,7 +1,7 @@
 //! Sizes the prefetch of a forager that has none configured.
 //!
-//! Time is cut into windows of a few commit latencies. The depth follows the number of short attempts that ended within one
-//! window, so a full queue drains in about a window.
+//! Time is cut into windows of a few commit latencies. The depth follows the number of short attempts that ended
+//! within one window, so a full queue drains in about a window.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Saying who the forager is and what it holds.
+//! Sends the hello, which identifies the forager and lists its attempts.
 
 use antfarm_protocol::{ClassSlots, Hello};
 
@@ -6,7 +6,7 @@ use crate::foreman::Foreman;
 use crate::session::SessionNo;
 
 impl Foreman {
-    /// Says hello on a session.
+    /// Sends a hello on a session.
     pub(super) fn greet(&mut self, session: SessionNo) {
         let hello = self.hello();
         let now = self.parts.around.env.boot_time();
@@ -14,7 +14,7 @@ impl Foreman {
         self.parts.sessions.tell(session, hello.into());
     }
 
-    /// Says hello to a leader, and reports every end that is not confirmed.
+    /// Sends a leader a hello, followed by every unconfirmed report.
     pub(super) fn present(&mut self, session: SessionNo) {
         self.greet(session);
         self.offered = None;

@@ -1,4 +1,4 @@
-//! `task.recall`: what was kept for later is handed back, since somebody else could begin it now.
+//! Handles `task.recall`: returns queued attempts, so that another forager can start them.
 
 use antfarm_model::EffectClass;
 use antfarm_protocol::{AttemptRef, Recall};
@@ -8,7 +8,7 @@ use crate::foreman::Foreman;
 use crate::report::Report;
 
 impl Foreman {
-    /// What has begun meanwhile goes on, and what is not known will never be started only if it is cancelled.
+    /// Started attempts continue. Unknown ones are ignored; only `task.cancel` prevents their later start.
     pub(super) fn recall(&mut self, recall: &Recall) -> Result<(), StorageError> {
         self.return_unstarted(&recall.attempts)
     }

@@ -1,4 +1,4 @@
-//! The sessions with queens: who is there, who leads, and what is to be said to whom.
+//! Tracks the open sessions with queens, which of them is the leader's, and their outgoing messages.
 
 mod lines;
 
@@ -16,13 +16,13 @@ use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
 
 pub(crate) use lines::Lines;
 
-/// Heartbeats of a session whose answers are still taken.
+/// How many unanswered heartbeats a session remembers. Acknowledgements of older ones are ignored.
 const HEARTBEATS_AWAITED: usize = 64;
 
-/// At the end sessions have this long to send what waits.
+/// How long sessions may take to send their queued messages at shutdown.
 const FAREWELL_WITHIN: Duration = Duration::from_secs(1);
 
-/// All sessions, and the lines that keep them.
+/// All open sessions, and the tasks that reconnect them.
 pub(crate) struct Sessions {
     lines: Lines,
     open: BTreeMap<SessionNo, Session>,
@@ -33,11 +33,11 @@ struct Session {
     address: QueenAddress,
     outgoing: Outgoing,
     outbox: Vec<Queued>,
-    /// Who it is with, once she has said so.
+    /// The queen's id, known after its welcome.
     member: Option<MemberId>,
-    /// When the oldest hello was said that no leader has answered, on the boot-time clock.
+    /// When the oldest hello that no leader has answered was sent, on the boot-time clock.
     greeted_at: Option<Duration>,
-    /// In which epoch this forager presented itself here.
+    /// The epoch in which the forager last sent its hello and reports on this session.
     presented: Option<Epoch>,
     sequence: u64,
     /// When heartbeats were sent, on the boot-time clock.
@@ -45,7 +45,6 @@ struct Session {
 }
 
 impl Sessions {
-    /// No session yet; the lines begin to open them.
     pub(crate) fn new(lines: Lines) -> Self {
         Self { lines, open: BTreeMap::new(), leader: None }
     }
@@ -72,13 +71,13 @@ impl Sessions {
             self.lines.lost(member);
         }
         if self.leader == Some(session) {
-            // One of the others leads next, and they may have started again since they were tried last.
+            // Another queen will be elected, and it may have restarted since the last try to connect to it.
             self.leader = None;
             self.lines.hurry();
         }
     }
 
-    /// Ends a session; its line opens another later.
+    /// Closes a session. Its connection task reconnects later.
     pub(super) fn drop_session(&mut self, session: SessionNo) {
         self.closed(session);
     }
@@ -95,7 +94,7 @@ impl Sessions {
         self.open.get(&session).map(|session| &session.address)
     }
 
-    /// The session with the leader: the one that spoke with the highest epoch last.
+    /// The leader's session: the one that most recently delivered a message of the highest epoch.
     pub(super) fn leader(&self) -> Option<SessionNo> {
         self.leader
     }
@@ -134,8 +133,7 @@ impl Sessions {
         self.open.get(&session).is_none_or(|session| session.presented == Some(epoch))
     }
 
-    /// Takes note of whom the session is with. Of two addresses of one queen the one that was there first keeps its
-    /// session.
+    /// Records the queen's id. If two addresses reach the same queen, the older session is kept.
     pub(super) fn welcomed(&mut self, session: SessionNo, member: MemberId) {
         let twin = self.open.iter().any(|(other, open)| *other < session && open.member == Some(member));
         let Some(welcomed) = self.open.get_mut(&session) else { return };
@@ -145,15 +143,15 @@ impl Sessions {
         }
     }
 
-    /// Somebody says who leads. Without a session with that queen there is one soon, even if it did not answer lately: it
-    /// may have started again just before it was elected.
+    /// Reconnects at once if there is no session with the announced leader. It may have restarted just before its
+    /// election, while the forager is still backing off.
     pub(super) fn seek(&self, leader: MemberId) {
         if !self.open.values().any(|session| session.member == Some(leader)) {
             self.lines.hurry();
         }
     }
 
-    /// A leader answered a hello; says when the oldest was said that it can have been.
+    /// Records that a leader answered a hello. Returns when the oldest hello that it may have answered was sent.
     pub(super) fn hello_answered(&mut self, session: SessionNo) -> Option<Duration> {
         self.open.get_mut(&session)?.greeted_at.take()
     }
@@ -162,12 +160,12 @@ impl Sessions {
         self.lines.learn(members, by_leader);
     }
 
-    /// The sessions whose queen has answered.
+    /// The sessions whose queen has sent a welcome.
     pub(super) fn welcoming(&self) -> Vec<SessionNo> {
         self.open.iter().filter(|(_, session)| session.member.is_some()).map(|(no, _)| *no).collect()
     }
 
-    /// The number of the next heartbeat, which is sent now.
+    /// Records that a heartbeat is being sent, and returns its sequence number.
     pub(super) fn next_heartbeat(&mut self, session: SessionNo, boot_time: Duration) -> u64 {
         let Some(session) = self.open.get_mut(&session) else { return 0 };
         session.sequence += 1;
@@ -178,7 +176,7 @@ impl Sessions {
         session.sequence
     }
 
-    /// When the heartbeat was sent that is answered now.
+    /// Records an acknowledgement, and returns when its heartbeat was sent.
     pub(super) fn heard_of_heartbeat(&mut self, session: SessionNo, sequence: u64) -> Option<Duration> {
         let beats = &mut self.open.get_mut(&session)?.beats;
         while beats.front().is_some_and(|(earlier, _)| *earlier < sequence) {
@@ -187,14 +185,14 @@ impl Sessions {
         beats.pop_front_if(|(sent, _)| *sent == sequence).map(|(_, at)| at)
     }
 
-    /// Says something at the end of the turn.
+    /// Queues a message, to be sent at the end of the iteration.
     pub(super) fn tell(&mut self, session: SessionNo, message: ForagerMessage) {
         if let Some(session) = self.open.get_mut(&session) {
             session.outbox.push(Queued { message, masked: false });
         }
     }
 
-    /// Sends the end of an attempt at the end of the turn.
+    /// Queues an attempt's final report, to be sent at the end of the iteration.
     pub(super) fn report(&mut self, session: SessionNo, report: &Report) {
         if let Some(session) = self.open.get_mut(&session) {
             session.outbox.push(Queued { message: report.message().clone(), masked: report.is_masked() });
@@ -214,22 +212,22 @@ impl Sessions {
         leader.is_some_and(|leader| leader.outgoing.extensions.try_send(extension).is_ok())
     }
 
-    /// Sends the end of an attempt to the leader. Without one, it is sent after the hello to the next.
+    /// Queues an attempt's final report for the leader. Without a leader, it follows the hello to the next one.
     pub(super) fn report_to_leader(&mut self, report: &Report) {
         if let Some(leader) = self.leader {
             self.report(leader, report);
         }
     }
 
-    /// Says something to the leader before everything else of this turn that is not said yet.
+    /// Queues a message for the leader, ahead of the other messages of this iteration.
     pub(super) fn tell_leader_first(&mut self, message: ForagerMessage) {
         if let Some(leader) = self.leader.and_then(|leader| self.open.get_mut(&leader)) {
             leader.outbox.insert(0, Queued { message, masked: false });
         }
     }
 
-    /// Hands over what is to be said. A session that is too far behind is dropped: its successor presents anew. So is one
-    /// whose line has ended.
+    /// Passes queued messages to the connection tasks. Drops a session whose queue is full or whose task has ended;
+    /// the next session resends the hello and the reports.
     pub(super) fn flush(&mut self) {
         let mut gone = Vec::new();
         for (no, session) in &mut self.open {
@@ -244,7 +242,7 @@ impl Sessions {
         }
     }
 
-    /// What waits to be sent to whoever is furthest behind.
+    /// The longest send queue of any session.
     pub(super) fn longest_queue(&self) -> QueueLength {
         let waiting =
             |session: &Session| session.outgoing.messages.max_capacity() - session.outgoing.messages.capacity();
@@ -257,7 +255,7 @@ impl Sessions {
         self.lines.around.goodbye.get_or_init(|| goodbye);
     }
 
-    /// Ends all sessions, after what waits has been sent.
+    /// Sends the queued messages, then closes all sessions.
     pub(super) async fn close(mut self, events: &mut mpsc::Receiver<Event>) {
         self.flush();
         let mut open: Vec<SessionNo> = std::mem::take(&mut self.open).into_keys().collect();
@@ -270,7 +268,7 @@ impl Sessions {
                 }
             }
         };
-        // Whoever does not listen is not waited for.
+        // An unresponsive queen does not delay the shutdown.
         let _ = tokio::time::timeout(FAREWELL_WITHIN, all_closed).await;
     }
 }

@@ -1,4 +1,4 @@
-//! `queen.welcome`: a queen says whether it leads.
+//! Handles `queen.welcome`, in which a queen announces whether it is the leader.
 
 use antfarm_protocol::Welcome;
 use antfarm_storage::StorageError;
@@ -28,13 +28,13 @@ impl Foreman {
                 self.renew_lease(greeted_at, lease_ms)?;
             }
         }
-        // A leader that names no incarnation knows nothing of this forager, whatever it was told before.
+        // A leader that sends no incarnation has no record of this forager, even if it received an earlier hello.
         if welcome.incarnation.is_none() || !self.parts.sessions.was_presented(session, epoch) {
             self.present(session);
         }
         if welcome.incarnation.is_some() {
-            // The hello may have been said long ago, when this queen did not lead yet, and its lease be over: the answer to
-            // a heartbeat brings another one round trip later.
+            // The lease counts from the hello, which may predate this leader's election, so it may have expired
+            // already. An immediate heartbeat gets a new one within a round trip.
             self.beat_on(session);
         }
         Ok(())

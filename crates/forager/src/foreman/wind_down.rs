@@ -1,4 +1,4 @@
-//! The end of a forager: drained, stopped, or because it cannot write.
+//! Shuts a forager down: on a drain, handover or stop, or after a write error.
 
 use std::time::Duration;
 
@@ -12,22 +12,22 @@ use crate::foreman::{Foreman, Inboxes, Order};
 use crate::keeper::Keeper;
 use crate::report::Report;
 
-/// A drained forager waits this long for its last ends to be confirmed. The journal keeps them in any case.
+/// How long a drained forager waits for its last reports to be confirmed. The journal keeps them in any case.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
 
-/// A forager that cannot write kills what runs, and waits this long for its end.
+/// How long the forager waits for killed attempts to exit after a write error.
 const KILLED_WITHIN: Duration = Duration::from_secs(2);
 
-/// How far the end is.
+/// The shutdown state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// It takes work.
+    /// The forager accepts work.
     Working,
-    /// It finishes what runs; when nothing does, it waits for confirmations until then, on the monotonic clock.
+    /// The forager finishes its running attempts, then waits for confirmations until `give_up_at` (monotonic).
     Draining { give_up_at: Option<Duration> },
-    /// It ends when nothing runs.
+    /// The forager exits once all attempts have stopped.
     Stopping,
-    /// It ends when nothing runs but what the keeper has, and leaves that to the next process.
+    /// The forager exits once its built-in tools have stopped, and leaves programs with the keeper.
     HandingOver,
 }
 
@@ -68,7 +68,7 @@ impl Foreman {
         Ok(())
     }
 
-    /// Whether there is nothing left to do.
+    /// Whether the event loop may exit.
     pub(super) fn is_finished(&mut self) -> bool {
         if self.phase == Phase::HandingOver {
             return self.parts.holdings.unkept_count() == 0;
@@ -87,7 +87,7 @@ impl Foreman {
         }
     }
 
-    /// Kills what runs without writing down its end: the next process finds it started and reports it as interrupted.
+    /// Kills running attempts without journaling their outcomes. The next process reports them as interrupted.
     pub(super) async fn abandon(&mut self, inboxes: &mut Inboxes) {
         for attempt in std::mem::take(&mut self.starts) {
             self.parts.holdings.finish(&attempt);
@@ -107,7 +107,7 @@ impl Foreman {
         }
     }
 
-    /// Returns what has not been started, what this turn was to start included.
+    /// Returns all unstarted attempts to the leader, including those that this iteration was about to launch.
     fn hand_back(&mut self) -> Result<(), StorageError> {
         let mut unstarted: Vec<AttemptRef> =
             self.parts.holdings.unstarted().map(|(assign, _)| assign.attempt).collect();
@@ -120,7 +120,7 @@ impl Foreman {
         Ok(())
     }
 
-    /// The keeper, if it ends with this process: unless that leaves work to the next.
+    /// The keeper to shut down with this process, or `None` on a handover.
     pub(super) fn keeper_to_end(&self) -> Option<Keeper> {
         (self.phase != Phase::HandingOver).then(|| self.parts.around.keeper.clone())
     }

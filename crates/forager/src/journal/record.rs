@@ -9,37 +9,37 @@ use serde::{Deserialize, Serialize};
 use crate::process::ProcessMark;
 use crate::report::Report;
 
-/// A batch begins with it, as a `u16`, little endian.
+/// The format version at the start of each batch, little endian.
 const VERSION: u16 = 1;
 const HEADER_BYTES: usize = 2;
 
-/// A batch tells of so many ends at most.
+/// The maximum number of final reports in a batch.
 pub(super) const MAX_ENDS: usize = MAX_ATTEMPTS;
 
-/// One thing to remember.
+/// A journal record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Record {
     /// A leader gave the process an incarnation, on this boot of the machine.
     Registered { incarnation: Incarnation, boot_id: Arc<str> },
-    /// An attempt is about to start; its processes carry the mark in their environment. The rest is what the next process
-    /// has to know to go on with it.
+    /// An attempt is about to start. Its processes carry `mark` in their environment, and the next forager process
+    /// needs the other fields to resume it.
     Started { attempt: AttemptRef, mark: u64, class: CostClass, effects: EffectClass },
-    /// The attempt's program runs.
+    /// The attempt's program has started.
     Process { attempt: AttemptRef, process: ProcessMark },
     /// Attempts have ended, or will never start.
     Ended(Vec<Report>),
-    /// The ends of attempts are confirmed.
+    /// The leader has confirmed the reports of these attempts.
     Forgotten(Vec<AttemptRef>),
 }
 
-/// Directly before an `Ended` in its batch, marks those results as masked. Versions up to 0.1.1 never write this record and
-/// read it as a no-op, whereas a new variant would keep them from starting after a rollback.
+/// Directly before an `Ended` in its batch, marks those results as masked. Versions up to 0.1.1 never write this record
+/// and read it as a no-op, whereas a new variant would keep them from starting after a rollback.
 const MASKED: Record = Record::Forgotten(Vec::new());
 
 /// graph, node, index, fence
 type AttemptV1 = (u64, u32, u32, u64);
 
-/// An enumeration without fields, with its frozen twin.
+/// Defines the frozen stored form of a fieldless enum, with conversions in both directions.
 macro_rules! twin {
     ($name:ident = $frozen:ident { $($variant:ident),* }) => {
         #[derive(Serialize, Deserialize)]
@@ -105,7 +105,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
     batch.extend_from_slice(&antfarm_binary::encode(&frozen));
 }
 
-/// The records of a batch; none if this program does not know them.
+/// Decodes a batch. Returns `None` if it is malformed or has an unknown version.
 pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
     let (version, mut rest) = batch.split_first_chunk::<HEADER_BYTES>()?;
     if u16::from_le_bytes(*version) != VERSION {

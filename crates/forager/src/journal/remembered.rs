@@ -1,4 +1,4 @@
-//! What the records of a journal come to.
+//! The state that results from replaying the journal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,41 +10,38 @@ use crate::journal::record::Record;
 use crate::process::ProcessMark;
 use crate::report::Report;
 
-/// What a former process left.
+/// The state that the previous forager process left.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Remembered {
-    /// Its registration.
+    /// The latest registration.
     pub(crate) registered: Option<Registered>,
-    /// Attempts that it started and did not see the end of.
+    /// Attempts that were started and have no journaled outcome.
     pub(crate) open: BTreeMap<AttemptRef, Open>,
-    /// Ends that no queen has confirmed.
+    /// Final reports that no leader has confirmed.
     pub(crate) reports: BTreeMap<AttemptRef, Report>,
 }
 
 /// The registration of a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Registered {
-    /// The incarnation that it was given.
     pub(crate) incarnation: Incarnation,
-    /// The boot of the machine on which it was.
+    /// The machine's boot id at the registration.
     pub(crate) boot_id: Arc<str>,
 }
 
 /// An attempt that was started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Open {
-    /// What its processes carry in their environment.
+    /// The mark in the environment of the attempt's processes.
     pub(crate) mark: u64,
-    /// Of which class its slot is.
     pub(crate) class: CostClass,
-    /// What its repetition does.
     pub(crate) effects: EffectClass,
-    /// Its program, if that was noted.
+    /// The program's process, if it was journaled.
     pub(crate) process: Option<ProcessMark>,
 }
 
 impl Remembered {
-    /// Takes the next record; none if it contradicts the ones before.
+    /// Applies the next record. Returns `None` if it contradicts earlier ones.
     pub(crate) fn take(&mut self, record: Record) -> Option<()> {
         match record {
             Record::Registered { incarnation, boot_id } => {

@@ -1,4 +1,4 @@
-//! What a journal remembers after the end of a process, and after a power cut.
+//! Tests of what the journal preserves across a process crash and a power cut.
 
 use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo};
 use antfarm_protocol::{AttemptRef, JsonText, Outcome, RejectReason};

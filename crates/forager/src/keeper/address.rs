@@ -1,4 +1,4 @@
-//! Where a keeper is met: a socket in a folder that is nobody else's to look into.
+//! The keeper's Unix socket, in a directory that only its owner can access.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
@@ -10,10 +10,10 @@ use tokio::net::{UnixListener, UnixStream};
 
 use crate::keeper::KeeperError;
 
-/// In the keeper's folder.
+/// The socket's name in the keeper's directory.
 const SOCKET: &str = "socket";
 
-/// The way to the socket by a descriptor of its folder: a socket's address has room for few bytes, and a path may be long.
+/// Addresses the socket through a descriptor of its directory, because the full path may not fit in a socket address.
 pub(super) struct Address {
     folder: File,
 }
@@ -27,7 +27,7 @@ impl Address {
         UnixStream::connect(self.path()).await
     }
 
-    /// Listens in place of one who listened there before and is gone.
+    /// Binds the socket, replacing one that a previous keeper left.
     pub(super) fn listen(&self) -> io::Result<UnixListener> {
         match fs::remove_file(self.path()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -41,7 +41,7 @@ impl Address {
     }
 }
 
-/// Makes the keeper's folder, with rights for its owner only.
+/// Creates the keeper's directory with mode 0700.
 pub(super) fn make_folder(folder: &Path) -> Result<(), KeeperError> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
     let made = made.and_then(|()| fs::set_permissions(folder, Permissions::from_mode(0o700)));

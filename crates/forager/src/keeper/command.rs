@@ -1,4 +1,4 @@
-//! How a keeper is started.
+//! Builds the commands that start a keeper and a sentry.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -8,32 +8,31 @@ use tokio::process::{Child, Command};
 use crate::keeper::KeeperError;
 use crate::process::{LEASE_PREFIX, ProcessMark, SENTRY_VARIABLE, open_files};
 
-/// The program that runs now, even if its file was replaced by a newer one: the sentries of a keeper, and the keeper of a
-/// forager, are of the same version.
+/// The running binary, even if its file was replaced. So a keeper or sentry has the same version as its parent.
 pub(super) const THIS_PROGRAM: &str = "/proc/self/exe";
 
-/// The name under which `ps` shows it.
+/// The process name that `ps` shows.
 const NAME: &str = "antfarm";
 
-/// The program that is a keeper when it is called as `PROGRAM keeper --data FOLDER [--exit-with NUMBER:TICKS]`, and a sentry
-/// when it is called as `PROGRAM sentry FOLDER`.
+/// How to start a keeper. The program must run a keeper for `PROGRAM keeper --data DIR [--exit-with PID:TICKS]`, and a
+/// sentry for `PROGRAM sentry DIR`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeeperCommand {
     /// The program.
     pub program: PathBuf,
-    /// The keeper ends, with all that it keeps, when this process does.
+    /// When this process exits, the keeper and its programs exit too.
     pub exit_with: Option<ProcessMark>,
 }
 
 impl KeeperCommand {
-    /// The program that runs now. The keeper outlives its forager.
+    /// Uses the running binary. The keeper outlives its forager.
     pub fn this_program() -> Self {
         Self { program: THIS_PROGRAM.into(), exit_with: None }
     }
 
-    /// Starts a keeper of a data folder, which writes what it has to say to this file.
+    /// Starts the keeper of a data directory, with its standard error redirected to `log`.
     ///
-    /// It stays in the caller's process group until it makes a session of its own, which a leader of a group could not.
+    /// The keeper starts in the caller's process group, because a group leader could not call `setsid`.
     pub(super) fn spawn(&self, data: &Path, log: std::fs::File) -> Result<Child, KeeperError> {
         let mut command = Command::new(&self.program);
         command.arg0(NAME).args(["keeper", "--data"]).arg(data);
@@ -45,7 +44,7 @@ impl KeeperCommand {
     }
 }
 
-/// What a sentry may run. Its environment shows this, so that a forager can find an attempt's processes without the keeper.
+/// What a sentry may run. It is in the sentry's environment, so a forager can find attempts without the keeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SentryMark {
     /// Only the attempt with this mark.
@@ -56,8 +55,8 @@ pub(super) enum SentryMark {
     Unguarded(u64),
 }
 
-/// A command that starts a sentry. Its environment says for which attempt, or that it guards one after the other, to whoever
-/// looks for it when keeper and forager are gone; the folder, in which its first attempt works, says whose it is to people.
+/// The command that starts a sentry. The mark in its environment lets a forager find it without the keeper. `folder`,
+/// the working directory of its first attempt, only shows an operator which forager it belongs to.
 pub(super) fn sentry(folder: &Path, mark: SentryMark) -> Command {
     let mark = match mark {
         SentryMark::Attempt(mark) | SentryMark::Unguarded(mark) => format!("{mark:016x}"),

@@ -1,4 +1,4 @@
-//! Descriptors that go along with what a keeper tells a sentry.
+//! Passes file descriptors from the keeper to a sentry, along with a message.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut, Read, Write};
@@ -11,11 +11,11 @@ use rustix::net::{
     recvmsg, sendmsg,
 };
 
-/// So many go along with one message: the program's standard output and standard error.
+/// The number of descriptors per message: the program's standard output and standard error.
 pub(super) const DESCRIPTORS: usize = 2;
 
-/// Sends the beginning of a frame, and descriptors with it; says how much was sent. They are copied: the caller may close
-/// its own afterwards.
+/// Sends the start of a frame with descriptors attached, and returns the number of bytes sent. The descriptors are
+/// duplicated, so the caller may close its own.
 pub(super) fn send_with(
     socket: impl AsFd,
     frame: &[u8],
@@ -30,9 +30,9 @@ pub(super) fn send_with(
 /// A sentry's end of the connection.
 pub(super) struct Control {
     stream: UnixStream,
-    /// What came along, in order.
+    /// The received descriptors, in order.
     came: VecDeque<OwnedFd>,
-    /// Whether to read is to wait.
+    /// Controls whether reads block.
     flags: RecvFlags,
 }
 
@@ -41,13 +41,13 @@ impl Control {
         Self { stream, came: VecDeque::new(), flags: RecvFlags::CMSG_CLOEXEC }
     }
 
-    /// The descriptors that came along with the frame that was read last.
+    /// Takes the descriptors that arrived with the last frame.
     pub(super) fn descriptors(&mut self) -> Option<[OwnedFd; DESCRIPTORS]> {
         let came: Vec<OwnedFd> = self.came.drain(..).collect();
         came.try_into().ok()
     }
 
-    /// From now on to read is to wait, or to be told that nothing is there.
+    /// Switches between blocking and non-blocking reads.
     pub(super) fn wait_when_reading(&mut self, waits: bool) {
         self.flags.set(RecvFlags::DONTWAIT, !waits);
     }

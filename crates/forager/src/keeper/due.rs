@@ -1,27 +1,27 @@
-//! When a run has to end, and who notices that time has passed unseen.
+//! The stop and kill deadlines of an attempt, and the detection of machine suspension.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// When a run is asked to end and when it is ended, on the boot-time clock.
+/// The deadlines for stopping an attempt, on the boot-time clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub(crate) struct Due {
-    /// SIGTERM.
+    /// When the program gets SIGTERM.
     pub(crate) stop_at: Duration,
-    /// SIGKILL: what still runs then is killed with all that it started.
+    /// When the program and all its descendants get SIGKILL.
     pub(crate) kill_at: Duration,
 }
 
 impl Due {
-    /// It may run for ever.
+    /// No deadline.
     pub(crate) const NEVER: Self = Self { stop_at: LATEST, kill_at: LATEST };
 
-    /// It may not run.
+    /// Deadlines that have already passed.
     pub(crate) const PAST: Self = Self { stop_at: Duration::ZERO, kill_at: Duration::ZERO };
 
-    /// It is asked to end now, and has so long.
+    /// SIGTERM at `now`, and SIGKILL after `grace`.
     pub(crate) fn within(grace: Duration, now: Duration) -> Self {
         Self { stop_at: now, kill_at: now.saturating_add(grace).min(LATEST) }
     }
@@ -33,20 +33,20 @@ impl Due {
         if self == Self::PAST { self } else { Self { stop_at: later(self.stop_at), kill_at: later(self.kill_at) } }
     }
 
-    /// The earlier of both, for each step by itself.
+    /// The earlier of the two stop deadlines, and the earlier of the two kill deadlines.
     #[must_use]
     pub(crate) fn and(self, other: Self) -> Self {
         Self { stop_at: self.stop_at.min(other.stop_at), kill_at: self.kill_at.min(other.kill_at) }
     }
 
-    /// How long to wait for the next step that has not been taken.
+    /// The time until the next deadline, or zero if both have passed.
     pub(crate) fn next_in(self, now: Duration) -> Duration {
         let next = if now < self.stop_at { self.stop_at } else { self.kill_at };
         next.saturating_sub(now)
     }
 }
 
-/// As far away as can be written down.
+/// The latest time that the wire format can represent.
 const LATEST: Duration = Duration::from_nanos(u64::MAX);
 
 impl From<(u64, u64)> for Due {
@@ -62,23 +62,23 @@ impl From<Due> for (u64, u64) {
     }
 }
 
-/// A boot-time clock that outruns the monotonic one by more than this was suspended.
+/// The machine was suspended if the boot-time clock gained more than this on the monotonic clock.
 const NOTICED: Duration = Duration::from_millis(50);
 
-/// Notices that the machine was suspended.
+/// Detects that the machine was suspended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Suspension {
-    /// By how much the boot-time clock was ahead of the monotonic one.
+    /// The lead of the boot-time clock over the monotonic clock at the last check.
     ahead: Duration,
 }
 
 impl Suspension {
-    /// Nothing before this moment counts.
+    /// Starts from these clock readings, ignoring earlier suspensions.
     pub(crate) fn since(boot_time: Duration, monotonic: Duration) -> Self {
         Self { ahead: boot_time.saturating_sub(monotonic) }
     }
 
-    /// Whether there was a suspension since the last look.
+    /// Whether the machine was suspended since the last call.
     pub(crate) fn is_noticed(&mut self, boot_time: Duration, monotonic: Duration) -> bool {
         let ahead = boot_time.saturating_sub(monotonic);
         let before = std::mem::replace(&mut self.ahead, ahead);

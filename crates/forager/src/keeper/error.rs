@@ -1,17 +1,17 @@
-//! Why there is no keeper.
+//! Errors of starting a keeper or connecting to one.
 
 use std::io;
 use std::path::PathBuf;
 
-/// Why a keeper cannot be started, or one that is there cannot be talked to.
+/// Why a keeper cannot be started or reached.
 #[derive(Debug, thiserror::Error)]
 pub enum KeeperError {
-    /// Its folder cannot be made or used.
+    /// The keeper's directory cannot be created or used.
     #[error("cannot use the keeper's directory {}: {source}", folder.display())]
     Folder {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
-        /// The operating system's answer.
+        /// The cause.
         source: io::Error,
     },
     /// The program cannot be started.
@@ -19,36 +19,36 @@ pub enum KeeperError {
     Program {
         /// The program.
         program: PathBuf,
-        /// The operating system's answer.
+        /// The cause.
         source: io::Error,
     },
-    /// It ended before anybody could talk to it.
+    /// The keeper exited before it accepted a connection.
     #[error("the keeper exited immediately after starting; see its log {}", log.display())]
     EndedAtOnce {
-        /// Where it says why.
+        /// The keeper's log file.
         log: PathBuf,
     },
-    /// It was started and does not answer.
+    /// The keeper was started, but does not respond.
     #[error("the keeper was started but does not respond; see its log {}", log.display())]
     Silent {
-        /// Where it may say why.
+        /// The keeper's log file.
         log: PathBuf,
     },
-    /// Another keeper has the folder.
+    /// Another keeper is using the directory.
     #[error("another keeper is using {}: stop the `antfarm keeper` process with that directory", folder.display())]
     Taken {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
     },
-    /// The kernel refuses what a keeper needs.
+    /// A system call that the keeper needs failed.
     #[error("the kernel does not let this process {what}: {source}")]
     Kernel {
-        /// What it wants to do.
+        /// The operation that failed.
         what: &'static str,
-        /// The answer.
+        /// The cause.
         source: io::Error,
     },
-    /// What a former keeper or forager left running was killed, and does not end.
+    /// This many processes of earlier attempts were killed, but have not exited.
     #[error(
         "{0} processes of former attempts were killed and still run: they belong to another user or are stuck in the kernel, for example on an unresponsive file system; start again when they are gone"
     )]

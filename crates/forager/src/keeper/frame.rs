@@ -1,4 +1,4 @@
-//! Frames between forager, keeper and sentry: `[length u32][version u8][message]`, little endian, the message in bincode.
+//! Frames between forager, keeper and sentry: `[length u32, little endian][version u8][bincode message]`.
 
 use std::io::{self, Read};
 
@@ -6,33 +6,33 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// The version of what is said. Messages only grow, by variants at the end: a forager may meet a keeper that an older one
-/// started, and the reverse.
+/// The frame version. Messages change only by appending variants, because a forager may attach to a keeper of another
+/// release.
 const VERSION: u8 = 1;
 
-/// No frame is longer, its length excepted: arguments and an environment at their largest fit in.
+/// The maximum frame size, excluding the length prefix. It fits the largest arguments and environment.
 const MAX_BYTES: usize = antfarm_protocol::LARGEST_ARGS_BYTES + (8 << 20);
 
 const LENGTH_BYTES: usize = 4;
 
-/// Most frames are shorter.
+/// The initial buffer size, which is enough for most frames.
 const ROOM_BYTES: usize = 4 << 10;
 
 /// Why a frame cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FrameError {
-    /// The other side is not there, or stops in the middle.
+    /// The connection failed, or was closed in the middle of a frame.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// It is longer than any that is sent.
+    /// The frame exceeds the size limit.
     #[error("a frame of {0} bytes exceeds the limit of {MAX_BYTES}")]
     TooLong(usize),
-    /// It is no message of this version.
+    /// The frame has another version, or does not hold a known message.
     #[error("a message that this version cannot decode")]
     Unknown,
 }
 
-/// The bytes of a frame.
+/// Encodes a message as a frame.
 pub(crate) fn encode(message: &impl Serialize) -> Result<Vec<u8>, FrameError> {
     let body = antfarm_binary::encode(message);
     let length = body.len() + 1;
@@ -44,7 +44,7 @@ pub(crate) fn encode(message: &impl Serialize) -> Result<Vec<u8>, FrameError> {
     Ok(frame)
 }
 
-/// Reads one frame; nothing if the other side has closed after the last.
+/// Reads one frame. Returns `None` if the peer closed the connection between frames.
 pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<T>, FrameError> {
     let mut length = [0; LENGTH_BYTES];
     match stream.read_exact(&mut length).await {
@@ -52,7 +52,7 @@ pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unp
         answer => answer?,
     };
     let length = length_of(length)?;
-    // What is announced gets room as it arrives, beyond what most frames need.
+    // The buffer grows as data arrives, so a false length cannot force a large allocation.
     let mut body = Vec::with_capacity(length.min(ROOM_BYTES));
     stream.take(length as u64).read_to_end(&mut body).await?;
     if body.len() < length {
@@ -61,12 +61,12 @@ pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unp
     decode(&body).map(Some)
 }
 
-/// What has arrived, for who cannot wait for the rest of a frame.
+/// Buffers partial frames for a reader that must not block.
 #[derive(Debug, Default)]
 pub(crate) struct Inbox(Vec<u8>);
 
 impl Inbox {
-    /// Takes what is there; false if the other side has closed. Would-block is an error of the stream.
+    /// Reads the available bytes. Returns `false` if the peer has closed. `WouldBlock` is passed on as an error.
     pub(crate) fn fill(&mut self, stream: &mut impl Read) -> io::Result<bool> {
         let mut chunk = [0; ROOM_BYTES];
         let count = stream.read(&mut chunk)?;

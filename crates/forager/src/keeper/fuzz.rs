@@ -1,4 +1,4 @@
-//! Hostile bytes for what forager, keeper and sentry say to each other.
+//! Fuzzes the decoders of the messages between forager, keeper and sentry.
 
 use std::fmt::Debug;
 
@@ -16,7 +16,7 @@ fn from_hex(digits: &str) -> Vec<u8> {
     bytes.collect::<Result<_, _>>().expect("golden bytes are hexadecimal")
 }
 
-/// Both ways to read give the same.
+/// Decodes a frame with the async reader. `agrees` compares the result with that of `Inbox`.
 fn read<T: DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> Option<T> {
     let mut stream = bytes;
     frame::read(&mut stream).now_or_never().expect("a slice never waits").ok()?
@@ -31,7 +31,7 @@ fn agrees<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8], mes
     assert_eq!(read::<T>(&frame::encode(message).expect("it is no longer than it was")).as_ref(), Some(message));
 }
 
-/// States how long the frame is.
+/// Rewrites the length prefix to match the mutated frame.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
 fn mend_length(bytes: &mut Vec<u8>) {
     let Some(length) = bytes.len().checked_sub(4) else { return };
@@ -42,7 +42,7 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
     Target::new(FOLDER, name)
         .samples(samples.iter().map(|digits| from_hex(digits)))
         .repaired_by(mend_length)
-        // An environment has two lists, in two bytes.
+        // Two input bytes can decode to an environment entry of two `Vec`s.
         .takes(GROWTH + GROWTH * size_of::<(Vec<u8>, Vec<u8>)>() / 2)
         .dense(|_| vec![0xff, 0xff, 0x7f, 0])
         .run(read::<T>, |bytes, message| agrees(bytes, &message));

@@ -1,4 +1,4 @@
-//! The keeper's own process: whom it talks to, what it keeps, when it ends.
+//! The keeper server: accepts a forager, tracks its attempts, and exits when idle.
 
 mod attend;
 mod door;
@@ -38,19 +38,19 @@ use kept::{Kept, Until};
 use orphans::Sentries;
 use spares::Spares;
 
-/// It looks around this often: for a suspension, and for whether anybody needs it.
+/// The interval between checks for a suspension and for idleness.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// A keeper without a forager, without a program and without anything to tell ends after this time.
+/// A keeper exits after this long without a forager, a running program or an unacknowledged result.
 const IDLE: Duration = Duration::from_mins(1);
 
-/// Reports of attempts that have not been taken; the attempts wait.
+/// The capacity of the channel from attempt tasks to the server. Senders wait when it is full.
 const REPORTS: usize = 1_024;
 
-/// Runs the keeper of a data folder until nobody needs it any more, or `exit_with` has ended.
+/// Runs the keeper of a data directory until it is idle or shut down, or the `exit_with` process has exited.
 ///
-/// It makes a session of its own and becomes the parent of all orphans below it. When this returns, the process has to end:
-/// with it ends everything that it keeps.
+/// The process starts a new session and becomes a child subreaper. It must exit when this returns, which makes the
+/// sentries kill all remaining programs.
 pub async fn run_keeper(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
     run_boxed(env, data, exit_with).await
 }
@@ -67,9 +67,9 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     let parent = match parent.map_err(|source| KeeperError::Kernel { what: "watch the --exit-with process", source })? {
         None => None,
         Some(Some(parent)) => Some(parent),
-        Some(None) => return Ok(()), // it has ended already
+        Some(None) => return Ok(()), // that process has already exited
     };
-    // Fails only for who leads a group already, as when a person calls this.
+    // Fails only if this process already leads a group, as when it is started from a shell.
     let _ = setsid();
     set_child_subreaper(Some(getpid()))
         .map_err(|source| KeeperError::Kernel { what: "adopt its orphaned descendants", source: source.into() })?;
@@ -89,13 +89,13 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     }
 }
 
-/// Runs a keeper of programs that a workshop makes up, until nobody needs it any more. Who comes in is brought.
+/// Runs a keeper whose programs `workshop` simulates, until it is idle or shut down. Connections arrive on `comes`.
 pub(super) async fn pretend_keeper(env: Env, workshop: Arc<dyn Workshop>, comes: mpsc::Receiver<Stream>) {
     let door = Door::led_to(&env, comes);
     House::new(env, Trade::Pretence(workshop)).keep(door).await;
 }
 
-/// Waits until a process has ended; for ever if there is none.
+/// Waits until the process has exited, or forever if there is none.
 async fn ended(parent: Option<Held>) {
     match parent {
         Some(parent) => parent.ended().await,
@@ -103,15 +103,15 @@ async fn ended(parent: Option<Held>) {
     }
 }
 
-/// What it keeps.
+/// How the keeper runs attempts.
 enum Trade {
-    /// Programs, each with a folder of its own, and the mark of sentries that guard more than one.
+    /// As real programs, each in its own working directory. `mark` identifies the reusable sentries.
     Programs { folders: Folders, mark: u64 },
-    /// What a simulation takes for programs.
+    /// As simulated programs.
     Pretence(Arc<dyn Workshop>),
 }
 
-/// All that a keeper knows.
+/// The keeper's state.
 struct House {
     env: Env,
     trade: Trade,
@@ -127,12 +127,12 @@ struct House {
     /// The protocol level of the attached forager.
     level: FeatureLevel,
     suspension: Suspension,
-    /// Since when it has not been needed, on the monotonic clock.
+    /// When the keeper became idle, on the monotonic clock.
     idle_since: Option<Duration>,
     ending: bool,
 }
 
-/// What happens to it.
+/// An input of the keeper's event loop.
 enum Input {
     Attached(Mail<Order>, Environment),
     Ordered(Option<Order>),
@@ -196,7 +196,7 @@ impl House {
         }
     }
 
-    /// Whether nobody needs it any more.
+    /// Whether the keeper should exit.
     fn is_done(&mut self) -> bool {
         let runs = self.attempts.values().any(Kept::runs);
         if self.ending && !runs {
@@ -211,14 +211,14 @@ impl House {
         now.saturating_sub(*self.idle_since.get_or_insert(now)) >= IDLE
     }
 
-    /// A machine that was suspended has no lease any more, until somebody says otherwise.
+    /// Revokes the lease if the machine was suspended, until the forager sends a new one.
     fn notice_suspension(&mut self) {
         if self.suspension.is_noticed(self.env.boot_time(), self.env.monotonic()) {
             self.take_lease(Due::PAST);
         }
     }
 
-    /// The forager that speaks now counts. What one from before said and was not read yet is never read.
+    /// Replaces the attached forager, and sends the new one all attempts. The old one's unread messages are discarded.
     fn attach(&mut self, mut forager: Mail<Order>, mut environment: Environment) {
         let offer = environment.pop_if(|(name, _)| name.as_c_str() == LEVEL_VARIABLE);
         let level = negotiate_level(FeatureLevel::LATEST, offer.as_ref().and_then(|(_, value)| value.to_str().ok()));
@@ -243,7 +243,7 @@ impl House {
 
     fn obey(&mut self, order: Order) {
         match order {
-            Order::Attach { .. } => {} // it has
+            Order::Attach { .. } => {} // already attached
             Order::Lease(lease) => self.take_lease(lease),
             Order::Start(start) => self.start(start, StartOptions::default(), Span(0)),
             Order::StartWithGrace { start, grace_ms } => self.start(start, StartOptions::default(), Span(grace_ms)),
@@ -349,7 +349,7 @@ impl House {
         }
     }
 
-    /// Tells the ends that wait for no others any more.
+    /// Sends the batched exit reports if they are due.
     fn tell_ends(&mut self) {
         if self.gathered.due_in(self.env.monotonic()) != Some(Duration::ZERO) {
             return;

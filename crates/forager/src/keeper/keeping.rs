@@ -1,4 +1,4 @@
-//! Who keeps the programs of a machine: a process, or a simulation.
+//! Selects between a real keeper process and a simulated one.
 
 use std::io;
 use std::path::Path;
@@ -8,19 +8,19 @@ use crate::keeper::{KeeperCommand, KeeperError, SimulatedKeeper, spare_mark};
 use crate::process::{Leftover, end_leftovers, load_average_percent};
 use crate::take_over::tidy;
 
-/// Who keeps the programs of a machine.
+/// The kind of keeper that runs a machine's programs.
 #[derive(Debug, Clone)]
 pub enum Keeping {
-    /// A process of its own, started so. Programs are processes below it.
+    /// A separate process, started with this command. Programs are its descendants.
     Process(KeeperCommand),
-    /// A simulation, in which nothing of the operating system is touched.
+    /// A simulation that does not use the operating system.
     Simulated(SimulatedKeeper),
 }
 
 impl Keeping {
-    /// Ends what a former keeper left running, or one that has lost some of what it kept. One that is simulated leaves nothing.
+    /// Kills the processes of attempts that no keeper supervises, and returns their number. A simulation leaves none.
     ///
-    /// A keeper that is gone wants none of its sentries to guard anything, so they are named by its data folder.
+    /// If the keeper has died, `gone` is its data directory, and its reusable sentries are killed too.
     pub(crate) async fn end_leftovers(&self, left: &[Leftover], gone: Option<&Path>) -> Result<usize, KeeperError> {
         match self {
             Self::Process(_) if left.is_empty() => Ok(0),
@@ -32,7 +32,7 @@ impl Keeping {
         }
     }
 
-    /// Makes the folder for programs, with nothing in it but what the keeper that was found uses.
+    /// Creates the parent of the working directories, and empties it unless a running keeper was found.
     pub(crate) async fn tidy(&self, folder: &Path, found: Option<&Connection>) -> io::Result<()> {
         match self {
             Self::Process(_) => tidy(folder, found).await,

@@ -1,4 +1,4 @@
-//! The forager's end: talks to its keeper, starts one when there is work for it, and goes on without one that is gone.
+//! The keeper client: sends requests to the keeper, starts one on demand, and recovers when it dies.
 
 mod connection;
 mod guarded;
@@ -23,38 +23,35 @@ use crate::process::{Leftover, ProcessMark};
 
 pub(crate) use connection::{Connection, find, start};
 
-/// Errands that wait. Of each attempt there are at most a start, two stops and a forget, and an attempt whose errands wait
-/// does not give its place to another.
+/// The capacity of the request queue. An attempt queues at most a start, two stops and a forget, and no other attempt
+/// takes its place while those are pending.
 const ERRANDS: usize = 8 * MAX_ATTEMPTS;
 
-/// Logs that are asked for and not answered; more are answered with nothing.
+/// The maximum number of pending log requests. Further ones are answered without a log.
 const LOGS: usize = 64;
 
-/// A keeper for whose programs somebody waits is asked for a sign of life this often.
+/// The interval between pings while the keeper has programs.
 const ASK: Duration = Duration::from_secs(1);
 
-/// One that gives none so many times in a row is taken for hung, and ended; with it ends what it keeps. Counted in times
-/// that were asked, not by the clock: a forager that was stopped itself has asked only once more.
+/// After this many unanswered pings in a row, the keeper is considered hung and is killed with its programs. Pings are
+/// counted instead of time, so that a pause of the forager itself adds only one.
 const UNANSWERED: u32 = 30;
 
-/// A keeper that was told to end, and has nothing to do, does so within this time.
+/// How long an idle keeper may take to exit after a shutdown request.
 const ENDS_WITHIN: Duration = Duration::from_secs(2);
 
-/// What a line needs.
+/// The dependencies of the keeper client.
 pub(crate) struct Surroundings {
-    /// Clocks and tasks.
     pub(crate) env: Env,
-    /// Who keeps programs.
     pub(crate) keeping: Keeping,
-    /// The forager's data folder.
+    /// The forager's data directory.
     pub(crate) data: PathBuf,
-    /// The largest result, in bytes.
     pub(crate) result_bytes: ResultLimit,
-    /// Where the foreman listens.
+    /// The channel to the event loop.
     pub(crate) happenings: Happenings,
 }
 
-/// A cheap handle to the line to the keeper. When all are dropped the line ends; the keeper goes on.
+/// A cheap handle to the keeper client. Dropping all handles stops the client, but not the keeper.
 #[derive(Debug, Clone)]
 pub(crate) struct Keeper {
     errands: mpsc::Sender<Errand>,
@@ -71,7 +68,7 @@ enum Errand {
 }
 
 impl Keeper {
-    /// Opens the line, by the connection that was found, if there was one.
+    /// Starts the client, with the connection to an existing keeper if one was found.
     pub(crate) fn open(around: Surroundings, found: Option<Connection>) -> Self {
         let (errands, run) = mpsc::channel(ERRANDS);
         let lease = found.as_ref().map_or(Due::PAST, |found| found.inventory.lease);
@@ -108,32 +105,32 @@ impl Keeper {
         Self { errands, lease: Arc::new(lease) }
     }
 
-    /// Runs a program. Its end follows as a happening, whatever becomes of it.
+    /// Starts a program. A `Happening::Ended` always follows, even if the start fails.
     pub(crate) fn start(&self, start: Start, options: StartOptions, grace: Span) {
         self.run(Errand::Start(Box::new((start, options)), grace));
     }
 
-    /// Ends a program.
+    /// Stops a program.
     pub(crate) fn stop(&self, attempt: AttemptRef, grace: Duration, cause: StopCause) {
         self.run(Errand::Stop { attempt, grace, cause });
     }
 
-    /// The journal has the ends of these.
+    /// Lets the keeper discard these attempts, whose outcomes are in the journal.
     pub(crate) fn forget(&self, attempts: Vec<AttemptRef>) {
         self.run(Errand::Forget(attempts));
     }
 
-    /// Asks for what a program has written; the answer follows as a happening.
+    /// Requests a program's log. The reply arrives as a `Happening::Log`.
     pub(crate) fn read_log(&self, attempt: AttemptRef, request: Request) {
         self.run(Errand::Log { attempt, request });
     }
 
-    /// What is guarded may run so long.
+    /// Sets the deadlines for guarded attempts.
     pub(crate) fn lease_until(&self, due: Due) {
         self.lease.send_if_modified(|lease| std::mem::replace(lease, due) != due);
     }
 
-    /// Ends the keeper, as soon as nothing runs, and the line.
+    /// Shuts down the client, and the keeper once it has no running programs.
     pub(crate) async fn end(&self) {
         let (done, is_done) = oneshot::channel();
         self.run(Errand::End(done));
@@ -143,18 +140,18 @@ impl Keeper {
     }
 
     fn run(&self, errand: Errand) {
-        // A line ends only with its runtime, or after its last errand.
+        // The channel closes only with the runtime or after `end`, so only a full one is an error.
         if let Err(mpsc::error::TrySendError::Full(_)) = self.errands.try_send(errand) {
             tracing::error!("a request to the keeper was not run; this is a bug");
         }
     }
 }
 
-/// A program that the keeper has.
+/// A program that runs under the keeper.
 struct Program {
     mark: u64,
     guarded: bool,
-    /// By how much it may outlive the lease.
+    /// The disconnect grace: how long the program may outlive the lease.
     grace: Span,
     process: Option<ProcessMark>,
     rules: ExitRules,
@@ -170,7 +167,7 @@ struct Line {
     around: Surroundings,
     errands: mpsc::Receiver<Errand>,
     lease: watch::Receiver<Due>,
-    /// What the keeper was told of it.
+    /// The lease that was last sent to the keeper.
     told: Option<Due>,
     connection: Option<Connection>,
     programs: BTreeMap<AttemptRef, Program>,
@@ -198,7 +195,7 @@ impl Line {
                 Input::Errand(Some(errand)) => {
                     if let Some(done) = self.run_errand(errand).await {
                         self.end().await;
-                        let _ = done.send(()); // who waits may have lost patience
+                        let _ = done.send(()); // the caller may have timed out
                         return;
                     }
                 }
@@ -233,7 +230,7 @@ impl Line {
         }
     }
 
-    /// Hands back who waits for the end, if that is the errand.
+    /// Executes a request. For a shutdown request, returns the sender that signals its completion.
     async fn run_errand(&mut self, errand: Errand) -> Option<oneshot::Sender<()>> {
         match errand {
             Errand::Start(start, grace) => self.start(*start, grace).await,
@@ -367,7 +364,7 @@ impl Line {
     }
 
     async fn happens(&mut self, attempt: AttemptRef, happening: Happening) {
-        // Without a foreman nobody wants to know.
+        // The event loop may have exited.
         let _ = self.around.happenings.send((attempt, happening)).await;
     }
 
@@ -380,8 +377,8 @@ impl Line {
         self.tell(&Order::Ping);
     }
 
-    /// The keeper is gone, or might as well be. Makes sure of it, and that nothing is left of what it kept; only then is
-    /// that interrupted.
+    /// Handles a dead or hung keeper. Kills it and all processes of its attempts, and only then reports those attempts
+    /// as interrupted.
     async fn lose(&mut self) {
         if let Some(connection) = self.connection.take() {
             connection.end().await;
@@ -405,7 +402,7 @@ impl Line {
         }
     }
 
-    /// The lease is over, and guarded programs have not been reported as ended: keeper and sentries may be stopped.
+    /// Kills guarded programs that are still running after the lease, in case the keeper and sentries are paused.
     async fn enforce(&mut self) {
         let Some(connection) = &self.connection else { return };
         let (lease, now) = (*self.lease.borrow(), self.around.env.boot_time());
@@ -416,11 +413,11 @@ impl Line {
         if let Some(keeper) = connection.process().filter(|_| !guarded.is_empty()) {
             guarded::end(keeper, &guarded).await;
         }
-        // They are dead; that they have ended is for the keeper to say, or for its end.
+        // Enforce only once. The keeper's report, or its loss, still ends these attempts.
         self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
     }
 
-    /// Tells the keeper to end, and waits for it.
+    /// Sends the keeper a shutdown request, and waits for it to exit.
     async fn end(&mut self) {
         self.tell(&Order::End);
         let Some(mut connection) = self.connection.take() else { return };

@@ -1,4 +1,4 @@
-//! A connection between forager and keeper: frames in, frames out, and neither waits for the other.
+//! A framed connection between forager and keeper, on which reads and writes do not block each other.
 
 use std::collections::VecDeque;
 
@@ -10,21 +10,21 @@ use tokio::sync::mpsc;
 
 use crate::keeper::frame::{FrameError, encode, read};
 
-/// Messages that have arrived and wait to be taken.
+/// The capacity of the queue of received messages.
 const INCOMING: usize = 64;
 
-/// Frames that wait to be written.
+/// The capacity of the queue of frames to write.
 const OUTGOING: usize = 64;
 
-/// So much is read at a time, as far as it is there.
+/// The size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
-/// One end of a connection. It ends when this is dropped, after what waits has been written.
+/// One end of a connection. Dropping it closes the connection, after the frames in `outgoing` have been written.
 #[derive(Debug)]
 pub(super) struct Mail<In> {
     incoming: mpsc::Receiver<In>,
     outgoing: mpsc::Sender<Vec<u8>>,
-    /// What waits for room in `outgoing`: as much as there are attempts, nearly, since neither side repeats itself.
+    /// Frames that wait for room in `outgoing`. Roughly bounded by the number of attempts, since neither side resends.
     outbox: VecDeque<Vec<u8>>,
 }
 
@@ -62,7 +62,7 @@ impl<In: DeserializeOwned + Send + 'static> Mail<In> {
                 }
                 for frame in frames.drain(..) {
                     if write_half.write_all(&frame).await.is_err() {
-                        return; // the other side is gone, which the reader tells
+                        return; // the peer is gone, which the reader task reports
                     }
                 }
             }
@@ -70,15 +70,15 @@ impl<In: DeserializeOwned + Send + 'static> Mail<In> {
         Self { incoming, outgoing, outbox: VecDeque::new() }
     }
 
-    /// Says something as soon as there is room.
+    /// Queues a message. It is sent while `next` is being polled.
     pub(super) fn tell(&mut self, message: &impl Serialize) -> Result<(), FrameError> {
         self.outbox.push_back(encode(message)?);
         Ok(())
     }
 
-    /// The next message, while what is to be said goes out; none when the connection has ended.
+    /// Receives the next message, and sends queued ones meanwhile. Returns `None` when the connection has closed.
     ///
-    /// Nothing is lost when the future is dropped.
+    /// This is cancel safe.
     pub(super) async fn next(&mut self) -> Option<In> {
         loop {
             tokio::select! {
@@ -87,7 +87,7 @@ impl<In: DeserializeOwned + Send + 'static> Mail<In> {
                 permit = self.outgoing.reserve(), if !self.outbox.is_empty() => match (permit, self.outbox.pop_front()) {
                     (Ok(permit), Some(frame)) => permit.send(frame),
                     (Ok(_), None) => {}
-                    (Err(_), _) => self.outbox.clear(), // nobody writes any more: the end arrives next
+                    (Err(_), _) => self.outbox.clear(), // the writer has exited, so the reader ends next
                 },
             }
         }

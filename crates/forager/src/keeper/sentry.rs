@@ -1,8 +1,7 @@
-//! The sentry: the process between the keeper and one program at a time, from which everything that the program starts
-//! descends.
+//! The sentry: a child of the keeper that runs one program at a time, and is the ancestor of all its processes.
 //!
-//! It waits on few things and does few: a message of its keeper, the end of the program, the moment in which the program
-//! has to be dead. It allocates little, has one thread, and waits for nobody.
+//! It waits for only three things: a message from the keeper, the program's exit and the next deadline. It has one
+//! thread, allocates little, and does not block on another process while a program runs.
 
 mod oom;
 mod program;
@@ -28,20 +27,20 @@ use program::Program;
 use reap::Children;
 use timer::Timer;
 
-/// It looks around at least this often: for a suspension, and for orphans that have ended.
+/// The longest interval between checks for a suspension and for exited orphans.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Of a program that ends within this time only the end is told: to tell of its start, and for all others to take note, takes
-/// as long as a short program runs.
+/// The start of a program that exits within this time is not reported, because sending and handling that report costs
+/// as much as running a short program.
 const BRIEF: Duration = Duration::from_millis(50);
 
-/// No timer is set for longer.
+/// The longest duration that the timer is set to.
 const LONGEST: Duration = Duration::from_hours(24);
 
-/// Guards one program after the other, which the keeper names on standard input, until the keeper has no more. A program's
-/// end is told, and the next one taken, when nothing that it started is left, whatever it did to hide.
+/// Runs the programs that the keeper sends on standard input, one at a time, until the keeper closes the connection. It
+/// reports an exit, and takes the next program, only when no descendant remains, even one that daemonized.
 ///
-/// An error says that the keeper was not told: it then takes the attempt for one that nobody saw the end of.
+/// On an error the keeper gets no report, and treats the attempt's outcome as unknown.
 pub fn run_sentry() -> io::Result<()> {
     open_files::restore();
     let mut control = Control::new(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?));
@@ -49,7 +48,7 @@ pub fn run_sentry() -> io::Result<()> {
     let timer = Timer::new()?;
     let is_alone = alone();
     let oom_score = OomScore::open();
-    // A keeper that is gone, or closes the connection, wants nothing to be run.
+    // The loop ends when the keeper exits or closes the connection.
     while let Some((program, guarded, due)) = next(&mut control, &mut inbox)? {
         control.wait_when_reading(false);
         let (exit, stopped) = if SystemClocks::boot_time() >= due.stop_at {
@@ -66,8 +65,8 @@ pub fn run_sentry() -> io::Result<()> {
     Ok(())
 }
 
-/// Guards a program that was started until nothing of it is left; says how it ended, and whether it was asked to. Nothing
-/// here may fail.
+/// Supervises a started program until none of its processes remains. Returns its exit, and whether it was stopped. This
+/// must not fail.
 fn guard(
     program: Pid,
     control: &mut Control,
@@ -81,15 +80,14 @@ fn guard(
     Watch { control, inbox, program, timer, guarded, due, is_told, stopped: false, suspension }.until_nothing_is_left()
 }
 
-/// Cuts every tie by which others could end this process by accident, and becomes the parent of all orphans below it.
+/// Starts a new session, so that signals to the keeper's group miss this process, and becomes a child subreaper.
 fn alone() -> Result<(), String> {
-    // Fails only for who leads a group already, as when a person calls this.
+    // Fails only if this process already leads a group, as when it is started from a shell.
     let _ = setsid();
     set_child_subreaper(Some(getpid())).map_err(|error| format!("its sentry cannot become a child subreaper: {error}"))
 }
 
-/// The next program to guard, whether a suspension of the machine ends it, and when it has to end. What is still said of the
-/// one before comes too late.
+/// Reads the next program, whether it is guarded, and its deadlines. Late deadlines for the previous one are ignored.
 fn next(control: &mut Control, inbox: &mut Inbox) -> io::Result<Option<(Program, bool, Due)>> {
     loop {
         match inbox.next().map_err(io::Error::other)? {
@@ -108,7 +106,7 @@ fn tell(control: &mut Control, tale: &SentryTale) -> io::Result<()> {
     control.write_all(&encode(tale).map_err(io::Error::other)?)
 }
 
-/// A program that runs.
+/// The supervision of a running program.
 struct Watch<'a> {
     control: &'a mut Control,
     inbox: &'a mut Inbox,
@@ -116,24 +114,24 @@ struct Watch<'a> {
     timer: &'a Timer,
     guarded: bool,
     due: Due,
-    /// The keeper knows of its start.
+    /// Whether the start has been reported to the keeper.
     is_told: bool,
     stopped: bool,
     suspension: Suspension,
 }
 
 impl Watch<'_> {
-    /// Waits for the end of the program or brings it about; then of everything that it started.
+    /// Waits for the program to exit, or kills it at its deadline. Then kills and reaps all its descendants.
     fn until_nothing_is_left(mut self) -> (Exit, bool) {
         let mut children = Children::of(self.program);
         let group = Group::of(self.id());
-        // Without a descriptor that tells of the end nobody could wait for it: then it is brought about.
+        // Without a pidfd the sentry cannot wait for the program, so it kills it.
         if let Ok(ended) = pidfd_open(self.program, PidfdFlags::empty()) {
             self.wait(&ended, &mut children, group);
         } else {
             self.stopped = true;
         }
-        // The group dies in one moment; its number is its own as long as the program is not reaped.
+        // One signal kills the whole group. Its id cannot be reused while the program is unreaped.
         if !children.program_has_ended() {
             group.inspect(|group| group.kill());
         }
@@ -141,12 +139,12 @@ impl Watch<'_> {
         let mut pauses = Pauses::new();
         while !children.reap() {
             let _ = kill_below(own); // only `reap` ends this loop, so a failure is retried
-            let _ = poll(&mut [], Some(&timespec(pauses.next()))); // an interruption makes it shorter
+            let _ = poll(&mut [], Some(&timespec(pauses.next()))); // a signal only shortens the sleep
         }
         (children.exit(), self.stopped)
     }
 
-    /// Waits until the program has ended, or has to be killed.
+    /// Waits until the program has exited, or its kill deadline has passed.
     fn wait(&mut self, ended: &OwnedFd, children: &mut Children, group: Option<Group>) {
         while !children.program_has_ended() {
             let now = SystemClocks::boot_time();
@@ -167,7 +165,7 @@ impl Watch<'_> {
                 PollFd::new(self.timer, PollFlags::IN),
             ];
             let look = if self.is_told { LOOK } else { BRIEF };
-            let _ = poll(&mut polled, Some(&timespec(look))); // an interruption is a look around
+            let _ = poll(&mut polled, Some(&timespec(look))); // a signal only causes an early check
             let (has_ended, is_addressed) = (!polled[0].revents().is_empty(), !polled[1].revents().is_empty());
             if has_ended {
                 return;
@@ -184,17 +182,17 @@ impl Watch<'_> {
         self.program.as_raw_nonzero().get().cast_unsigned()
     }
 
-    /// Tells the keeper, once, that the program runs. A keeper that does not listen is met as the end of the connection.
+    /// Reports the program's start to the keeper, once. A dead keeper is noticed later, as a closed connection.
     fn tell_of_start(&mut self) {
         if !std::mem::replace(&mut self.is_told, true) {
-            // Not reaped yet, so it can be looked at.
+            // The program is not reaped yet, so the pid still refers to it.
             let id = self.id();
             let mark = ProcessMark::of(id).unwrap_or(ProcessMark { id, started_ticks: ProcessMark::UNKNOWN_START });
             let _ = tell(self.control, &SentryTale::Started(mark));
         }
     }
 
-    /// Takes what the keeper says. If it is gone, nobody else can end what is here.
+    /// Reads new deadlines from the keeper. If the keeper is gone, the program must be killed at once.
     fn listen(&mut self) {
         match self.inbox.fill(self.control) {
             Ok(true) => {}
@@ -203,7 +201,7 @@ impl Watch<'_> {
         }
         loop {
             match self.inbox.next() {
-                // What was asked to end cannot be asked to go on.
+                // Once the program has received SIGTERM, its deadlines cannot be extended.
                 Ok(Some(SentryOrder::Due(due))) => self.due = if self.stopped { self.due.and(due) } else { due },
                 Ok(Some(SentryOrder::Start { .. }) | None) => return,
                 Err(_) => return self.due = Due::PAST,

@@ -1,4 +1,4 @@
-//! A keeper without processes: the keeper's own logic over programs that a simulation makes up.
+//! A keeper without processes: the real keeper server, running simulated programs.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,33 +10,33 @@ use tokio::sync::{mpsc, watch};
 
 use crate::keeper::house::pretend_keeper;
 
-/// Bytes on their way between forager and keeper.
+/// The buffer size of the in-memory connection between forager and keeper.
 const PIPE_BYTES: usize = 64 << 10;
 
-/// Foragers that knock at the same time.
+/// The maximum number of pending connections.
 const KNOCKS: usize = 4;
 
-/// What a simulation takes for the programs of a machine.
+/// Simulates the programs of a machine.
 pub trait Workshop: Send + Sync + 'static {
-    /// What surrounds the keeper and all programs. Its tasks go on when the forager's end.
+    /// The environment of the keeper and its programs. Its tasks outlive those of the forager.
     fn env(&self) -> Env;
 
-    /// Runs a program to its end. Dropped, it is killed.
+    /// Runs a program to completion. Dropping the future kills it.
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>>;
 }
 
-/// What a program is told.
+/// The inputs of a simulated program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProgramCall {
     /// The program and its arguments, as they are configured.
     pub command: Vec<String>,
-    /// What the attempt adds to its environment.
+    /// The environment variables that the attempt sets.
     pub environment: BTreeMap<String, String>,
     /// Its standard input.
     pub input: String,
 }
 
-/// How a program ended by itself.
+/// The normal exit of a simulated program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProgramEnd {
     /// Its exit code.
@@ -45,7 +45,7 @@ pub struct ProgramEnd {
     pub output: String,
 }
 
-/// The keeper of one machine. Clones are the same; it outlives the foragers that use it.
+/// The simulated keeper of one machine. Clones share it, and it outlives the foragers that use it.
 #[derive(Clone)]
 pub struct SimulatedKeeper {
     workshop: Arc<dyn Workshop>,
@@ -54,17 +54,17 @@ pub struct SimulatedKeeper {
 
 struct Running {
     comes: mpsc::Sender<Stream>,
-    /// Dropped, it is killed.
+    /// Dropping this kills the keeper.
     _life: watch::Sender<()>,
 }
 
 impl SimulatedKeeper {
-    /// One that does not run yet.
+    /// Creates a keeper that is not started yet.
     pub fn new(workshop: Arc<dyn Workshop>) -> Self {
         Self { workshop, running: Arc::default() }
     }
 
-    /// Comes in at the door of the keeper that runs; none if there is none.
+    /// Connects to the keeper. Returns `None` if it is not running.
     pub(super) fn knock(&self) -> Option<Stream> {
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
@@ -72,7 +72,7 @@ impl SimulatedKeeper {
         Some(Box::new(ours))
     }
 
-    /// Starts it, in place of one that has ended.
+    /// Starts the keeper, replacing any earlier one.
     pub(super) fn start(&self) {
         let env = self.workshop.env();
         let (comes, coming) = mpsc::channel(KNOCKS);
@@ -88,7 +88,7 @@ impl SimulatedKeeper {
         *self.running.lock().unwrap_or_else(PoisonError::into_inner) = Some(Running { comes, _life: life });
     }
 
-    /// Kills it with all that it keeps.
+    /// Kills the keeper and its programs.
     pub(super) fn kill(&self) {
         *self.running.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }

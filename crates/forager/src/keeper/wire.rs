@@ -1,4 +1,4 @@
-//! What forager, keeper and sentry say to each other. Frozen: variants are appended, and a changed field is a new variant.
+//! The messages between forager, keeper and sentry. Frozen: variants are appended, and a changed field needs a new one.
 
 use std::ffi::{CStr, CString};
 use std::path::PathBuf;
@@ -12,52 +12,50 @@ use crate::keeper::Due;
 use crate::logs::{Slice, Snapshot};
 use crate::process::ProcessMark;
 
-/// Names and values of an environment, which need not be UTF-8. Each is read in one piece, not byte by byte.
+/// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
 pub(crate) type Environment = Vec<(CString, CString)>;
 
-/// The variable in [`Order::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it there, but would
-/// close the connection on an unknown message.
+/// The variable in [`Order::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it there, but
+/// would close the connection on an unknown message.
 pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
 
-/// The number of that signal in [`Exit::Signal`].
+/// The number of SIGKILL, as it appears in [`Exit::Signal`].
 pub(crate) const SIGKILL: i32 = 9;
 
 /// From a forager to its keeper.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Order {
-    /// The first on every connection: from now on this forager counts, and none from before.
+    /// The first message of a connection. This forager replaces any that was attached before.
     Attach {
-        /// What programs find in their environment besides what their attempt brings.
+        /// The base environment of programs, to which each attempt adds its own variables.
         environment: Environment,
     },
-    /// When guarded attempts have to be dead.
+    /// Sets the deadlines for guarded attempts.
     Lease(Due),
-    /// Run a program. One that is known is not started again.
+    /// Starts a program, unless the keeper already has the attempt.
     Start(Start),
-    /// End a program. What was asked before and is earlier counts.
+    /// Stops a program. An earlier deadline from a previous request still applies.
     Stop {
-        /// Of which attempt.
         attempt: AttemptRef,
-        /// Between SIGTERM and SIGKILL.
+        /// The time between SIGTERM and SIGKILL.
         grace_ms: u64,
-        /// Why. The first cause counts.
+        /// Only the cause of the first request is kept.
         cause: StopCause,
     },
-    /// The journal has the ends of these.
+    /// Lets the keeper discard these attempts, whose outcomes are in the journal.
     Forget {
-        /// Which.
+        /// Ended attempts. A running one is ignored.
         attempts: Vec<AttemptRef>,
     },
-    /// Say what a program has written to its standard error.
+    /// Requests the end of a program's log.
     Log {
-        /// Repeated in the answer.
+        /// The request id, repeated in the reply.
         request: u64,
-        /// Of which attempt.
         attempt: AttemptRef,
     },
-    /// Say that you are there.
+    /// Requests a `Pong`.
     Ping,
-    /// End as soon as nothing runs, whatever is kept.
+    /// Makes the keeper exit once no program is running, even if it holds unacknowledged results.
     End,
     /// Like `Start`, for a guarded program that may outlive the lease. Needs level 2.
     StartWithGrace { start: Start, grace_ms: u64 },
@@ -72,19 +70,18 @@ pub(crate) enum Order {
 /// A program to be run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Start {
-    /// For which attempt.
     pub(crate) attempt: AttemptRef,
-    /// What its processes carry in their environment.
+    /// The mark in the environment of the attempt's processes.
     pub(crate) mark: u64,
-    /// Whether it ends with the lease.
+    /// Whether the program must stop when the lease ends.
     pub(crate) guarded: bool,
     /// The program and its arguments.
     pub(crate) command: Vec<String>,
-    /// What is added to the environment.
+    /// The variables to add to the base environment.
     pub(crate) environment: Vec<(String, String)>,
-    /// What it finds on its standard input.
+    /// The program's standard input.
     pub(crate) input: String,
-    /// So much of its standard output is kept; of more only that it was more.
+    /// The limit on standard output. A larger output is reported as too large.
     pub(crate) output_bytes: u64,
 }
 
@@ -104,35 +101,33 @@ pub(crate) struct StartOptions {
 /// From a keeper to the forager that is attached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Tale {
-    /// One attempt that it has. All come before [`Tale::Attached`].
+    /// An attempt that the keeper holds. All of these precede [`Tale::Attached`].
     Holds(Held),
-    /// These were all.
+    /// Ends the list of held attempts.
     Attached {
-        /// The lease that it was told of last.
+        /// The last lease that the keeper received.
         lease: Due,
     },
-    /// A program runs.
+    /// A program has started.
     Started {
-        /// Of which attempt.
         attempt: AttemptRef,
         /// The process, which leads a group.
         program: ProcessMark,
     },
-    /// A program has ended, and nothing of the attempt runs any more. Kept until it is to be forgotten.
+    /// A program has ended, and none of the attempt's processes remains. The keeper retains this until `Forget`.
     Ended {
-        /// Of which attempt.
         attempt: AttemptRef,
-        /// How.
+        /// The exit status and output.
         ended: Ended,
     },
     /// The answer to [`Order::Log`].
     Log {
-        /// Which.
+        /// The request id.
         request: u64,
-        /// The end of what was written; nothing if the attempt is not known.
+        /// The end of the log, or `None` if the attempt is unknown.
         text: Option<Vec<u8>>,
     },
-    /// It is there.
+    /// The answer to `Ping`.
     Pong,
     /// The negotiated level, sent first. Needs level 2.
     Level(u16),
@@ -153,28 +148,26 @@ pub(crate) enum Tale {
 /// An attempt that a keeper has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Held {
-    /// Which.
     pub(crate) attempt: AttemptRef,
-    /// What its processes carry in their environment.
+    /// The mark in the environment of the attempt's processes.
     pub(crate) mark: u64,
-    /// Whether it ends with the lease.
+    /// Whether the program must stop when the lease ends.
     pub(crate) guarded: bool,
-    /// Its program, once it runs.
+    /// The program's process, once its start was reported.
     pub(crate) program: Option<ProcessMark>,
-    /// Its end will be told next.
+    /// Whether the attempt has ended. Its `Ended` then follows `Attached`.
     pub(crate) has_ended: bool,
 }
 
-/// The end of a program.
+/// The exit status and output of a program.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ended {
-    /// How it ended.
     pub(crate) exit: Exit,
-    /// It was asked to, and why.
+    /// The cause, if the program was stopped.
     pub(crate) stopped: Option<StopCause>,
     /// Its standard output. If that was too large, its end, or nothing from a 0.1.0 keeper.
     pub(crate) output: Vec<u8>,
-    /// It wrote more than is kept.
+    /// Whether standard output exceeded its limit.
     pub(crate) too_large: bool,
     /// The end of its standard error.
     pub(crate) log: Vec<u8>,
@@ -185,12 +178,12 @@ pub(crate) struct Ended {
 }
 
 impl Ended {
-    /// An end of which nobody has any output.
+    /// An end without any output.
     pub(crate) fn silent(exit: Exit, stopped: Option<StopCause>) -> Self {
         Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None }
     }
 
-    /// It was not started, for this reason.
+    /// The end of a program that was not started, with the reason.
     pub(crate) fn never_began(why: String, stopped: Option<StopCause>) -> Self {
         Self::silent(Exit::NotStarted(why), stopped)
     }
@@ -199,48 +192,47 @@ impl Ended {
 /// How a program ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Exit {
-    /// With this exit code.
+    /// It exited with this status.
     Code(i32),
-    /// By this signal.
+    /// It was killed by this signal.
     Signal(i32),
-    /// It never began; for people.
+    /// It was not started. The text is the reason, for the user.
     NotStarted(String),
-    /// Nobody saw it.
+    /// The exit was not observed, for example because the sentry or keeper died.
     Unseen,
 }
 
 /// From a keeper to a sentry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SentryOrder {
-    /// The first: run this.
+    /// Starts a program. This is the first message for each attempt.
     Start {
         /// The program and its arguments.
         command: Vec<String>,
-        /// Its whole environment.
+        /// The program's complete environment.
         environment: Environment,
-        /// Where it works.
+        /// The working directory.
         folder: PathBuf,
-        /// What it finds on its standard input.
+        /// The program's standard input.
         input: String,
-        /// Whether a suspension of the machine ends it, too.
+        /// Whether the attempt is guarded, so that a suspension of the machine stops it.
         guarded: bool,
-        /// When it has to end.
+        /// The initial deadlines.
         due: Due,
     },
-    /// When it has to end now.
+    /// Updates the deadlines.
     Due(Due),
 }
 
 /// From a sentry to its keeper.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SentryTale {
-    /// The program runs.
+    /// The program has started.
     Started(ProcessMark),
-    /// The last: nothing of the attempt runs any more.
+    /// The final report for an attempt: none of its processes remains.
     Ended {
-        /// How the program ended.
         exit: Exit,
-        /// It was asked to.
+        /// Whether the sentry stopped the program.
         stopped: bool,
     },
 }
@@ -375,7 +367,7 @@ mod tests {
     }
 }
 
-/// Every message, as its frame stands in hexadecimal digits.
+/// The golden frames of the messages, in hexadecimal.
 #[cfg(test)]
 pub(super) mod golden {
     pub(in crate::keeper) const START_WITH_OPTIONS: &str =

@@ -1,4 +1,4 @@
-//! Offsets, retention, and what a bad disk can and cannot do.
+//! Tests of log offsets, retention and disk failures.
 
 use antfarm_model::{Fence, GraphNo, NodeNo};
 use antfarm_protocol::LARGEST_LOG_BYTES;

@@ -1,4 +1,4 @@
-//! A process group.
+//! Sends signals to a process group.
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
@@ -12,19 +12,19 @@ impl Group {
         i32::try_from(id).ok().and_then(Pid::from_raw).map(Self)
     }
 
-    /// Asks all its processes to end. A group that is gone has ended.
+    /// Sends SIGTERM to the group. A group that does not exist is ignored.
     pub(crate) fn terminate(self) {
         self.signal(Signal::TERM);
     }
 
-    /// Ends all its processes. Only while the leader has not been reaped, or is known by its mark: later the number may
-    /// be a stranger's.
+    /// Sends SIGKILL to the group. The leader must be unreaped or identified by its mark; otherwise the group id may
+    /// have been reused.
     pub(crate) fn kill(self) {
         self.signal(Signal::KILL);
     }
 
     fn signal(self, signal: Signal) {
-        // What cannot be signalled is met again by whoever looks for what is left.
+        // The later search for descendants finds any process that this misses.
         let _ = kill_process_group(self.0, signal);
     }
 }

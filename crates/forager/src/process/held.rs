@@ -1,4 +1,4 @@
-//! A process that is held by a descriptor: what is signalled is what was looked at.
+//! Pins a process with a pidfd, so that a signal reaches the process that was inspected.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -12,7 +12,7 @@ use tokio::io::unix::AsyncFd;
 use crate::process::proc_files::{listed_children, status};
 use crate::process::{Pauses, ProcessMark};
 
-/// A process. As long as it has not ended, its number is its own.
+/// A process pinned by a pidfd. Its pid cannot be reused until it has exited.
 #[derive(Debug)]
 pub(crate) struct Held {
     id: u32,
@@ -20,7 +20,7 @@ pub(crate) struct Held {
 }
 
 impl Held {
-    /// Holds the process that has this id now. `None` if there is none or it has ended.
+    /// Pins the process that currently has this pid. Returns `None` if there is none or it has exited.
     pub(crate) fn open(id: u32) -> io::Result<Option<Self>> {
         let Some(pid) = pid(id) else { return Ok(None) };
         match pidfd_open(pid, PidfdFlags::empty()) {
@@ -31,7 +31,7 @@ impl Held {
         }
     }
 
-    /// Holds the marked process. `None` if it has ended; an error if the process with its id cannot be identified.
+    /// Pins the marked process. Returns `None` if it has exited, and an error if the pid's owner cannot be identified.
     pub(crate) fn marked(mark: ProcessMark) -> io::Result<Option<Self>> {
         let Some(held) = Self::open(mark.id)? else { return Ok(None) };
         match status(mark.id)?.filter(|_| mark.started_ticks != ProcessMark::UNKNOWN_START) {
@@ -55,7 +55,7 @@ impl Held {
         poll(&mut polled, Some(&at_once)).is_ok_and(|ready| ready > 0)
     }
 
-    /// Waits until it has ended.
+    /// Waits until the process has exited.
     pub(crate) async fn ended(&self) {
         let mut pauses = Pauses::new();
         while self.readable().await.is_err() && !self.has_ended() {
@@ -73,12 +73,12 @@ impl Held {
         copy.readable().await.map(drop)
     }
 
-    /// Whether it runs as a child of another.
+    /// Whether the process is running, and is a child of `parent`.
     pub(crate) fn is_child_of(&self, parent: &Self) -> io::Result<bool> {
         Ok(self.has_parent(parent.id)? && !parent.has_ended())
     }
 
-    /// Whether it runs as a child of the process that has this id now.
+    /// Whether the process is running, and is a child of the process that currently has this pid.
     pub(super) fn has_parent(&self, parent: u32) -> io::Result<bool> {
         let is_child = match status(self.id)? {
             Some(status) => status.parent == parent,
@@ -87,12 +87,12 @@ impl Held {
         Ok(is_child && !self.has_ended())
     }
 
-    /// SIGCONT: one that was stopped goes on.
+    /// Sends SIGCONT, which resumes a paused process.
     pub(crate) fn wake(&self) {
         self.signal(Signal::CONT);
     }
 
-    /// SIGKILL. One that has ended has no use for it.
+    /// Sends SIGKILL. This has no effect if the process has exited.
     pub(crate) fn kill(&self) {
         self.signal(Signal::KILL);
     }

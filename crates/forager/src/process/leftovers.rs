@@ -1,4 +1,4 @@
-//! The end of what a former forager or keeper left running.
+//! Kills the processes that a previous forager or keeper left running.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,26 +10,25 @@ use crate::process::proc_files::{attempt_mark, lease_sentry_mark, processes, sen
 use crate::process::search::{Search, sum_all};
 use crate::process::tree::kill_below;
 
-/// What is killed may fork in the meantime, and takes a moment to go: it is looked for this often before somebody has to
-/// look for the cause.
+/// The maximum number of kill rounds. Several are needed because processes can fork meanwhile and take time to exit.
 const ROUNDS: u32 = 40;
 
-/// A sentry that has nobody left to guard has so many looks to end by itself.
+/// For this many rounds, a sentry without descendants may exit by itself before it is killed.
 const PATIENCE: u32 = 10;
 
-/// What is known of the processes of an attempt that nobody watches any more.
+/// Identifies the processes of an attempt that is not supervised.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leftover {
-    /// What they carry in their environment.
+    /// The mark in their environment.
     pub(crate) mark: u64,
-    /// The program, which led a group.
+    /// The program, which leads a process group.
     pub(crate) program: Option<ProcessMark>,
 }
 
-/// Kills every process of these attempts, and waits until they are gone. Never a stranger: a group only if its leader
-/// started when it should have, any other process only if it carries the mark or descends from a sentry that does.
+/// Kills every process of these attempts, and waits until they have exited. It spares unrelated processes: a group is
+/// killed only if its leader's start time matches, and any other process only if it or its sentry carries the mark.
 ///
-/// Says how many it found.
+/// Returns the largest number of processes found in one round.
 pub(crate) async fn end_leftovers(attempts: &[Leftover]) -> Result<usize, KeeperError> {
     if attempts.is_empty() {
         return Ok(0);
@@ -66,10 +65,10 @@ fn kill_group(leader: ProcessMark, ids: &[u32]) -> io::Result<usize> {
     Ok(members + 1)
 }
 
-/// The process is held by a descriptor while it is looked at, so that its number cannot become another's.
+/// Kills a process that carries one of the marks. It is pinned during the inspection, so its pid cannot be reused.
 ///
-/// A sentry goes last: as long as it is there, it is what its descendants are known by. It knows best whether none is left, so
-/// at first it is only woken, should it be stopped, and ends by itself since its keeper is gone.
+/// A sentry is killed last, because its descendants are found through it. Only it can be sure that none remains, so at
+/// first it is just resumed in case it is paused; it then exits by itself, since its keeper is gone.
 fn kill_marked(id: u32, marks: &BTreeSet<u64>, is_patient: bool) -> io::Result<usize> {
     let Some(held) = Held::open(id)? else { return Ok(0) };
     let is_ours = |mark: Option<u64>| mark.is_some_and(|mark| marks.contains(&mark)) && !held.has_ended();

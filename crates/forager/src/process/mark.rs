@@ -1,4 +1,4 @@
-//! How a process is told from a stranger that got its number later.
+//! Identifies a process across pid reuse.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,21 +7,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::process::proc_files::status;
 
-/// The identity of a process on this boot of the machine: numbers are given again, but not with the same start.
+/// Identifies a process within one boot. A pid can be reused, but not with the same start time.
 ///
-/// Written `NUMBER:TICKS`.
+/// The text form is `PID:TICKS`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessMark {
-    /// The number of the process.
+    /// The pid.
     pub id: u32,
     /// When it started, in the kernel's ticks since boot.
     pub started_ticks: u64,
 }
 
-/// Characters of a text that is none which its error repeats.
+/// How many characters of an invalid text its error quotes.
 const MAX_SHOWN: usize = 64;
 
-/// A text that is no [`ProcessMark`]: how it begins.
+/// The text is not a valid [`ProcessMark`]. The error holds its beginning.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a process identifier: expected NUMBER:TICKS, such as 4711:987654")]
 pub struct InvalidProcessMark(String);

@@ -1,14 +1,14 @@
-//! The waits between rounds of killing.
+//! Exponential backoff between kill rounds.
 
 use std::time::Duration;
 
-/// What is killed is gone after a moment.
+/// The first delay is short, because a killed process usually exits at once.
 const FIRST: Duration = Duration::from_millis(2);
 
-/// What hangs in the kernel is not looked at all the time.
+/// The maximum delay, which limits the polling of a process that is stuck in the kernel.
 const LONGEST: Duration = Duration::from_millis(250);
 
-/// Waits, each twice as long as the one before.
+/// A sequence of delays, each twice as long as the previous one.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pauses(Duration);
 
@@ -17,7 +17,6 @@ impl Pauses {
         Self(FIRST)
     }
 
-    /// The next one.
     pub(crate) fn next(&mut self) -> Duration {
         let longer = (self.0 * 2).min(LONGEST);
         std::mem::replace(&mut self.0, longer)

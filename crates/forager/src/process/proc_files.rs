@@ -14,7 +14,7 @@ pub(crate) fn boot_id() -> io::Result<String> {
 
 /// The load average over a minute, times 100; 0 where it is not known.
 pub(crate) fn load_average_percent() -> u32 {
-    /// The kernel's fixed point.
+    /// 1.0 in the kernel's fixed-point format.
     const ONE: u64 = 1 << 16;
     let load = rustix::system::sysinfo().loads[0];
     u32::try_from(load * 100 / ONE).unwrap_or(u32::MAX)
@@ -84,7 +84,7 @@ fn environment(id: u32) -> io::Result<Vec<u8>> {
     Ok(Vec::new())
 }
 
-/// A mark is written in hexadecimal digits.
+/// Reads the hexadecimal mark in the variable `name`.
 fn variable(environment: &[u8], name: &str) -> Option<u64> {
     mark_after(environment, &format!("{name}="))
 }

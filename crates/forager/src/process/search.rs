@@ -1,14 +1,14 @@
-//! When it is certain enough that none of some processes is left.
+//! Decides when repeated scans have shown that a set of processes is gone.
 
 use std::io;
 use std::time::Duration;
 
 use crate::process::Pauses;
 
-/// A list of all processes is never of one moment: none is there when none was seen this often in a row.
+/// The number of consecutive empty scans that end a search. One is not enough, because a scan is not atomic.
 const LOOKS: u32 = 2;
 
-/// A search for processes that are to be gone.
+/// The state of a repeated scan for processes that must exit.
 #[derive(Debug)]
 pub(crate) struct Search {
     unseen: u32,

@@ -1,4 +1,4 @@
-//! The descendants of a process, and their end.
+//! Finds and kills the descendants of a process.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -44,10 +44,10 @@ fn scan(root: u32) -> (BTreeMap<u32, u32>, io::Result<()>) {
     (parents, visible.and(listed))
 }
 
-/// Whether a process descends from `root`, certainly: a number in a list of all processes may have passed to a stranger.
+/// Verifies that a process descends from `root`. A scan cannot prove that, because pids may have been reused since.
 ///
-/// It climbs from child to parent and holds both. If the child still names the parent when that is held, and both have not
-/// ended afterwards, then the one was the other's child. Who once descends from a process does so until that ends.
+/// It walks from child to parent with both pinned. A link is proven if the child still names the parent after that is
+/// pinned, and both are still running afterwards. A process stays a descendant of a subreaper until that one exits.
 fn descends(held: &Held, root: u32) -> io::Result<bool> {
     let mut holder = None;
     loop {
@@ -71,14 +71,14 @@ mod tests {
     use super::*;
     use crate::process::is_running;
 
-    /// A shell, and its children. All end with it.
+    /// A shell and its children. Dropping it kills them all.
     struct Family {
         root: Child,
         below: Vec<u32>,
     }
 
     impl Family {
-        /// Waits until the shell has so many children.
+        /// Runs `script`, and waits until the shell has `below` children.
         fn of(script: &str, below: usize) -> Self {
             let mut shell = Command::new("/bin/sh");
             let root = shell.args(["-c", script]).stdin(Stdio::null()).spawn().expect("there is a shell");
@@ -97,14 +97,14 @@ mod tests {
     impl Drop for Family {
         fn drop(&mut self) {
             while kill_below(self.id()).is_ok_and(|left| left > 0) {}
-            // Fails only for one that has ended.
+            // Fails only if the shell has already exited.
             let _ = self.root.kill().and_then(|()| self.root.wait());
         }
     }
 
     #[test]
     fn descendants_are_killed_whatever_their_group_session_and_environment() {
-        // The root is no subreaper: who loses a parent in between would be nobody's, so all are its own children.
+        // The shell is not a subreaper, so orphaned grandchildren would escape. The test uses only direct children.
         let family = Family::of("setsid env -i sleep 600 & sleep 600 & wait", 2);
         while kill_below(family.id()).expect("/proc is readable") > 0 {}
         assert!(family.below.iter().all(|id| !is_running(*id)), "{:?}", family.below);

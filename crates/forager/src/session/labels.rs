@@ -1,4 +1,4 @@
-//! Tells the queens a forager's labels.
+//! Builds the message that announces a forager's labels.
 
 use antfarm_model::{Labels, MAX_LABEL_BYTES, MAX_LABELS};
 use antfarm_protocol::{Extension, ForagerLabels};

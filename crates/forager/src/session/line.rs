@@ -1,4 +1,4 @@
-//! Keeps a session with one queen.
+//! Keeps a session open with one queen, and reconnects with backoff.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -17,16 +17,16 @@ use crate::session::socket::{ConnectError, Connection, connect};
 use crate::session::watchdog::Watchdog;
 use crate::session::{Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
-/// The wait before the first new try; it doubles.
+/// The initial reconnect delay, which doubles after each failure.
 const FIRST_WAIT: Duration = Duration::from_millis(50);
 
-/// The longest wait.
+/// The maximum reconnect delay.
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
-/// Opening a connection, greeting included, is given up after this.
+/// The timeout for opening a connection, including its handshake.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
-/// While no try has an answer, further ones start beside it after these times.
+/// If a connection attempt is still pending after these delays, another one starts in parallel.
 const OVERLAP_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 /// The time limit for opening a replacement, which must get several tries within a lease.
@@ -35,24 +35,22 @@ const REPLACE_WITHIN: Duration = Duration::from_secs(2);
 /// The shortest pause between two tries to replace a connection.
 const REPLACE_PAUSE: Duration = Duration::from_millis(200);
 
-/// A session that lasted this long was a good one: the next try is soon again.
+/// A session that lasted this long resets the reconnect delay.
 const GOOD_SESSION: Duration = Duration::from_secs(1);
 
-/// What all lines of a forager share.
+/// The state that all connection tasks of a forager share.
 pub(crate) struct Surroundings {
-    /// Clocks, random numbers, tasks.
     pub(crate) env: Env,
-    /// The network.
     pub(crate) net: Net,
     /// Sent instead of a certificate by the canary of a drill.
     pub(crate) canary_token: Option<TokenSecret>,
-    /// Where the foreman listens.
+    /// The channel to the event loop.
     pub(crate) events: mpsc::Sender<Event>,
     /// The largest frame, in bytes.
     pub(crate) frame_bytes: usize,
     /// The number of the next session.
     pub(crate) next: AtomicU64,
-    /// Told when lines that wait should try at once.
+    /// Notified to make tasks that are backing off retry at once.
     pub(crate) hurry: Notify,
     /// The highest protocol level to offer.
     pub(crate) level: FeatureLevel,
@@ -60,7 +58,7 @@ pub(crate) struct Surroundings {
     pub(crate) labels: Option<Extension>,
     /// The last message of every session, once the forager has stopped cleanly.
     pub(crate) goodbye: OnceLock<Goodbye>,
-    /// Connection results of all lines.
+    /// The connection results of all addresses.
     pub(crate) reachability: Mutex<Reachability>,
 }
 
@@ -77,7 +75,7 @@ impl Surroundings {
     }
 }
 
-/// Counts a session as open until dropped, which also happens when its line is cancelled.
+/// Counts a session as open until dropped, which also happens when its task is cancelled.
 struct OpenSession<'a> {
     around: &'a Surroundings,
     opened_at: Duration,
@@ -92,7 +90,7 @@ impl<'a> OpenSession<'a> {
         Self { around, opened_at: around.env.monotonic(), was_stable: true }
     }
 
-    /// Returns whether the session lasted.
+    /// Returns whether the session lasted long enough to count as stable.
     fn close(mut self) -> bool {
         self.was_stable = self.around.env.monotonic().saturating_sub(self.opened_at) >= GOOD_SESSION;
         self.was_stable
@@ -105,14 +103,14 @@ impl Drop for OpenSession<'_> {
     }
 }
 
-/// A line to an address. It ends when this is dropped.
+/// The handle to the connection task of one address. Dropping it stops the task.
 #[derive(Debug)]
 pub(crate) struct Line {
     _end: oneshot::Sender<()>,
 }
 
 impl Line {
-    /// Begins to keep a session with the queen at `address`.
+    /// Starts the task that keeps a session open with the queen at `address`.
     pub(crate) fn open(address: QueenAddress, around: Arc<Surroundings>) -> Self {
         let (end, ended) = oneshot::channel();
         let env = around.env.clone();
@@ -128,7 +126,7 @@ impl Line {
     }
 }
 
-/// Opens session after session, each only when the one before is closed.
+/// Reconnects forever. There is at most one session at a time.
 async fn keep(address: &QueenAddress, around: &Surroundings) {
     let mut wait = FIRST_WAIT;
     loop {
@@ -151,7 +149,7 @@ async fn keep(address: &QueenAddress, around: &Surroundings) {
             Err(_) => around.report_failure(address, "the connection timed out".to_owned()),
         }
         let jitter = if planted(Bug::NoJitter) { wait / 2 } else { around.env.jitter(wait / 2) };
-        // The wait goes on growing: who hurries in vain waits as long as before.
+        // An early retry does not reset the backoff.
         let _ = tokio::time::timeout(wait / 2 + jitter, around.hurry.notified()).await;
         wait = (wait * 2).min(LONGEST_WAIT);
     }
@@ -193,7 +191,8 @@ async fn serve(connection: Connection, address: &QueenAddress, around: &Surround
     replacement
 }
 
-/// The old connection is kept until a new one works. If the queen or the whole link is down, it may still recover first.
+/// Opens a replacement for a stalled connection. The old one is kept until that works, since it may still recover
+/// first if the queen or the whole link is down.
 async fn replace_when_stalled(watchdog: &Watchdog, address: &QueenAddress, around: &Surroundings) -> Connection {
     loop {
         watchdog.stalled().await;

@@ -1,4 +1,4 @@
-//! Moves messages between a WebSocket and the foreman.
+//! Moves messages between a WebSocket and the event loop.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use crate::session::socket::Socket;
 use crate::session::watchdog::Watchdog;
 use crate::session::{Event, Queued, SessionNo, Surroundings};
 
-/// A queen answers every heartbeat; one that is silent for this long is not there.
+/// The read timeout. A live queen answers every heartbeat well within it.
 const SILENCE: Duration = Duration::from_secs(30);
 
-/// A queen answers a hello at once, whether she leads or not; one that takes longer can be heard by nobody.
+/// The read timeout for the first message. Every queen answers a hello at once, whether or not it is the leader.
 const FIRST_ANSWER: Duration = Duration::from_secs(5);
 
-/// A farewell that takes longer is left out.
+/// The timeout for closing the WebSocket cleanly.
 const CLOSE_WITHIN: Duration = Duration::from_millis(500);
 
 /// Why a session ends.
@@ -29,22 +29,22 @@ pub(super) enum Ended {
     /// The queen closed it.
     #[error("the queen closed it")]
     ByQueen,
-    /// The foreman closed it, or is gone.
+    /// The event loop closed it, or has exited.
     #[error("it is no longer needed")]
     ByForeman,
-    /// Nothing came for too long.
+    /// The read timeout expired.
     #[error("the queen stopped responding")]
     Silence,
     /// The connection broke.
     #[error(transparent)]
     Socket(#[from] tungstenite::Error),
-    /// What came is no frame of a queen.
+    /// The queen sent an invalid frame.
     #[error(transparent)]
     Decode(#[from] DecodeError),
     /// Large arguments did not arrive properly.
     #[error(transparent)]
     Transfer(#[from] TransferError),
-    /// What should go is no frame: a bug.
+    /// An outgoing message cannot be encoded, which is a bug.
     #[error(transparent)]
     Encode(#[from] EncodeError),
 }
@@ -58,7 +58,7 @@ pub(super) struct Pump<'a> {
     pub(super) around: &'a Surroundings,
 }
 
-/// Moves messages until something ends it. Both directions go on by themselves: a full pipe in one does not stop the other.
+/// Moves messages until the session ends. The directions are independent, so a blocked one does not stall the other.
 pub(super) async fn pump(
     socket: Socket,
     pump: Pump<'_>,
@@ -70,7 +70,7 @@ pub(super) async fn pump(
         ended = receive(&mut stream, pump) => ended,
         ended = send(&mut sink, &mut queue, &mut extensions, pump) => ended,
     };
-    // A farewell is a courtesy.
+    // The close handshake is best effort.
     let _ = tokio::time::timeout(CLOSE_WITHIN, sink.close()).await;
     ended
 }

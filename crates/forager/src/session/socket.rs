@@ -1,4 +1,4 @@
-//! Opening a WebSocket to a queen.
+//! Opens a WebSocket to a queen.
 
 use std::io;
 
@@ -20,22 +20,22 @@ use crate::session::watchdog::Watchdog;
 /// A WebSocket on a stream of the environment's network.
 pub(super) type Socket = WebSocketStream<Stream>;
 
-/// Where queens take foragers.
+/// The path of the queen's forager endpoint.
 const PATH: &str = "/v1/forager";
 
 /// Bytes that may wait in the socket beyond one whole frame.
 const WRITE_BUFFER_BYTES: usize = 128 << 10;
 
-/// So much is read at a time. Every read first fills as much with zeros, however little comes.
+/// The read size. It is small because each read first zeroes this many bytes, however few arrive.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
-/// Why there is no connection.
+/// Why a connection could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ConnectError {
-    /// Nobody is there.
+    /// The connection failed before the WebSocket handshake.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// Somebody is there, who does not talk to foragers.
+    /// The WebSocket handshake failed.
     #[error(transparent)]
     WebSocket(Box<tungstenite::Error>),
     /// The queen refused the upgrade for this reason.

@@ -1,7 +1,7 @@
 //! Detects a connection that was dropped silently, without mistaking a slow one for it.
 //!
-//! Queens answer the first hello and every heartbeat. A connection has stalled if an answer is overdue and no byte arrives, after allowing for
-//! the time that unacknowledged data needs on a slow link.
+//! Queens answer the first hello and every heartbeat. A connection has stalled if an answer is overdue and no byte
+//! arrives, after allowing for the time that unacknowledged data needs on a slow link.
 
 use std::collections::VecDeque;
 use std::io;

@@ -1,4 +1,4 @@
-//! From an assignment to its confirmed end.
+//! The life cycle of an attempt, from its assignment to the confirmation of its outcome.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A forager that is gone without a word, and the next one with its data folder.
+//! Forager crashes, and recovery by the next process with the same data directory.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Leaders come and go; the highest epoch counts.
+//! Leader changes: the forager follows only the highest epoch.
 
 use antfarm_model::Epoch;
 use antfarm_protocol::{Accept, Assign, Welcome};

@@ -1,4 +1,4 @@
-//! What a forager never forgets: what it must not start again, what it owes an answer for, and what it cannot know.
+//! What the journal guarantees after a crash: no second start, no lost report, and no false claim of "never started".
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ fn of_epoch_4(assign: Assign) -> Assign {
     Assign { epoch: Epoch(4), incarnation: Incarnation(4), ..assign }
 }
 
-/// The same machine, booted again.
+/// The same machine after a reboot.
 fn booted_again() -> Host {
     Host { boot_id: "another boot".into(), ..host() }
 }
@@ -58,7 +58,7 @@ async fn after_a_power_cut_what_the_journal_does_not_know_is_of_unknown_fate() {
     let process = another_process();
     let forager = process.spawn(start_on(Arc::new(disk.clone()), config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
-    // What comes in one turn with the registration would be synced with it.
+    // A start in the same iteration as the registration would be synced with it.
     until(&forager, |status| status.incarnation.is_some()).await;
     let mut unsynced = ground.append(10, 600_000);
     Arc::make_mut(&mut unsynced.work).effects = EffectClass::Idempotent;
@@ -102,7 +102,7 @@ async fn what_was_returned_rejected_cancelled_or_finished_is_never_started_not_e
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
-    // Without a lease 10 and 11 are held, so there is no slot for 12; 13 never came.
+    // Without a lease, 10 and 11 are queued, so there is no slot for 12. Attempt 13 is never assigned.
     session.say([ground.append(10, 0), ground.append(11, 0), ground.append(12, 0)]).await;
     assert_eq!(session.hear().await, Reject { attempt: attempt(12), reason: RejectReason::NoSlot }.into());
     session.say([cancel(11), cancel(13)]).await;

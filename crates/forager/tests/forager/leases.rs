@@ -182,7 +182,7 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     session.lead(3, None).await;
     session.say([ground.append(10, 0)]).await;
     let Some(ForagerMessage::Heartbeat(first)) = session.next().await else { panic!("it beats at once") };
-    // Twenty beats later that lease is over already.
+    // After twenty more heartbeats, a lease counted from the first one has already expired.
     for _ in 0..20 {
         assert!(matches!(session.next().await, Some(ForagerMessage::Heartbeat(_))));
     }
@@ -193,7 +193,7 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     assert!(matches!(session.hear().await, ForagerMessage::Accept(_)));
 }
 
-/// A machine that, once it is tired, is suspended for a second when a number is drawn: as for the mark of a start.
+/// Once `is_tired` is set, simulates a suspension of one second at the next random number, such as an attempt's mark.
 struct Sleepy {
     system: SystemEnvironment,
     is_tired: Arc<AtomicBool>,
@@ -238,7 +238,7 @@ async fn a_new_leader_hears_that_what_was_said_to_run_lost_its_lease_before_it_b
     let leading = Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() };
     session.say([assign.clone(), assign, leading.into()]).await;
     assert_eq!(session.hello().await.running, [attempt(10)]);
-    // Only what she sends again begins, and she sends nothing that she believes to run.
+    // The attempt starts only if the leader resends it, which it will not do while it considers it running.
     let hello = timeout(PATIENCE, session.hello()).await.expect("it corrects itself");
     assert_eq!((hello.running, hello.unstarted), (vec![], vec![attempt(10)]));
     assert!(ground.ledger().is_empty());

@@ -1,4 +1,4 @@
-//! A forager against queens that say exactly what a test tells them to.
+//! Tests of a real forager against scripted queens.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test names what it expects, and fails on anything else")]
 

@@ -1,4 +1,4 @@
-//! A queen that says what a test tells her to, and what tests say often.
+//! A scripted queen, and helpers that the tests share.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -27,15 +27,15 @@ use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 
 const FRAME_BYTES: usize = 4 << 20;
 
-/// Longer than anything takes that works.
+/// The timeout for any wait in a test.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
-/// Where foragers of a test live.
+/// The temporary directory of a test's foragers.
 pub(crate) struct Ground {
     folder: TempDir,
 }
 
-/// A queen that waits for foragers.
+/// A scripted queen that listens for foragers.
 pub(crate) struct Queen {
     id: MemberId,
     listener: Box<dyn Listener>,
@@ -66,7 +66,7 @@ impl Ground {
         is_gone(keeper.cast_unsigned()).await;
     }
 
-    /// The keeper of its forager.
+    /// The pid of its forager's keeper.
     pub(crate) fn keeper(&self) -> i32 {
         antfarm_testkit::keeper_of(&self.path("data")).expect("there is a keeper")
     }
@@ -75,7 +75,7 @@ impl Ground {
         antfarm_testkit::keeper_of(&self.path("data")).is_some()
     }
 
-    /// Two slots and a short grace.
+    /// A configuration with two slots and a short `kill_grace`.
     pub(crate) fn config(&self, queens: &[&Queen]) -> ForagerConfig {
         let queens = queens.iter().map(|queen| queen.address()).collect();
         let mut config = ForagerConfig::new(name("f"), queens, self.path("data"));
@@ -84,7 +84,7 @@ impl Ground {
         config
     }
 
-    /// The same with the tool `t`, a shell script that finds the ground at `$1`.
+    /// Like `config`, with a tool `t`: a shell script that gets the test's directory as `$1`.
     pub(crate) fn config_with(&self, queens: &[&Queen], script: &str) -> ForagerConfig {
         std::fs::write(self.path("t"), script).expect("a temporary folder takes everything");
         let command = ["/bin/sh".to_owned(), self.text("t"), self.text("")].to_vec();
@@ -113,7 +113,7 @@ pub(crate) async fn start(config: ForagerConfig) -> ForagerHandle {
     start_on(Arc::new(SystemDisk), config).await
 }
 
-/// This machine, on which the real program is the keeper. It ends with the tests, should one leave it behind.
+/// The real machine, with the `antfarm` binary as the keeper. The keeper exits with the test process.
 pub(crate) fn host() -> Host {
     let exit_with = ProcessMark::of(std::process::id());
     let keeper = KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with };
@@ -131,7 +131,7 @@ pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerCon
             let env = Env::new(SystemEnvironment::current());
             let (disk, net) = (Arc::clone(&disk), Net::new(TcpNetwork));
             match Forager::start(env, disk, net, host.clone(), config.clone()).await {
-                // A program that another test starts in this moment has this process's locks, too, until it is executed.
+                // A child that another test has just forked shares this process's locks until it calls `exec`.
                 Err(StartError::Storage(StorageError::Locked { .. })) => tokio::task::yield_now().await,
                 started => return started.expect("it starts"),
             }
@@ -140,7 +140,7 @@ pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerCon
     timeout(PATIENCE, started).await.expect("nobody uses its data folder")
 }
 
-/// What happens on it ends with it, and nobody can do anything about it: a process that is killed.
+/// A separate runtime that stands in for a process. Shutting it down drops its tasks without a graceful stop.
 pub(crate) fn another_process() -> Runtime {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime")
 }
@@ -151,7 +151,7 @@ pub(crate) async fn kill(process: Runtime) {
     killed.await.expect("a runtime shuts down");
 }
 
-/// Waits until a forager says something of itself.
+/// Waits until the forager's status satisfies `is`.
 pub(crate) async fn until(forager: &ForagerHandle, is: impl FnMut(&Status) -> bool) {
     let mut watch = forager.watch();
     let waited = timeout(PATIENCE, watch.wait_for(is)).await;
@@ -172,7 +172,7 @@ pub(crate) async fn pid_in(path: &Path) -> u32 {
     timeout(PATIENCE, read).await.expect("the program has written its process id")
 }
 
-/// Waits until a process runs no more.
+/// Waits until a process has exited.
 pub(crate) async fn is_gone(pid: u32) {
     let gone = async {
         while is_alive(pid) {
@@ -182,7 +182,7 @@ pub(crate) async fn is_gone(pid: u32) {
     timeout(PATIENCE, gone).await.expect("it ends");
 }
 
-/// Whether a process runs; one that nobody has reaped does not.
+/// Whether a process is running. A zombie is not.
 pub(crate) fn is_alive(pid: u32) -> bool {
     antfarm_testkit::is_alive(pid.cast_signed())
 }
@@ -195,7 +195,7 @@ pub(crate) fn attempt(fence: u64) -> AttemptRef {
     AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 0, fence: Fence(fence) }
 }
 
-/// Of epoch 3; `append` and `t` are guarded, the others pure.
+/// An assignment in epoch 3. The tools `append` and `t` are guarded, and the others pure.
 pub(crate) fn assign(fence: u64, tool: &str, args: &str) -> Assign {
     let effects = if ["append", "t"].contains(&tool) { EffectClass::Guarded } else { EffectClass::Pure };
     let work = Work {
@@ -289,10 +289,10 @@ impl Queen {
         Some(Session { id: self.id, socket: socket.ok()?, heard: VecDeque::new() })
     }
 
-    /// Whether a forager has connected that nobody has greeted yet.
+    /// Whether a live connection is waiting to be accepted.
     pub(crate) async fn has_visitor(&mut self) -> bool {
         while let Some(Ok((mut stream, _))) = self.listener.accept().now_or_never() {
-            // A try that was given up has ended already.
+            // A connection that the forager has abandoned reaches end of file at once.
             if timeout(Duration::from_millis(500), tokio::io::copy(&mut stream, &mut tokio::io::sink())).await.is_err()
             {
                 return true;
@@ -301,7 +301,7 @@ impl Queen {
         false
     }
 
-    /// Waits for a forager, leads in this epoch with a lease of a minute, and says what the forager presented.
+    /// Accepts a forager and leads it in this epoch, with a lease of a minute. Returns the session and the hello.
     pub(crate) async fn lead(&mut self, epoch: u64) -> (Session, Hello) {
         let mut session = self.session().await;
         session.hello().await;
@@ -311,7 +311,7 @@ impl Queen {
 }
 
 impl Session {
-    /// What she says of herself.
+    /// The welcome that this queen sends as a follower.
     pub(crate) fn welcome(&self) -> Welcome {
         Welcome {
             member: self.id,
@@ -325,7 +325,7 @@ impl Session {
         }
     }
 
-    /// Takes the lead, hears what the forager holds, and registers a new process under the epoch as its incarnation.
+    /// Announces leadership and returns the forager's hello. A new process gets the epoch as its incarnation.
     pub(crate) async fn lead(&mut self, epoch: u64, lease_ms: Option<u64>) -> Hello {
         let leading = Welcome { epoch: Some(Epoch(epoch)), leading: true, ..self.welcome() };
         self.say([leading.clone()]).await;
@@ -344,11 +344,11 @@ impl Session {
     }
 
     pub(crate) async fn say_bytes(&mut self, bytes: Vec<u8>) {
-        // A forager that has ended the session in the meantime does not listen.
+        // The forager may have closed the session.
         let _ = self.socket.send(Message::Binary(bytes.into())).await;
     }
 
-    /// The next message, whatever it is; none when the session ends.
+    /// The next message, including heartbeats. Returns `None` when the session ends.
     pub(crate) async fn next(&mut self) -> Option<ForagerMessage> {
         while self.heard.is_empty() {
             match timeout(PATIENCE, self.socket.next()).await.expect("the forager says something") {
@@ -362,7 +362,7 @@ impl Session {
         self.heard.pop_front()
     }
 
-    /// The next message that is no heartbeat.
+    /// The next message that is not a heartbeat.
     pub(crate) async fn hear(&mut self) -> ForagerMessage {
         loop {
             match self.next().await.expect("the session goes on") {
@@ -372,7 +372,7 @@ impl Session {
         }
     }
 
-    /// The same, while every heartbeat is answered with a lease in epoch 3.
+    /// Like `hear`, but answers every heartbeat with a lease in epoch 3.
     pub(crate) async fn hear_granting(&mut self, lease_ms: u64) -> ForagerMessage {
         loop {
             match self.next().await.expect("the session goes on") {
@@ -392,7 +392,7 @@ impl Session {
         }
     }
 
-    /// Waits until the forager has nothing more to say: two heartbeats have come, and nothing else.
+    /// Asserts that the next two messages are heartbeats, so the forager has nothing else to send.
     pub(crate) async fn hears_nothing(&mut self) {
         for _ in 0..2 {
             let message = self.next().await.expect("the session goes on");

@@ -1,11 +1,11 @@
-//! Sentries guard one attempt after the other, and what is left of one attempt the next does not meet.
+//! Sentries are reused, and no process of one attempt survives into the next.
 
 use antfarm_forager::{ForagerConfig, ToolProgram};
 use antfarm_protocol::{ForagerMessage, Outcome, TaskResult};
 
 use crate::queen::{Ground, Queen, Session, assign, attempt, is_alive, name, start};
 
-/// Says by whom it was started, and leaves something that hides in a session of its own.
+/// Starts a background process in a new session, and prints the pids of the sentry and of that process.
 const SCRIPT: &str = "setsid sleep 600 >/dev/null 2>&1 &\necho \"[$PPID, $!]\"\n";
 
 /// The same script as `t`, which is guarded, and as `p`, which is pure.
@@ -16,7 +16,7 @@ fn config(ground: &Ground, queen: &Queen) -> ForagerConfig {
     config
 }
 
-/// Runs a tool; says who its sentry was, and which process it left.
+/// Runs a tool, and returns the pids of its sentry and of its background process.
 async fn run(session: &mut Session, fence: u64, tool: &str) -> (u32, u32) {
     session.say([assign(fence, tool, "null")]).await;
     loop {

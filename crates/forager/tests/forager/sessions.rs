@@ -1,4 +1,4 @@
-//! Sessions: opened again when they break, one with each queen.
+//! The forager keeps one session with each queen, and reconnects when it breaks.
 
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ async fn other_queens_are_learned_and_forgotten() {
     second.hello().await;
     second.say([second.welcome()]).await;
     until(&forager, |status| status.sessions == 2).await;
-    // One that does not lead may be behind: whom she leaves out may be there all the same.
+    // A follower's member list may be stale, so a queen that it omits is not dropped.
     first.say([Welcome { members: vec![member(&one)], ..first.welcome() }]).await;
     second.hears_nothing().await;
     let leading = Welcome { epoch: Some(Epoch(3)), leading: true, ..first.welcome() };
@@ -100,10 +100,10 @@ async fn two_addresses_of_one_queen_are_one_session() {
     queen.lead(3).await;
 }
 
-/// Sessions that end at once, after which a queen is not tried again for a second at least…
+/// After this many sessions that close at once, the reconnect delay is at least a second.
 const SHORT_SESSIONS: usize = 7;
 
-/// … unless there is a reason.
+/// A reconnect within this time must have skipped that delay.
 const AT_ONCE: Duration = Duration::from_millis(900);
 
 #[tokio::test]
@@ -132,7 +132,7 @@ async fn a_queen_that_is_said_to_lead_is_tried_at_once_however_long_she_was_away
     }
     let asked = Instant::now();
     let news = Welcome { leader: Some(MemberId(2)), ..follower.welcome() };
-    // Said again, because a forager that has not seen the end of the last session yet does not wait for another.
+    // Repeat the welcome, because it has no effect until the forager has noticed that the last session closed.
     let session = async {
         loop {
             follower.say([news.clone()]).await;

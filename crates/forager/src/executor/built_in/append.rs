@@ -1,4 +1,4 @@
-//! `append`: a ledger, by which tests and drills see what ran.
+//! The `append` tool, which writes a ledger file so that tests and drills can see what ran.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use super::{failed, read, succeeded};
 use crate::executor::{Job, Surroundings};
 
-/// How often a ledger that somebody else has locked is tried again.
+/// The interval between tries to lock the ledger.
 const LOCK_POLL: Duration = Duration::from_millis(3);
 
-/// A ledger that stays locked for longer fails the attempt, which may be tried again.
+/// How long to wait for the ledger's lock before the attempt fails with a temporary error.
 const LOCK_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
@@ -38,7 +38,7 @@ struct Line<'a> {
     at: u64,
 }
 
-/// The part of a line that the guard looks at.
+/// The fields of a ledger line that the fencing check reads.
 #[derive(Deserialize)]
 struct Written<'a> {
     #[serde(borrow)]
@@ -49,7 +49,8 @@ struct Written<'a> {
     fence: u64,
 }
 
-/// Appends a line, works, appends another. With `guard` the second only if no higher fence of that instance stands there.
+/// Appends a start line, sleeps, and appends an end line. With `guard`, the end line is refused if the ledger has a
+/// higher fence for the same instance.
 pub(super) async fn append(job: &Job, around: &Surroundings) -> Outcome {
     let args: Args = match read(&job.assign.work.args) {
         Ok(args) => args,
@@ -119,7 +120,7 @@ async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, Storage
     disk.lock(path)
 }
 
-/// A fence of the same instance that is higher than the job's own. Lines that are none are passed over.
+/// The instance's highest fence in the ledger, if it exceeds the job's own. Malformed lines are ignored.
 fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
     let assign = &job.assign;
     let lines = ledger.split(|byte| *byte == b'\n');
@@ -132,7 +133,7 @@ fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
     same.map(|line| line.fence).filter(|fence| *fence > assign.attempt.fence.0).max()
 }
 
-/// One write of one line, at the end of the file whoever else writes there.
+/// Appends one line in a single write, so that concurrent writers do not interleave.
 fn write(job: &Job, around: &Surroundings, path: &Path, event: &'static str) -> Result<(), StorageError> {
     let assign = &job.assign;
     let line = Line {

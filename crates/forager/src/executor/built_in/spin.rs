@@ -1,14 +1,14 @@
-//! `spin`: burns CPU.
+//! The `spin` tool, which keeps a CPU busy.
 
 use std::hint::black_box;
 use std::time::Duration;
 
 use antfarm_env::Env;
 
-/// Rounds between two looks at the clock: some tens of microseconds, so that other tasks get their turn.
+/// Iterations between clock checks. They take some tens of microseconds, so other tasks are not starved.
 const ROUNDS: u64 = 20_000;
 
-/// Computes for as long as is asked, and lets other tasks run in between.
+/// Keeps the CPU busy for `length`, yielding regularly to other tasks.
 pub(super) async fn spin(env: &Env, length: Duration) {
     let end = env.monotonic() + length;
     let mut state: u64 = 1;

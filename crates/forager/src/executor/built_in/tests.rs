@@ -1,4 +1,4 @@
-//! What the built-in tools do.
+//! Tests of the built-in tools.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test names what it expects, and fails on anything else")]
 

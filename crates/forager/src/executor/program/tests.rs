@@ -1,4 +1,4 @@
-//! What programs may do, and what becomes of it.
+//! Tests of running real programs: input, output, exit statuses and cancellation.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test names what it expects, and fails on anything else")]
 
@@ -20,7 +20,7 @@ use crate::executor::trial::{Going, Trial, assign};
 use crate::executor::{End, StopCause, Tool};
 use crate::process::is_running;
 
-/// A program of a few lines of shell.
+/// A shell script in a temporary directory, with an executor to run it.
 struct Script {
     folder: TempDir,
     trial: Trial,

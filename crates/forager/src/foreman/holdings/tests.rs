@@ -1,4 +1,4 @@
-//! How much is held, and what is still recognised.
+//! Tests of slot accounting, memory limits and the record of confirmed attempts.
 
 use antfarm_model::{Epoch, Fence, GraphNo, Incarnation, Name, NodeNo};
 use antfarm_protocol::{JsonText, Outcome, Work};

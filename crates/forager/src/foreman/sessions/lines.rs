@@ -1,4 +1,4 @@
-//! With which addresses lines are kept: the configured ones and those of the members that queens name.
+//! Keeps a connection task for each queen address, whether configured or learned from a welcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use antfarm_protocol::MemberAddress;
 use crate::config::QueenAddress;
 use crate::session::{Line, Surroundings};
 
-/// No cluster has more queens; further addresses are passed over.
+/// The maximum number of addresses to connect to. Further ones are ignored.
 const MAX_LINES: usize = 64;
 
-/// The lines.
+/// The connection tasks, one per queen address.
 pub(crate) struct Lines {
     pub(super) around: Arc<Surroundings>,
     configured: Vec<QueenAddress>,
@@ -23,7 +23,7 @@ pub(crate) struct Lines {
 }
 
 impl Lines {
-    /// Opens a line to each configured queen.
+    /// Starts connecting to each configured queen.
     pub(crate) fn new(around: Arc<Surroundings>, configured: Vec<QueenAddress>) -> Self {
         let (members, aliases, open) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
         let mut lines = Self { around, configured, members, aliases, open };
@@ -31,8 +31,8 @@ impl Lines {
         lines
     }
 
-    /// The members that the leader named last are those that count. Another queen may be behind: whom she names is added, and
-    /// nobody left out. A queen that names none knows nothing of them.
+    /// Updates the member addresses. The leader's list replaces them. A follower's list may be stale, so it only adds
+    /// addresses. An empty list is ignored.
     pub(super) fn learn(&mut self, members: &[MemberAddress], by_leader: bool) {
         let mut members: BTreeSet<QueenAddress> =
             members.iter().filter_map(|member| member.http.parse().ok()).collect();
@@ -48,13 +48,13 @@ impl Lines {
         }
     }
 
-    /// There is a session with that member at another address already.
+    /// Stops using `address`, because there is already a session with `member` at another address.
     pub(super) fn is_alias(&mut self, address: QueenAddress, member: MemberId) {
         self.aliases.insert(address, member);
         self.keep();
     }
 
-    /// There is no session with that member any more: another address of hers may be of use again.
+    /// Tries the other addresses of `member` again, after its last session has closed.
     pub(super) fn lost(&mut self, member: MemberId) {
         let aliases = self.aliases.len();
         self.aliases.retain(|_, alias| *alias != member);
@@ -63,12 +63,12 @@ impl Lines {
         }
     }
 
-    /// Those that wait before they try again try now, once.
+    /// Makes all tasks that are backing off retry at once.
     pub(super) fn hurry(&self) {
         self.around.hurry.notify_waiters();
     }
 
-    /// Opens the lines that are missing, and ends those that are not wanted.
+    /// Starts tasks for new addresses, and stops those of addresses that are not needed.
     fn keep(&mut self) {
         let wanted = self.configured.iter().chain(&self.members);
         let wanted = wanted.filter(|address| !self.aliases.contains_key(*address));

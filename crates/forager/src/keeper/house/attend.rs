@@ -1,5 +1,4 @@
-//! Attempts under the keeper, one after the other below one sentry, each from its start to the moment in which nothing of it
-//! is left.
+//! Supervises consecutive attempts under one sentry, each from its start until none of its processes remains.
 
 mod force;
 mod mask;
@@ -36,33 +35,33 @@ use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
 use pipes::{Captured, Output, Pipes};
 
-/// So much of an output is kept at most, whatever a forager asks for: it has to fit into a frame.
+/// The limit on captured standard output, whatever the forager requests, so that it fits into a frame.
 const MAX_OUTPUT_BYTES: usize = 4 << 20;
 
-/// What is written in the pipes of a program is read for at most so long after everything of the attempt is gone. Only who
-/// was handed a pipe by other means than being started can still hold it.
+/// How long to keep reading a program's pipes after all its processes have exited. Only an unrelated process that was
+/// passed a descriptor can still hold them open.
 const DRAIN_WITHIN: Duration = Duration::from_secs(1);
 
-/// A sentry that has said its last word ends within this time, or is ended.
+/// How long a sentry may take to exit after its final report before it is killed.
 const SENTRY_ENDS_WITHIN: Duration = Duration::from_secs(1);
 
-/// What the house hears of an attempt.
+/// An event that an attempt's task sends to the keeper server.
 #[derive(Debug)]
 pub(super) enum Report {
-    /// Its program runs.
+    /// The program has started.
     Started(ProcessMark),
-    /// It has ended, and nothing of it is left. The last.
+    /// The attempt has ended, and none of its processes remains. This is the last event.
     Ended(Ended),
 }
 
-/// What an attempt needs of the house.
+/// The context in which an attempt is supervised.
 pub(super) struct Attended {
     pub(super) env: Env,
     pub(super) folders: Folders,
     pub(super) environment: Arc<Environment>,
     pub(super) sentries: Sentries,
     pub(super) spares: Spares,
-    /// What a sentry carries in its environment that is started for it.
+    /// The mark for the sentry's environment. Only a sentry with the same mark may be reused.
     pub(super) mark: SentryMark,
     pub(super) reports: mpsc::Sender<(AttemptRef, Report)>,
     pub(super) log: Arc<Log>,
@@ -70,26 +69,26 @@ pub(super) struct Attended {
     pub(super) options: StartOptions,
 }
 
-/// What is to be done, and with what.
+/// An attempt to run, with its context.
 pub(super) type Work = (Start, Attended);
 
-/// A sentry that guards nothing.
+/// A sentry process and its control connection.
 struct Sentry {
     child: Child,
     id: u32,
     control: UnixStream,
-    /// Whether an order is partly written, so that the connection cannot carry another.
+    /// Whether a message is partly written, so that the connection cannot carry another.
     has_partial_order: bool,
 }
 
-/// A sentry's last word of an attempt.
+/// A sentry's final report for an attempt.
 struct Last {
     exit: Exit,
     stopped: bool,
 }
 
-/// Runs programs to their ends, as long as there is work for the sentry. The house hears of the start of each, and of its end
-/// when nothing of it is left.
+/// Runs attempts one after another while the sentry can be reused. Reports each start to the keeper server, and each
+/// end once none of the attempt's processes remains.
 pub(super) async fn attend(work: Work) {
     let (mut next, mut sentry) = (Some(work), None);
     while let Some((start, attended)) = next {
@@ -97,14 +96,14 @@ pub(super) async fn attend(work: Work) {
         sentry = attend_one(start, attended, sentry).await;
         let Some(spare) = &mut sentry else { return };
         next = spares.wait(mark).await;
-        // One that has ended meanwhile had nothing to guard.
+        // A sentry that died while idle had no program, so it left no orphans.
         if next.is_none() || spare.child.try_wait().is_ok_and(|ended| ended.is_some()) {
             end(sentry.take(), &sentries).await;
         }
     }
 }
 
-/// Runs one program to its end, and hands back the sentry if it can guard another.
+/// Runs one attempt to its end. Returns the sentry if it can be reused.
 async fn attend_one(start: Start, attended: Attended, sentry: Option<Sentry>) -> Option<Sentry> {
     let (attempt, folders, reports) = (start.attempt, attended.folders.clone(), attended.reports.clone());
     let (ended, spare) = match folders.take() {
@@ -115,7 +114,7 @@ async fn attend_one(start: Start, attended: Attended, sentry: Option<Sentry>) ->
         }
         Err(why) => (Ended::never_began(why, None), sentry),
     };
-    // Without a house there is no process to be in.
+    // The receiver is dropped only when the keeper exits.
     let _ = reports.send((attempt, Report::Ended(ended))).await;
     spare
 }
@@ -141,7 +140,7 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
         let ended_freely = last.as_ref().is_some_and(|last| !last.stopped) && until.allows(attended.env.boot_time());
         let is_spare = ended_freely && !sentry.has_partial_order && !matches!(attended.mark, SentryMark::Attempt(_));
         let spare = if is_spare { Some(sentry) } else { end_of(sentry, last.is_none(), &attended.sentries).await };
-        // The pipes may have been done with before.
+        // Reading the pipes may have finished already.
         let _ = gone.send(());
         (last, spare)
     };
@@ -157,7 +156,7 @@ async fn run(start: Start, attended: Attended, folder: &Path, sentry: Option<Sen
     };
     let ((last, spare), ()) = tokio::join!(watch, read);
     let until = *attended.due.borrow();
-    // A sentry that was killed saw no end. If its time was over, it was the keeper that killed it.
+    // A killed sentry sends no report. If the kill deadline has passed, the keeper killed it.
     let was_due = attended.env.boot_time() >= until.due().kill_at;
     let Last { exit, stopped } = last.unwrap_or(Last { exit: Exit::Unseen, stopped: was_due });
     // The keeper or the forager may have killed the program while its sentry was paused.
@@ -175,15 +174,15 @@ fn spawn(attended: &Attended, folder: &Path) -> io::Result<Sentry> {
     let control = UnixStream::from_std(ours)?;
     let mut command = sentry(folder, attended.mark);
     command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null());
-    // The command holds the sentry's end of the connection, and goes with this function.
+    // The command owns the sentry's end of the socket, and closes it when this function returns.
     let child = command.spawn()?;
     let id = child.id().unwrap_or_default();
     attended.sentries.add(id);
     Ok(Sentry { child, id, control, has_partial_order: false })
 }
 
-/// Tells the sentry what to run and until when, hears what becomes of it, and takes over if it does not do its duty.
-/// Nothing if it is gone without a last word.
+/// Sends the sentry its program and deadlines, waits for its final report, and enforces the kill deadline if the sentry
+/// does not. Returns `None` if the sentry exits without a report.
 async fn watch(
     sentry: &mut Sentry,
     pipes: [OwnedFd; DESCRIPTORS],
@@ -211,7 +210,7 @@ async fn hear(mut control: ReadHalf<'_>, attempt: AttemptRef, attended: &Attende
     }
 }
 
-/// Says the first word, and then what changes. Never done: a sentry that is gone is met by who listens.
+/// Sends the start message, then each change of the deadlines. Never returns; `hear` detects a dead sentry.
 async fn tell(
     (mut control, has_partial_order): (WriteHalf<'_>, &mut bool),
     pipes: [OwnedFd; DESCRIPTORS],
@@ -220,7 +219,7 @@ async fn tell(
     attended: &Attended,
 ) -> Infallible {
     let mut due = attended.due.clone();
-    // Names, numbers and keys of ours hold no NUL.
+    // No variable is dropped here, because the forager's names and values contain no NUL.
     let own = start.environment.into_iter();
     let own = own.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?)));
     let first = SentryOrder::Start {
@@ -245,7 +244,7 @@ async fn tell(
     std::future::pending().await
 }
 
-/// Sends the first word with the program's ends of the pipes, which nobody here has afterwards.
+/// Sends the start message with the write ends of the pipes, and closes the keeper's copies of them.
 async fn begin(control: &mut WriteHalf<'_>, pipes: [OwnedFd; DESCRIPTORS], first: SentryOrder) -> io::Result<()> {
     let frame = encode(&first).map_err(io::Error::other)?;
     drop(first);
@@ -256,20 +255,20 @@ async fn begin(control: &mut WriteHalf<'_>, pipes: [OwnedFd; DESCRIPTORS], first
     control.write_all(&frame[sent..]).await
 }
 
-/// Ends a sentry that has nothing to guard.
+/// Shuts down an idle sentry.
 async fn end(sentry: Option<Sentry>, sentries: &Sentries) {
     if let Some(sentry) = sentry {
         end_of(sentry, false, sentries).await;
     }
 }
 
-/// Waits until a sentry is gone, and everything that it stood for.
+/// Waits for a sentry to exit, killing it if necessary. If it was lost, also kills the orphans that it left.
 async fn end_of(sentry: Sentry, is_lost: bool, sentries: &Sentries) -> Option<Sentry> {
     let Sentry { mut child, id, control, .. } = sentry;
-    // It ends when nobody has anything more to say.
+    // Closing the connection makes the sentry exit.
     drop(control);
     if is_lost || tokio::time::timeout(SENTRY_ENDS_WITHIN, child.wait()).await.is_err() {
-        // Fails only for one that has ended.
+        // Fails only if the sentry has already exited.
         let _ = child.kill().await;
     }
     sentries.remove(id);

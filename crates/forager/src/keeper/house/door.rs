@@ -1,4 +1,4 @@
-//! Where foragers come in.
+//! Accepts forager connections on the keeper's Unix socket.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,17 +13,17 @@ use crate::keeper::address::{Address, make_folder};
 use crate::keeper::mail::Mail;
 use crate::keeper::wire::{Environment, Order};
 
-/// Who comes in and says nothing for so long goes out again.
+/// A connection is closed if it sends no attach message within this time.
 const GREETS_WITHIN: Duration = Duration::from_secs(1);
 
-/// After a failure, such as for want of descriptors, nobody is let in for so long.
+/// The delay after a failed `accept`, for example when descriptors run out.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Foragers that have come in and said that they are some.
+/// The connections that have sent an attach message.
 pub(super) struct Door(mpsc::Receiver<(Mail<Order>, Environment)>);
 
 impl Door {
-    /// Opens it. The caller has the folder's lock.
+    /// Starts listening. The caller must hold the directory's lock.
     pub(super) fn open(env: &Env, folder: &Path) -> Result<Self, KeeperError> {
         make_folder(folder)?;
         let listener = Address::in_folder(folder).and_then(|address| address.listen());
@@ -50,7 +50,7 @@ impl Door {
         Ok(Self(comes))
     }
 
-    /// A door to which somebody else brings those who come in.
+    /// Accepts connections from a channel instead of a socket, for simulation.
     pub(super) fn led_to(env: &Env, mut comes: mpsc::Receiver<Stream>) -> Self {
         let (came, inside) = mpsc::channel(1);
         let door_env = env.clone();
@@ -71,7 +71,8 @@ impl Door {
     }
 }
 
-/// One at a time: there is one forager, and one who is gone says nothing more.
+/// Checks the peer's user and waits for its attach message. Handling one connection at a time is enough, because there
+/// is only one forager and a dead one's connection closes at once.
 async fn greet(env: &Env, stream: UnixStream) -> Option<(Mail<Order>, Environment)> {
     let peer = stream.peer_cred().ok()?;
     if peer.uid() != geteuid().as_raw() {
@@ -81,7 +82,7 @@ async fn greet(env: &Env, stream: UnixStream) -> Option<(Mail<Order>, Environmen
     hear(env, stream).await
 }
 
-/// Whoever says that it is a forager is let in.
+/// Waits for the attach message. Returns `None` on any other message or a timeout.
 async fn hear(env: &Env, stream: impl ByteStream) -> Option<(Mail<Order>, Environment)> {
     let mut mail = Mail::open(env, stream);
     match tokio::time::timeout(GREETS_WITHIN, mail.next()).await {

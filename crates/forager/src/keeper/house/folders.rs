@@ -1,7 +1,7 @@
-//! Working folders of attempts. One that its attempt has left untouched is handed on to the next.
+//! Working directories of attempts. A directory that its attempt left untouched is reused for the next one.
 //!
-//! To make a folder and to remove it again is dear: some file systems look at every folder that was removed in the last
-//! minutes before they make another (ext4 without a journal does), or wait for the disk at each removal.
+//! Creating and removing a directory is expensive. Some file systems scan recently deleted inodes on each allocation
+//! (ext4 without a journal does), or wait for the disk on each removal.
 
 use std::fs::{self, Metadata};
 use std::io;
@@ -11,10 +11,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::remove_tree::remove_tree;
 
-/// So many wait for an attempt; of more that become free, each is removed.
+/// The maximum number of free directories kept for reuse.
 const SPARE: usize = 256;
 
-/// The working folders below a data folder. A clone is the same.
+/// The pool of working directories in a data directory. Clones share it.
 #[derive(Debug, Clone)]
 pub(super) struct Folders(Arc<Inner>);
 
@@ -26,20 +26,20 @@ struct Inner {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Empty, and nobody's.
+    /// Empty directories that are free for reuse.
     spare: Vec<Folder>,
-    /// The number of the last that was made.
+    /// The number of the most recently created directory.
     last: u64,
 }
 
-/// An empty folder, for one attempt.
+/// An empty working directory for one attempt.
 #[derive(Debug)]
 pub(super) struct Folder {
     path: PathBuf,
     made: Stamp,
 }
 
-/// What of a folder does not stay the same, should anything in it or about it be changed.
+/// The metadata that changes when a directory or its contents are modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Stamp {
     device: u64,
@@ -50,7 +50,7 @@ struct Stamp {
 }
 
 impl Folders {
-    /// What is there already is not used.
+    /// Creates a pool in `folder`. Existing entries are never used.
     pub(super) fn below(folder: PathBuf) -> Self {
         Self(Arc::new(Inner { below: folder, state: Mutex::default() }))
     }
@@ -59,7 +59,7 @@ impl Folders {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An empty folder, which the caller gives back. The error is for people.
+    /// Returns an empty directory, which the caller must give back. The error is a message for the user.
     pub(super) fn take(&self) -> Result<Folder, String> {
         let mut state = self.lock();
         if let Some(spare) = state.spare.pop() {
@@ -69,7 +69,7 @@ impl Folders {
             state.last += 1;
             let path = self.0.below.join(state.last.to_string());
             match Folder::make(path.clone()) {
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {} // a former keeper's
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {} // left by a previous keeper
                 made => {
                     return made
                         .map_err(|error| format!("cannot create its working directory {}: {error}", path.display()));
@@ -78,7 +78,7 @@ impl Folders {
         }
     }
 
-    /// Takes back a folder in which nothing runs any more.
+    /// Reuses or removes a directory once its attempt has no processes left.
     pub(super) async fn give_back(&self, folder: Folder) {
         if folder.is_untouched() {
             let mut state = self.lock();
@@ -89,10 +89,10 @@ impl Folders {
         remove_tree(&folder.path).await;
     }
 
-    /// Removes those that wait for an attempt.
+    /// Removes the free directories.
     pub(super) fn remove_spare(&self) {
         for folder in std::mem::take(&mut self.lock().spare) {
-            // What a stranger put into it meanwhile is removed by the next forager, as all that it finds.
+            // If another process has written into it, the next forager removes it at startup.
             let _ = fs::remove_dir(&folder.path);
         }
     }
@@ -109,10 +109,10 @@ impl Folder {
         &self.path
     }
 
-    /// Whether it is as it was made: nothing is in it, and nobody changed its rights or put another in its place.
+    /// Whether the directory is still empty, with the same inode, mode, owner and change time.
     fn is_untouched(&self) -> bool {
         let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Stamp::of(&now) == self.made);
-        // A stamp may have the time of the tick in which the folder was made.
+        // The change time is coarse, so it can miss a write in the clock tick of the creation.
         is_same && fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none())
     }
 }
@@ -136,7 +136,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether an attempt gets the folder that one before did this to; looks that it is empty and may be used.
+    /// Whether a directory is reused after `touch`. Also checks that the next attempt's directory is empty and usable.
     async fn is_handed_on_after(touch: impl FnOnce(&Path)) -> bool {
         let below = tempfile::tempdir().expect("a temporary folder");
         let folders = Folders::below(below.path().to_owned());

@@ -1,35 +1,35 @@
-//! Ends of attempts that are told together.
+//! Batches the exit reports of attempts.
 //!
-//! An end that is told alone takes a turn of the forager, an entry of the replicated log, and a turn for what is assigned in its
-//! place: several times what a short program takes. While others run, of which the end may be near, it waits for them, a small
-//! part of the time that it took itself.
+//! An unbatched report costs a forager iteration, a Raft log entry and another iteration for the next assignment:
+//! several times the cost of a short program. So while other attempts are running, a report is delayed by a small
+//! fraction of its attempt's run time, in case they end soon.
 
 use std::time::Duration;
 
 use antfarm_protocol::AttemptRef;
 
-/// An end waits for a part of the time that its attempt took, one of so many.
+/// A report is delayed by the attempt's run time divided by this.
 const PARTS: u32 = 8;
 
-/// And never longer than this.
+/// The maximum delay.
 const LONGEST: Duration = Duration::from_millis(20);
 
-/// Ends that have not been told. Each is of an attempt that the house has.
+/// The attempts whose exit reports have not been sent. The keeper server holds each of them.
 #[derive(Debug, Default)]
 pub(super) struct Gathered {
     attempts: Vec<AttemptRef>,
-    /// When all of them are told, on the monotonic clock.
+    /// When the batch is due, on the monotonic clock.
     told_at: Duration,
 }
 
 impl Gathered {
-    /// An attempt that took so long has ended now, and others run.
+    /// Adds an attempt that ran for `took`, and whose report may be delayed.
     pub(super) fn add(&mut self, attempt: AttemptRef, took: Duration, now: Duration) {
         self.tell_at(now.saturating_add((took / PARTS).min(LONGEST)));
         self.attempts.push(attempt);
     }
 
-    /// An attempt has ended that nobody is to wait for.
+    /// Adds an attempt, and makes the batch due immediately.
     pub(super) fn add_at_once(&mut self, attempt: AttemptRef, now: Duration) {
         self.tell_at(now);
         self.attempts.push(attempt);
@@ -39,12 +39,12 @@ impl Gathered {
         self.told_at = if self.attempts.is_empty() { at } else { self.told_at.min(at) };
     }
 
-    /// How long to wait for more; nothing if there are none.
+    /// The time until the batch is due, or `None` if it is empty.
     pub(super) fn due_in(&self, now: Duration) -> Option<Duration> {
         (!self.attempts.is_empty()).then(|| self.told_at.saturating_sub(now))
     }
 
-    /// All of them, which are told now.
+    /// Takes the batch for sending.
     pub(super) fn take(&mut self) -> Vec<AttemptRef> {
         std::mem::take(&mut self.attempts)
     }

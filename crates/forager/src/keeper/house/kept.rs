@@ -1,4 +1,4 @@
-//! One attempt, as the keeper has it: running, or ended and not forgotten.
+//! The keeper's record of an attempt that is running, or has ended and is not acknowledged yet.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,15 +13,14 @@ use crate::keeper::Due;
 use crate::keeper::wire::{Ended, Held, Start};
 use crate::process::ProcessMark;
 
-/// An attempt.
 pub(super) struct Kept {
     mark: u64,
     pub(super) guarded: bool,
-    /// By how much it may outlive the lease.
+    /// The disconnect grace: how long the attempt may outlive the lease.
     pub(super) grace: Span,
-    /// For the next forager.
+    /// Kept for the next forager that attaches.
     pub(super) rules: ExitRules,
-    /// When it was taken, on the monotonic clock.
+    /// When the keeper received the attempt, on the monotonic clock.
     pub(super) began: Duration,
     pub(super) program: Option<ProcessMark>,
     pub(super) log: Arc<Log>,
@@ -30,14 +29,14 @@ pub(super) struct Kept {
     until: watch::Sender<Until>,
 }
 
-/// Until when an attempt may run.
+/// The deadlines of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Until {
-    /// The lease, for what is guarded.
+    /// The deadlines from the lease. Only a guarded attempt has any.
     lease: Due,
-    /// What was asked for.
+    /// The deadlines from stop requests.
     stop: Due,
-    /// Why it was asked for.
+    /// The cause of the first stop request.
     cause: Option<StopCause>,
 }
 
@@ -51,14 +50,14 @@ impl Until {
         self.cause.is_none() && boot_time < self.due().stop_at
     }
 
-    /// Why it has ended, if it was made to: without being asked for, because the lease was over.
+    /// Why the attempt was stopped. Without a stop request, the lease expired.
     pub(super) fn cause(self) -> StopCause {
         self.cause.unwrap_or(StopCause::Interrupted)
     }
 }
 
 impl Kept {
-    /// An attempt that is about to be started, and where it hears until when it may run.
+    /// Creates the record of a new attempt, and a receiver for its deadlines.
     pub(super) fn new(
         start: &Start,
         rules: ExitRules,
@@ -90,7 +89,7 @@ impl Kept {
         self.ended.is_none()
     }
 
-    /// Whether somebody wants to know that it has ended.
+    /// Whether the forager has requested a stop, and so is waiting for the report.
     pub(super) fn is_asked_to_end(&self) -> bool {
         self.until.borrow().cause.is_some()
     }

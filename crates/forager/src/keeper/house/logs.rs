@@ -1,4 +1,4 @@
-//! What the keeper sends of a log beyond the 64 KiB that protocol level 1 allows.
+//! Sends log checkpoints, and the part of a log beyond the 64 KiB that protocol level 1 allows.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl Kept {
         Some(Tale::LogCheckpoint { attempt, snapshot: log.snapshot(0) })
     }
 
-    /// The messages that report the end, if there is one.
+    /// The messages that report the attempt's end. Empty while it is running.
     pub(super) fn end_tales(&self, attempt: AttemptRef, level: FeatureLevel) -> impl Iterator<Item = Tale> + use<> {
         let log = self.log.buffer();
         let has_start = !self.runs() && level >= FeatureLevel::V2 && log.kept_bytes() > LARGEST_LOG_BYTES;

@@ -1,4 +1,4 @@
-//! Descendants of a keeper that have lost their sentry.
+//! Kills the processes that the keeper inherits when a sentry dies.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,7 +8,7 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 use crate::process::{Held, Search, children, kill_below, sum_all};
 
-/// The numbers of all sentries that have not been reaped. Every other child of a keeper is an orphan.
+/// The pids of all unreaped sentries. Every other child of the keeper is an orphan.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sentries(Arc<Mutex<BTreeSet<u32>>>);
 
@@ -17,7 +17,8 @@ impl Sentries {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Must be told in the same moment in which the sentry is started: the keeper has one thread.
+    /// Must be called right after the spawn, with no `await` in between. The keeper has one thread, so no search can
+    /// then mistake the sentry for an orphan.
     pub(super) fn add(&self, id: u32) {
         self.lock().insert(id);
     }
@@ -38,7 +39,7 @@ impl Sentries {
     }
 }
 
-/// A child that is not reaped keeps its number.
+/// Kills an orphan and its descendants. It is an unreaped child, so its pid cannot have been reused.
 fn end(orphan: u32) -> io::Result<usize> {
     // Descendants that this misses become orphans themselves.
     let _ = kill_below(orphan);
@@ -46,7 +47,7 @@ fn end(orphan: u32) -> io::Result<usize> {
         held.kill();
     }
     if let Some(pid) = i32::try_from(orphan).ok().and_then(Pid::from_raw) {
-        // One that has not ended yet is seen again.
+        // If it has not exited yet, the next scan finds it again.
         let _ = waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOHANG);
     }
     Ok(1)

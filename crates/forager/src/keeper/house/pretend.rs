@@ -1,4 +1,4 @@
-//! One attempt of a simulation under the keeper, from its start to its end.
+//! Supervises one simulated attempt under the keeper.
 
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use crate::keeper::simulated::{ProgramCall, ProgramEnd, Workshop};
 use crate::keeper::wire::{Ended, Exit, Start};
 use crate::process::ProcessMark;
 
-/// The signal that a made-up program ends by as soon as it is asked to.
+/// The signal that ends a simulated program as soon as it is stopped.
 const SIGTERM: i32 = 15;
 
-/// Runs what a workshop makes of a program. The house hears of its start, and of its end.
+/// Runs a simulated program, and reports its start and end to the keeper server.
 pub(super) async fn attend(
     start: Start,
     workshop: Arc<dyn Workshop>,
@@ -24,9 +24,9 @@ pub(super) async fn attend(
     mut due: watch::Receiver<Until>,
 ) {
     let attempt = start.attempt;
-    // Numbers of processes mean nothing where there are none.
+    // A simulated program has no pid.
     let program = ProcessMark { id: 0, started_ticks: start.mark };
-    let _ = reports.send((attempt, Report::Started(program))).await; // without a house nobody wants to know
+    let _ = reports.send((attempt, Report::Started(program))).await; // the keeper may have exited
     let environment = start.environment.into_iter().collect();
     let mut run = workshop.run(ProgramCall { command: start.command, environment, input: start.input });
     let ended = loop {
@@ -39,7 +39,7 @@ pub(super) async fn attend(
                 break Ended { output, ..Ended::silent(Exit::Code(code), None) };
             }
             changed = due.changed() => if changed.is_err() {
-                return; // the keeper was killed, and this with it
+                return; // the keeper was killed, which also kills the program
             },
             () = tokio::time::sleep(stop_in) => if until.due().stop_at <= env.boot_time() {
                 break Ended::silent(Exit::Signal(SIGTERM), Some(until.cause()));
@@ -47,5 +47,5 @@ pub(super) async fn attend(
         }
     };
     drop(run);
-    let _ = reports.send((attempt, Report::Ended(ended))).await; // without a house nobody wants to know
+    let _ = reports.send((attempt, Report::Ended(ended))).await; // the keeper may have exited
 }

@@ -1,6 +1,6 @@
-//! Sentries that have guarded an attempt to its end, of which nothing is left, and can guard another.
+//! The pool of idle sentries, whose last attempt left no process and which can run another.
 //!
-//! To start one takes longer than a short program runs.
+//! Starting a sentry takes longer than running a short program.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -11,12 +11,12 @@ use tokio::time::timeout;
 use super::attend::Work;
 use crate::keeper::command::SentryMark;
 
-/// One that has nothing to guard for so long ends.
+/// A sentry exits after being idle for this long.
 const SPARE_FOR: Duration = Duration::from_secs(5);
 
 type Spare = (SentryMark, oneshot::Sender<Work>);
 
-/// Where sentries wait for work. A clone is the same one.
+/// The idle sentries. Clones share the pool.
 #[derive(Clone, Default)]
 pub(super) struct Spares(Arc<Mutex<Vec<Spare>>>);
 
@@ -25,19 +25,20 @@ impl Spares {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Gives work to the one with its mark that has waited shortest, so that those that are too many end; gives it back if none waits.
+    /// Hands work to the most recently idle sentry with the same mark, so that surplus ones time out. Returns the work
+    /// if there is none.
     pub(super) fn give(&self, mut work: Work) -> Option<Work> {
         let mut spares = self.lock();
         while let Some(at) = spares.iter().rposition(|(mark, _)| *mark == work.1.mark) {
             match spares.remove(at).1.send(work) {
                 Ok(()) => return None,
-                Err(back) => work = back, // it has stopped waiting
+                Err(back) => work = back, // that sentry has timed out
             }
         }
         Some(work)
     }
 
-    /// Waits for work, until there has been none for a while.
+    /// Waits for work for an idle sentry. Returns `None` after the idle timeout.
     pub(super) async fn wait(&self, mark: SentryMark) -> Option<Work> {
         let (gives, given) = oneshot::channel();
         {

@@ -1,4 +1,4 @@
-//! When a keeper ends, what it starts, and what it makes of time.
+//! Tests of the keeper server: idle exit, leases, suspension and report batching.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,7 +8,7 @@ use tokio::net::UnixStream;
 
 use super::*;
 
-/// Clocks that only a test moves. What is spawned never runs.
+/// Clocks that the test advances manually. Spawned tasks never run.
 #[derive(Clone, Default)]
 struct Clocks {
     monotonic_ms: Arc<AtomicU64>,

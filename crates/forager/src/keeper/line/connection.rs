@@ -1,4 +1,4 @@
-//! Finding a keeper, or starting one, and becoming the forager that it listens to.
+//! Finds or starts a keeper, and attaches to it.
 
 use std::collections::BTreeMap;
 use std::ffi::CString;
@@ -22,22 +22,22 @@ use crate::keeper::wire::{Environment, Held, LEVEL_VARIABLE, Order, Tale};
 use crate::keeper::{Due, FOLDER, KeeperCommand, KeeperError, Keeping, SimulatedKeeper};
 use crate::process;
 
-/// Where a keeper says what it has to say to people.
+/// The name of the keeper's log file.
 const LOG: &str = "log";
 
-/// A keeper that was started can be talked to within this time.
+/// How long a new keeper may take to accept a connection.
 const STARTS_WITHIN: Duration = Duration::from_secs(20);
 
-/// How often it is tried.
+/// The interval between tries to connect to a new keeper.
 const POLL: Duration = Duration::from_millis(2);
 
-/// A keeper that is there says what it holds within this time, or is taken for hung and ended.
+/// How long a keeper may take to list its attempts before it is considered hung and killed.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(10);
 
-/// How often to connect to a keeper that listens but closes the connection.
+/// How many times to connect to a keeper that listens but closes the connection.
 const ATTACH_TRIES: u32 = 20;
 
-/// A connection to a keeper, which listens to nobody else.
+/// The connection to a keeper, which serves one forager at a time.
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(super) mail: Mail<Tale>,
@@ -51,9 +51,9 @@ pub(crate) struct Inventory {
     pub(crate) level: FeatureLevel,
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
     pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
-    /// What the keeper held when it was met.
+    /// The keeper's attempts at the time of attaching.
     pub(crate) held: Vec<Held>,
-    /// The lease that it had been told of.
+    /// The last lease that the keeper received.
     pub(crate) lease: Due,
 }
 
@@ -67,17 +67,17 @@ impl Inventory {
     };
 }
 
-/// What a keeper is.
+/// A handle for killing the keeper.
 #[derive(Debug)]
 enum Body {
-    /// A process. If this one started it, it has to reap it.
+    /// A real process. `child` is set if this process started it, and so must reap it.
     Process { held: process::Held, child: Option<Child> },
-    /// A simulation.
+    /// A task in a simulation.
     Simulated(SimulatedKeeper),
 }
 
 impl Connection {
-    /// The process of the keeper, whose number is its own as long as it has not ended; none if it is simulated.
+    /// The keeper's process, whose pid is valid until it exits. `None` if it is simulated.
     pub(crate) fn process(&self) -> Option<&process::Held> {
         match &self.keeper {
             Body::Process { held, .. } => Some(held),
@@ -85,7 +85,7 @@ impl Connection {
         }
     }
 
-    /// The keeper is this child.
+    /// Records that this process started the keeper.
     fn with_child(mut self, started: Child) -> Self {
         if let Body::Process { child, .. } = &mut self.keeper {
             *child = Some(started);
@@ -93,14 +93,14 @@ impl Connection {
         self
     }
 
-    /// Ends the keeper, and waits until it is gone.
+    /// Kills the keeper, and waits until it has exited.
     pub(super) async fn end(self) {
         match self.keeper {
             Body::Process { held, child } => {
                 held.kill();
                 held.ended().await;
                 if let Some(mut child) = child {
-                    // It has ended, and fails only if somebody else reaped it.
+                    // This only reaps the keeper, and fails only if it was already reaped.
                     let _ = child.wait().await;
                 }
             }
@@ -109,10 +109,9 @@ impl Connection {
     }
 }
 
-/// Looks for the keeper of a data folder, and takes over what it holds. None if there is none; one that does not answer is
-/// ended.
+/// Attaches to the running keeper of a data directory. Returns `None` if there is none. An unresponsive one is killed.
 ///
-/// The caller has the data folder's lock. So no forager starts a keeper meanwhile.
+/// The caller must hold the data directory's lock, so that no other forager starts a keeper meanwhile.
 pub(crate) async fn find(env: &Env, keeping: &Keeping, data: &Path) -> Result<Option<Connection>, KeeperError> {
     if let Keeping::Simulated(keeper) = keeping {
         return Ok(meet_simulated(env, keeper).await);
@@ -145,7 +144,7 @@ async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
     Some(connection)
 }
 
-/// Starts a keeper, and takes it for one's own.
+/// Starts a keeper, and attaches to it.
 pub(crate) async fn start(around: &Surroundings) -> Result<Connection, KeeperError> {
     match &around.keeping {
         Keeping::Process(command) => start_process(around, command).await,
@@ -165,7 +164,7 @@ async fn start_process(around: &Surroundings, command: &KeeperCommand) -> Result
     let mut child = command.spawn(&around.data, open_log(&log, &folder)?)?;
     let met = async {
         loop {
-            // Looked at first: one that ended because another had the folder leaves that other one to be met.
+            // Checked before connecting: if the child exited because another keeper has the lock, that one is used.
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
             if let Some(stream) = knock(&folder).await?
                 && let Some(connection) = meet(&around.env, stream, &folder).await?
@@ -182,14 +181,14 @@ async fn start_process(around: &Surroundings, command: &KeeperCommand) -> Result
     match met.unwrap_or(Err(KeeperError::Silent { log })) {
         Ok(connection) => Ok(connection.with_child(child)),
         Err(error) => {
-            // Fails only for one that has ended.
+            // Fails only if the keeper has already exited.
             let _ = child.kill().await;
             Err(error)
         }
     }
 }
 
-/// A log of its own: the forager's standard error may be a pipe that breaks when the forager is gone.
+/// Opens the keeper's own log file. The forager's standard error may be a pipe that breaks when the forager exits.
 fn open_log(log: &Path, folder: &Path) -> Result<File, KeeperError> {
     let opened = OpenOptions::new().create(true).append(true).open(log).and_then(|file| {
         file.set_len(0)?;
@@ -198,7 +197,7 @@ fn open_log(log: &Path, folder: &Path) -> Result<File, KeeperError> {
     opened.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })
 }
 
-/// Nobody listens only if no keeper lives: a socket is closed with the process that listens.
+/// Connects to the socket. `None` proves that no keeper is running, because the socket closes only when it exits.
 async fn knock(folder: &Path) -> Result<Option<UnixStream>, KeeperError> {
     let address = Address::in_folder(folder);
     let connected = match address {
@@ -215,7 +214,7 @@ async fn knock(folder: &Path) -> Result<Option<UnixStream>, KeeperError> {
 /// Attaches. Returns `None` if the keeper closed the connection or had to be killed.
 async fn meet(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
-    // Held before it says anything: if it does, it is the process that listened, and its number was its own all the time.
+    // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
     let keeper = peer.map_or(Ok(None), process::Held::open);
     let keeper = keeper.map_err(|source| KeeperError::Kernel { what: "open a pidfd for the keeper", source })?;
     let mut mail = greet(env, stream, environment())?;
@@ -233,14 +232,14 @@ async fn meet(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Con
     }
 }
 
-/// Attaches to a keeper that is simulated. None if none runs.
+/// Attaches to a simulated keeper. Returns `None` if none is running.
 async fn meet_simulated(env: &Env, keeper: &SimulatedKeeper) -> Option<Connection> {
     let mut mail = greet(env, keeper.knock()?, Environment::new()).ok()?;
     let inventory = attach(&mut mail).await?;
     Some(Connection { mail, keeper: Body::Simulated(keeper.clone()), inventory })
 }
 
-/// Says that this is a forager.
+/// Sends the attach message, with the environment for programs and the offered protocol level.
 fn greet(env: &Env, stream: impl ByteStream, mut environment: Environment) -> Result<Mail<Tale>, KeeperError> {
     environment.extend(CString::new(FeatureLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
     let mut mail = Mail::open(env, stream);
@@ -253,7 +252,7 @@ fn greet(env: &Env, stream: impl ByteStream, mut environment: Environment) -> Re
     }
 }
 
-/// Hears what the keeper holds; nothing if it is gone.
+/// Reads the keeper's inventory. Returns `None` if the connection closes first.
 async fn attach(mail: &mut Mail<Tale>) -> Option<Inventory> {
     let mut inventory = Inventory::EMPTY;
     loop {
@@ -275,10 +274,10 @@ async fn attach(mail: &mut Mail<Tale>) -> Option<Inventory> {
     }
 }
 
-/// What programs find in their environment: this process's, without what is an attempt's to say.
+/// The base environment of programs: that of this process, without the `ANTFARM_` variables.
 fn environment() -> Environment {
     let all = std::env::vars_os().map(|(name, value)| (name.into_vec(), value.into_vec()));
     let inherited = all.filter(|(name, _)| !name.starts_with(b"ANTFARM_"));
-    // The kernel hands over none with a NUL.
+    // No variable is dropped here, because a process environment cannot contain a NUL.
     inherited.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?))).collect()
 }

@@ -1,15 +1,15 @@
-//! The third line: a forager ends guarded programs itself, should keeper and sentry both be stopped.
+//! The last line of defense: the forager kills guarded programs itself, in case both keeper and sentry are paused.
 
 use std::collections::BTreeSet;
 use std::io;
 
 use crate::process::{Held, Search, children, kill_below, lease_sentry_mark, sentry_mark, sum_all};
 
-/// What hangs in the kernel is not waited for longer; the keeper goes on waiting.
+/// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
 const ROUNDS: u32 = 40;
 
-/// Kills the descendants of the sentries with these marks, of the sentries for attempts without a grace, and of the keeper
-/// where they have no sentry. The sentries themselves are left to their keeper. The lease must have ended.
+/// Kills the descendants of the sentries with these marks, of the sentries for attempts without a grace, and of the
+/// keeper where they have no sentry. The sentries themselves are left to their keeper. The lease must have ended.
 pub(super) async fn end(keeper: &Held, marks: &BTreeSet<u64>) {
     let mut search = Search::new();
     let mut rounds = 0;
@@ -23,7 +23,7 @@ pub(super) async fn end(keeper: &Held, marks: &BTreeSet<u64>) {
     tracing::error!("guarded programs were killed when the lease expired, but are stuck in the kernel");
 }
 
-/// Says how many were alive.
+/// Applies `end` to one child of the keeper. Returns how many of the targeted processes were running.
 fn end_one(child: u32, keeper: &Held, marks: &BTreeSet<u64>) -> io::Result<usize> {
     let Some(held) = Held::open(child)? else { return Ok(0) };
     if !held.is_child_of(keeper)? {

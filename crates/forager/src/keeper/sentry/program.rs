@@ -1,4 +1,4 @@
-//! Starting the program.
+//! Spawns the program of an attempt.
 
 use std::ffi::{CString, OsString};
 use std::fs::File;
@@ -27,7 +27,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    /// Starts it as the leader of a process group. Nobody else has the pipes afterwards. The error is for people.
+    /// Spawns the program as a process group leader, and closes the sentry's pipe ends. The error is for the user.
     pub(super) fn spawn(self) -> Result<Pid, String> {
         let Some((path, arguments)) = self.command.split_first() else { return Err("its command is empty".into()) };
         let input = file_of(&self.input).map_err(|error| format!("cannot prepare its arguments: {error}"))?;
@@ -39,15 +39,15 @@ impl Program {
         program.stdin(input).stdout(stdout).stderr(stderr);
         let child = program.spawn().map_err(|error| explain(path, &self.folder, &error))?;
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        // Whoever reaps all children reaps this one, too.
+        // The `Child` is not needed, because the sentry reaps all its children with `wait`.
         pid.ok_or_else(|| "it has an invalid process id".into())
     }
 }
 
-/// A file in memory, so that neither side of a pipe waits for the other.
+/// Puts the input into a memory file. Unlike a pipe, it cannot block the sentry or the program.
 fn file_of(text: &str) -> io::Result<File> {
     let file = File::from(memfd_create("args", MemfdFlags::CLOEXEC)?);
-    file.write_all_at(text.as_bytes(), 0)?; // whoever reads begins at the beginning
+    file.write_all_at(text.as_bytes(), 0)?; // leaves the file offset at 0 for the program
     Ok(file)
 }
 

@@ -1,11 +1,11 @@
-//! The children of a sentry: the program, and all orphans below it.
+//! Reaps a sentry's children: the program and its orphaned descendants.
 
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitOptions, WaitStatus, wait};
 
 use crate::keeper::wire::Exit;
 
-/// What is known of the children.
+/// Reaps children, and keeps the program's exit status.
 pub(super) struct Children {
     program: Pid,
     status: Option<WaitStatus>,
@@ -16,10 +16,9 @@ impl Children {
         Self { program, status: None }
     }
 
-    /// Takes note of all that have ended, and says whether none is left.
+    /// Reaps all exited children. Returns whether no child remains.
     ///
-    /// This is the kernel's own word: whoever loses its parent below a subreaper becomes its child, so a sentry without
-    /// children is a sentry without descendants.
+    /// The kernel reparents orphans to the subreaper, so a sentry without children has no descendants.
     pub(super) fn reap(&mut self) -> bool {
         loop {
             match wait(WaitOptions::NOHANG) {
@@ -35,7 +34,7 @@ impl Children {
         }
     }
 
-    /// Whether the program has ended, and its number may be a stranger's.
+    /// Whether the program has been reaped, after which its pid may be reused.
     pub(super) fn program_has_ended(&self) -> bool {
         self.status.is_some()
     }

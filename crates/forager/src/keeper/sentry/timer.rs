@@ -1,4 +1,4 @@
-//! A timer on the clock that counts suspension: it has run out when the machine wakes up.
+//! A timer on the boot-time clock, so that time in suspension counts towards its expiry.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -8,7 +8,7 @@ use rustix::time::{
     Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
 };
 
-/// A timer that is polled.
+/// A `timerfd`, for use with `poll`.
 pub(super) struct Timer(OwnedFd);
 
 impl Timer {
@@ -17,9 +17,9 @@ impl Timer {
         Ok(Self(timerfd_create(TimerfdClockId::Boottime, flags)?))
     }
 
-    /// It runs out after this time, and only then.
+    /// Arms the timer to expire once, replacing any earlier setting or expiry.
     pub(super) fn set(&self, after: Duration) {
-        // A value of nothing would stop it.
+        // A zero value would disarm the timer.
         let after = after.max(Duration::from_nanos(1));
         let nothing = Timespec { tv_sec: 0, tv_nsec: 0 };
         let it_value = Timespec {
@@ -27,7 +27,7 @@ impl Timer {
             tv_nsec: after.subsec_nanos().into(),
         };
         let value = Itimerspec { it_interval: nothing, it_value };
-        // Fails only for values that are none. Without the timer every look around finds what is due.
+        // Fails only for invalid values. The periodic check would still catch the deadline.
         let _ = timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &value);
     }
 }

@@ -1,4 +1,4 @@
-//! What the keeper does itself if a sentry does not: it may be stopped.
+//! Enforces an attempt's kill deadline from the keeper, in case its sentry is paused.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -9,14 +9,14 @@ use tokio::sync::watch;
 use super::Until;
 use crate::process::{Held, Search, kill_below};
 
-/// Without anything that is due it looks at the clock this often, so that a suspension does not hide what is.
+/// The longest sleep between clock checks. Timers do not count suspension, so a longer one could miss the deadline.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// A sentry with nobody left to guard is woken, and says so within this time; or it does not run.
+/// How long a resumed sentry may take to send its final report before it is killed.
 const SENTRY_SPEAKS_WITHIN: Duration = Duration::from_millis(500);
 
-/// Waits until an attempt has to be dead, and brings it about. Then ends the sentry, too, unless it ends by itself, which
-/// drops this. The sentry is an unreaped child, so its number is its own.
+/// Waits for the kill deadline and kills the sentry's descendants. Then kills the sentry too, unless it reports first,
+/// which drops this future. The sentry is an unreaped child, so its pid cannot have been reused.
 pub(super) async fn when_due(sentry: u32, env: Env, mut due: watch::Receiver<Until>) -> Infallible {
     loop {
         let left = due.borrow_and_update().due().kill_at.saturating_sub(env.boot_time());
@@ -43,6 +43,6 @@ pub(super) async fn when_due(sentry: u32, env: Env, mut due: watch::Receiver<Unt
     tokio::time::sleep(SENTRY_SPEAKS_WITHIN).await;
     tracing::warn!(sentry, "a sentry is unresponsive; killed it and its program");
     held.kill();
-    // Its end is heard.
+    // The caller notices the exit when the connection closes.
     std::future::pending().await
 }

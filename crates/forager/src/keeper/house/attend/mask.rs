@@ -7,7 +7,8 @@
 //!        └─ decode %…, &…; ─ … ────────────▶ automaton ─┘
 //! ```
 //!
-//! Escapes can be mixed freely, so they are decoded before the search. Spellings with few forms, such as Base64, are patterns.
+//! Escapes can be mixed freely, so they are decoded before the search. Spellings with few forms, such as Base64, are
+//! added as patterns.
 
 mod automaton;
 mod escape;
@@ -39,8 +40,8 @@ impl Secrets {
         self.0.is_none()
     }
 
-    /// Masks a whole JSON text so that it stays valid. Returns `None` if it is not JSON, or if a secret in it consists only of
-    /// JSON's punctuation.
+    /// Masks a whole JSON text so that it stays valid. Returns `None` if it is not JSON, or if a secret in it consists
+    /// only of JSON's punctuation.
     pub(super) fn mask_json(&self, text: &[u8]) -> Option<Vec<u8>> {
         let mut masker = Masker::new(self);
         masker.scan(text);
@@ -65,11 +66,11 @@ pub(super) enum StreamEnd {
     MaybeCut,
 }
 
-/// Masks one stream in linear time. It holds back only an end that may be the start of a secret.
+/// Masks one stream in linear time. It holds back only a suffix that may be the start of a secret.
 pub(super) struct Masker<'a> {
     secrets: &'a Secrets,
     scanner: Scanner,
-    /// The end of the stream, which has been neither returned nor replaced.
+    /// The suffix of the stream that has been neither returned nor replaced.
     pending: VecDeque<u8>,
     /// The number of bytes received.
     length: u64,

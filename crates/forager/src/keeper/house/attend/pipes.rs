@@ -11,10 +11,10 @@ use super::mask::{Masker, Secrets, StreamEnd};
 use crate::executor::Log;
 use crate::keeper::descriptors::DESCRIPTORS;
 
-/// Most programs write less.
+/// The initial read size, which is enough for most programs.
 const FIRST_CHUNK_BYTES: usize = 1 << 10;
 
-/// What is read at a time of one that writes much.
+/// The read size once a program has filled the initial buffer.
 const CHUNK_BYTES: usize = 16 << 10;
 
 /// By how much JSON output may exceed its limit before masking, which can shorten it.
@@ -53,7 +53,7 @@ impl Pipes {
     }
 }
 
-/// A program's standard output. Of one that exceeds the limit, the end is kept for the log.
+/// A program's standard output. If it exceeds the limit, only its end is kept, for the log.
 pub(super) struct Output<'a> {
     secrets: &'a Secrets,
     masker: Masker<'a>,

@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 
-/// The longest end of the input so far with which a pattern begins.
+/// The longest suffix of the input so far that is a prefix of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct State(u32);
 
 impl State {
-    /// No pattern has begun. As a link between nodes, it means none.
+    /// The empty prefix. As a link between nodes, it means that there is no link.
     pub(super) const START: Self = Self(0);
 }
 

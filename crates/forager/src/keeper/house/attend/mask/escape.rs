@@ -6,12 +6,12 @@ pub(super) const MAX_ESCAPE_BYTES: usize = 12;
 const ENTITIES: [(&[u8], u8); 5] =
     [(b"amp;", b'&'), (b"lt;", b'<'), (b"gt;", b'>'), (b"quot;", b'"'), (b"apos;", b'\'')];
 
-/// What some bytes stand for.
+/// The result of decoding a possible escape sequence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decoded {
-    /// They are the beginning of a sequence.
+    /// The bytes are a prefix of an escape sequence.
     Incomplete,
-    /// They are not a sequence.
+    /// The bytes are not an escape sequence.
     Invalid,
     Byte(u8),
     Character(char),

@@ -50,7 +50,7 @@ pub(super) fn mask(text: &[u8], ranges: &[Range<usize>]) -> Option<Vec<u8>> {
     (replaced == ranges.len()).then_some(masked)
 }
 
-/// The unit at the start of `rest`, which is the end of a valid text, and its length.
+/// Returns the unit at the start of `rest`, a suffix of valid JSON, and its length.
 fn next_unit(rest: &str, in_string: bool) -> Option<(Unit, usize)> {
     let is_scalar = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
     let character_bytes = rest.chars().next()?.len_utf8();

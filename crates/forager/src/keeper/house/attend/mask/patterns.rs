@@ -61,8 +61,8 @@ fn form_encoded(text: &str) -> String {
     encoded
 }
 
-/// For each alphabet and each position in a group of three bytes: the characters that depend on `bytes` alone. If the data
-/// ends with them, so does the last character, which gives a second pattern.
+/// Returns, for each alphabet and each alignment in a three-byte group, the Base64 characters that depend only on
+/// `bytes`. A second pattern adds the next character as it is encoded when `bytes` ends the data.
 fn base64(bytes: &[u8]) -> Vec<Vec<u8>> {
     let (mut patterns, bits) = (Vec::new(), 8 * bytes.len());
     let byte = |index: usize| usize::from(bytes.get(index).copied().unwrap_or(0));

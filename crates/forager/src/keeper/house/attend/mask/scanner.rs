@@ -1,8 +1,8 @@
 //! Searches a stream as it is, and under every nesting of escape schemes.
 //!
-//! Each scheme is decoded in a branch of its own, so a secret that contains `%41` is still found in JSON. A branch exists only
-//! from its first escape until no match is under way; otherwise it would equal its parent. Creating one copies no more than was
-//! read since then, which keeps the total time linear.
+//! Each scheme is decoded in a branch of its own, so a secret that contains `%41` is still found in JSON. A branch
+//! exists only from its first escape until no match is under way; otherwise it would equal its parent. Creating one
+//! copies only the partial matches read since the branches were last dropped, which keeps the total time linear.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,7 +18,7 @@ const INTRODUCERS: [u8; 3] = *b"\\%&";
 /// Base64 encoders wrap their lines at 60, 64 or 76 characters.
 const MIN_WRAPPED_LINE_BYTES: usize = 60;
 
-/// A shorter beginning of a secret is left at the end of a stream, because ordinary text can end with it.
+/// A shorter prefix of a secret at the end of a stream is not masked, because ordinary text can end with it.
 const MIN_FRAGMENT_BYTES: usize = 8;
 
 /// A decoded byte, and the range of the stream that it came from.
@@ -29,7 +29,7 @@ pub(super) struct Symbol {
     pub(super) end: u64,
 }
 
-/// What to look for, and the end of the longest match at each start.
+/// The patterns to search for, and the end of the longest match at each start position.
 pub(super) struct Search<'a> {
     pub(super) automaton: &'a Automaton,
     pub(super) found: &'a mut BTreeMap<u64, u64>,
@@ -111,7 +111,7 @@ impl Scanner {
         held.chain(nested).chain(self.starts.front().copied()).min()
     }
 
-    /// Where the stream's end starts to spell the beginning of a secret, if enough of it.
+    /// The start of a secret's prefix at the end of the stream, if that prefix is long enough to mask.
     pub(super) fn fragment_start(&self) -> Option<u64> {
         let own = self.starts.front().copied().filter(|_| self.starts.len() >= MIN_FRAGMENT_BYTES);
         self.branches.iter().filter_map(|branch| branch.scanner.fragment_start()).chain(own).min()

@@ -1,25 +1,25 @@
-//! Which attempt a message speaks of.
+//! The id by which messages refer to an attempt.
 
 use std::fmt;
 
 use antfarm_model::{Fence, GraphNo, NodeNo};
 use serde::{Deserialize, Serialize};
 
-/// The identity of an attempt; matched in full, never in part.
+/// Identifies an attempt. Two ids match only if all fields are equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AttemptRef {
     /// The graph.
     pub graph: GraphNo,
     /// The node.
     pub node: NodeNo,
-    /// The index; 0 where the node is no array.
+    /// The instance's index, or 0 if the node is not an array.
     pub index: u32,
     /// The fencing token.
     pub fence: Fence,
 }
 
 impl AttemptRef {
-    /// Whether the other one was assigned with this one, at the next index of the same node.
+    /// Whether `next` is the next instance of the same node, with the same fence.
     pub(crate) fn is_followed_by(&self, next: &Self) -> bool {
         self.index.checked_add(1).is_some_and(|index| Self { index, ..*self } == *next)
     }

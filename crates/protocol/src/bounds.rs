@@ -1,24 +1,24 @@
-//! How large frames, lists and texts may be.
+//! Size limits of frames, lists and strings.
 
-/// No frame is larger, whatever a configuration says.
+/// The maximum frame size, whatever the configuration.
 pub const LARGEST_FRAME_BYTES: usize = 64 << 20;
 
-/// Messages in one frame.
+/// The maximum number of messages in a frame.
 pub const MAX_MESSAGES: usize = 16_384;
 
-/// Attempts in one list. Three such lists as JSON, which is what a hello may hold, fit into a frame of 4 MiB.
+/// The maximum number of attempts in a list. The three lists of a hello fit into a JSON frame of 4 MiB.
 pub const MAX_ATTEMPTS: usize = 16_384;
 
-/// Tools of a forager, or members of a cluster, in one list.
+/// The maximum number of tools or cluster members in a list.
 pub const MAX_NAMES: usize = 1_024;
 
-/// A text for people or an address, in bytes: longer ones are cut by those who write them.
+/// The maximum size of a human-readable message or an address. Senders truncate longer ones.
 pub const LARGEST_TEXT_BYTES: usize = 8 << 10;
 
-/// The kept end of a program's standard error, in bytes. What is no UTF-8 takes up to three times as much when it is sent.
+/// The maximum size of the log text in a message. Replacing invalid UTF-8 can triple it on the wire.
 pub const LARGEST_LOG_BYTES: usize = 64 << 10;
 
-/// The arguments of an attempt, in bytes, when they are sent in parts.
+/// The maximum size of an attempt's arguments when they are sent in parts.
 pub const LARGEST_ARGS_BYTES: usize = 64 << 20;
 
 /// The frame size that senders aim for, so that a slow link shows progress to the receiver.

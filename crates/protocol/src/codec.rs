@@ -8,7 +8,7 @@ use crate::frame::{Frame, OpenFrame};
 use crate::queen_message::QueenMessage;
 use crate::{json, wire};
 
-/// An encoding.
+/// A wire encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Codec {
     /// `antfarm.v1.json`: a message, or an array of messages, as a text frame.
@@ -17,14 +17,14 @@ pub enum Codec {
     Binary,
 }
 
-/// What goes one way: [`ForagerMessage`] or [`QueenMessage`].
+/// A message of one direction: [`ForagerMessage`] or [`QueenMessage`].
 pub trait Message: Direction {}
 
 impl Message for ForagerMessage {}
 impl Message for QueenMessage {}
 
 impl Codec {
-    /// Both, the preferred one first.
+    /// Both codecs, the preferred one first.
     pub const ALL: [Self; 2] = [Self::Binary, Self::Json];
 
     /// The name of the WebSocket subprotocol.
@@ -40,7 +40,7 @@ impl Codec {
         Self::ALL.into_iter().find(|codec| offered.split(',').any(|name| name.trim() == codec.subprotocol()))
     }
 
-    /// Puts messages, in order, into as few frames of at most `max_bytes` as they need.
+    /// Encodes messages, in order, into as few frames of at most `max_bytes` as possible.
     pub fn encode<M: Message>(self, messages: &[M], max_bytes: usize) -> Result<Vec<Frame>, EncodeError> {
         self.pack(messages, max_bytes, max_bytes)
     }
@@ -82,7 +82,7 @@ impl Codec {
         Ok(frames)
     }
 
-    /// Reads a frame of at most `max_bytes`: all its messages, or none of them.
+    /// Decodes a frame of at most `max_bytes`. One invalid message rejects the whole frame.
     pub fn decode<M: Message>(self, frame: &[u8], max_bytes: usize) -> Result<Vec<M>, DecodeError> {
         let limit = max_bytes.min(LARGEST_FRAME_BYTES);
         if frame.len() > limit {

@@ -1,4 +1,4 @@
-//! What the codecs need to know of the messages that go one way.
+//! The trait through which the codecs handle the messages of either direction.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -12,33 +12,33 @@ use crate::wire;
 use crate::wire::forager::ForagerMessageV1;
 use crate::wire::queen::QueenMessageV1;
 
-/// The messages that go one way. Implemented here only.
+/// The message type of one direction. Only this crate implements it.
 pub trait Direction: Serialize + Sized {
     /// The first byte of a binary frame.
     #[doc(hidden)]
     const KIND: u8;
 
-    /// Who sends them.
+    /// The sender's role, for error messages.
     #[doc(hidden)]
     const FROM: &'static str;
 
-    /// The type, as it stands in JSON.
+    /// The value of the JSON `type` field.
     #[doc(hidden)]
     fn type_name(&self) -> &'static str;
 
-    /// Holds all parts to their bounds.
+    /// Checks the size limits of all fields.
     #[doc(hidden)]
     fn check(&self) -> Result<(), Bounded>;
 
-    /// Reads a JSON message of the type `name`; none if there is no such type.
+    /// Decodes a JSON message of the type `name`. Returns `None` if the type is unknown.
     #[doc(hidden)]
     fn of_json(name: &str, json: &str) -> Option<serde_json::Result<Self>>;
 
-    /// The frozen binary form of the first messages: of as many as make one range, and how many those are.
+    /// Encodes the leading messages that form one range. Returns the bytes and the number of messages.
     #[doc(hidden)]
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize);
 
-    /// Reads what `to_binary` wrote, at most `room` messages, from the beginning of `bytes`; says how many bytes it took.
+    /// Decodes one range of at most `room` messages from the start of `bytes`. Returns the number of bytes consumed.
     #[doc(hidden)]
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError>;
 }

@@ -1,85 +1,85 @@
-//! Why a frame could not be made or read.
+//! Errors of encoding and decoding frames.
 
-/// Why messages could not be put into frames.
+/// Why messages could not be encoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
-    /// One message alone is larger than a frame may be.
+    /// A single message exceeds the frame size limit.
     #[error("a {kind} of {bytes} bytes does not fit into a frame of {limit}: raise limits.frame_bytes, or send less")]
     TooLarge {
         /// The message's type.
         kind: &'static str,
-        /// How large it is.
+        /// The message's encoded size.
         bytes: usize,
-        /// How large a frame may be.
+        /// The frame size limit.
         limit: usize,
     },
-    /// A part of a message exceeds its bound.
+    /// A field of a message exceeds its limit.
     #[error("a {kind} was not sent: {bounded}")]
     Unbounded {
         /// The message's type.
         kind: &'static str,
-        /// Which bound.
+        /// The exceeded limit.
         bounded: Bounded,
     },
 }
 
-/// Why a frame could not be read. None of its messages counts.
+/// Why a frame could not be decoded. All its messages are discarded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The frame is larger than a frame may be.
+    /// The frame exceeds the size limit.
     #[error("a frame of {bytes} bytes exceeds the limit of {limit}")]
     TooLarge {
-        /// How large it is.
+        /// The frame's size.
         bytes: usize,
-        /// How large it may be.
+        /// The size limit.
         limit: usize,
     },
-    /// A part exceeds its bound.
+    /// A field, or the number of messages, exceeds its limit.
     #[error("a frame was refused: {0}")]
     Unbounded(Bounded),
-    /// The header says that this is something else.
+    /// The header has the wrong kind byte for this direction.
     #[error("expected a frame of kind {expected}, found kind {found}: the peer is not a {from}")]
     WrongKind {
         /// The kind that was expected.
         expected: u8,
         /// The kind in the header, 0 if there is none.
         found: u8,
-        /// Who sends what was expected.
+        /// The role of the expected sender.
         from: &'static str,
     },
-    /// A newer program sent it.
+    /// The frame has an unsupported version.
     #[error("the frame has version {found}, but this build reads version {known}: upgrade this process")]
     Version {
         /// The version in the header.
         found: u16,
-        /// The one that is known here.
+        /// The version that this build reads.
         known: u16,
     },
-    /// The bytes after the header are cut, damaged, or followed by others.
+    /// The binary frame is truncated, corrupt or has trailing bytes.
     #[error("cannot decode a binary frame: it is truncated, damaged or has trailing bytes")]
     Malformed,
-    /// The text is no message, or a message lacks something.
+    /// The JSON is invalid, or a required field is missing.
     #[error("cannot decode a JSON frame: {0}")]
     Json(String),
-    /// No message has that type.
+    /// The message type is unknown.
     #[error("unknown message type {0:?}: crates/protocol/DESIGN.md lists the types")]
     UnknownType(String),
 }
 
-/// A bound that was exceeded.
+/// A size limit that was exceeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{what} would have {count}, and at most {limit} are allowed")]
 pub struct Bounded {
-    /// What is too much.
+    /// The item that the limit applies to.
     pub what: &'static str,
-    /// How much it is.
+    /// The actual count.
     pub count: usize,
-    /// How much it may be.
+    /// The maximum count.
     pub limit: usize,
 }
 
 impl Bounded {
-    /// Holds a count to its bound.
+    /// Fails if `count` exceeds `limit`.
     pub(crate) fn check(what: &'static str, count: usize, limit: usize) -> Result<(), Self> {
         if count > limit { Err(Self { what, count, limit }) } else { Ok(()) }
     }

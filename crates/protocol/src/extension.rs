@@ -9,7 +9,8 @@ use crate::history::{HistoryChunk, HistoryRead, LongestLease};
 use crate::json::Typed;
 use crate::json_text::JsonText;
 
-/// The level of a session, given the peer's [`LEVEL`](crate::headers::LEVEL) header. A missing or invalid header means level 1.
+/// The level of a session, given the peer's [`LEVEL`](crate::headers::LEVEL) header. A missing or invalid header means
+/// level 1.
 pub fn negotiate_level(own: FeatureLevel, header: Option<&str>) -> FeatureLevel {
     let peer = header.and_then(|text| text.parse().ok()).map_or(FeatureLevel::V1, FeatureLevel);
     own.min(peer).max(FeatureLevel::V1)
@@ -78,7 +79,7 @@ pub struct MaskedResult {
 pub struct ClusterLimits {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// The size of the largest result.
+    /// The maximum result size.
     pub result_bytes: u32,
 }
 
@@ -87,7 +88,7 @@ pub struct ClusterLimits {
 pub struct Grace {
     /// The attempt.
     pub attempt: AttemptRef,
-    /// By how much it may outlive the lease.
+    /// How long the attempt may outlive the lease.
     pub grace_ms: u64,
 }
 
@@ -144,7 +145,7 @@ pub struct ForagerLabels {
 pub struct Prefetch {
     /// The number of attempts, at most [`Prefetch::MAX_DEPTH`].
     pub depth: u32,
-    /// The tools that were short there.
+    /// The tools whose recent attempts on this forager were short.
     pub tools: Vec<Name>,
 }
 
@@ -158,7 +159,7 @@ impl Prefetch {
 pub struct ArgsPart {
     /// The position of `text`, in bytes. A part at 0 replaces what the session holds.
     pub offset: usize,
-    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`]. 0 only releases.
+    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`]. 0 only frees the session's arguments.
     pub total: usize,
     /// The part.
     pub text: String,
@@ -174,7 +175,7 @@ pub struct UseArgs {
 /// Requests the next chunk of an attempt's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRead {
-    /// Repeated in the reply.
+    /// The request id, repeated in the reply.
     pub request: u64,
     /// The attempt.
     pub attempt: AttemptRef,
@@ -222,7 +223,7 @@ impl Extension {
         }
     }
 
-    /// The text of its frame.
+    /// Encodes the message as the text of a frame.
     #[expect(clippy::missing_panics_doc, reason = "names and numbers always serialize")]
     pub fn encode(&self) -> String {
         serde_json::to_string(self).expect("names and numbers serialize")

@@ -1,4 +1,4 @@
-//! What a forager says to a queen.
+//! Messages from a forager to a queen.
 
 mod hello;
 mod task_result;
@@ -16,71 +16,71 @@ use crate::outcome::Outcome;
 pub use hello::{ClassSlots, Hello};
 pub use task_result::TaskResult;
 
-/// What a forager says.
+/// A message from a forager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type")]
 pub enum ForagerMessage {
-    /// Who it is and what it holds.
+    /// Identifies the forager and lists its attempts.
     #[serde(rename = "forager.hello")]
     Hello(Hello),
-    /// It lives.
+    /// Shows that the forager is alive.
     #[serde(rename = "forager.heartbeat")]
     Heartbeat(Heartbeat),
-    /// It runs attempts.
+    /// Reports that attempts have started.
     #[serde(rename = "task.accept")]
     Accept(Accept),
-    /// It will not run an attempt.
+    /// Refuses an attempt.
     #[serde(rename = "task.reject")]
     Reject(Reject),
-    /// An attempt has ended.
+    /// Reports an attempt's outcome.
     #[serde(rename = "task.result")]
     Result(TaskResult),
-    /// A cancelled attempt does not run, or not any more.
+    /// Reports that a cancelled attempt is not running.
     #[serde(rename = "task.cancelled")]
     Cancelled(Cancelled),
-    /// It hands back attempts that it never started.
+    /// Returns attempts that were never started.
     #[serde(rename = "task.returned")]
     Returned(Returned),
-    /// What an attempt wrote to its standard error.
+    /// Carries the end of an attempt's log.
     #[serde(rename = "task.log")]
     Log(Log),
 }
 
-/// It lives; also asks for a lease, which counts from when this was sent.
+/// Shows that the forager is alive, and requests a lease, which counts from when this was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
-    /// The highest epoch that it ever saw; 0 before the first.
+    /// The highest epoch that the forager has seen, or 0.
     pub epoch_seen: Epoch,
-    /// Rises by one with each heartbeat of a session; the answer repeats it.
+    /// Increases by one with each heartbeat of a session. The acknowledgement repeats it.
     pub sequence: u64,
-    /// How busy it is.
+    /// The forager's load.
     pub load: Load,
-    /// A [`RunningDigest`](crate::RunningDigest) of the attempts that it runs.
+    /// A [`RunningDigest`](crate::RunningDigest) of the running attempts.
     pub running_digest: u64,
 }
 
-/// How busy a forager is. Displayed; a placement may use it.
+/// A forager's load, for display and for placement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Load {
-    /// Attempts that it runs.
+    /// The number of running attempts.
     pub running: u32,
     /// The machine's load average over a minute, times 100; 0 where it is not known.
     pub load_average_percent: u32,
 }
 
-/// The attempts run now.
+/// Reports that attempts have started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Accept {
-    /// Which.
+    /// The started attempts.
     pub attempts: Vec<AttemptRef>,
 }
 
 /// The attempt was not started and never will be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reject {
-    /// Which.
+    /// The rejected attempt.
     pub attempt: AttemptRef,
-    /// Why.
+    /// The reason for the rejection.
     pub reason: RejectReason,
 }
 
@@ -88,31 +88,31 @@ pub struct Reject {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RejectReason {
-    /// All its slots are taken.
+    /// All slots are taken.
     NoSlot,
-    /// It does not have the tool.
+    /// The forager does not have the tool.
     UnknownTool,
-    /// It takes no more work.
+    /// The forager has stopped accepting work.
     Draining,
-    /// By its clock the deadline has passed.
+    /// The deadline has passed, by the forager's clock.
     DeadlinePassed,
-    /// It has seen a higher epoch.
+    /// The forager has seen a higher epoch.
     StaleEpoch,
 }
 
-/// The attempt was cancelled: it does not run, or not any more, and leaves no process behind.
+/// Reports that an attempt was cancelled and has no running process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cancelled {
-    /// Which.
+    /// The cancelled attempt.
     pub attempt: AttemptRef,
-    /// Whether it had started.
+    /// Whether the attempt had started.
     pub started: bool,
 }
 
 /// The attempts were not started and never will be.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Returned {
-    /// Which.
+    /// The returned attempts.
     pub attempts: Vec<AttemptRef>,
 }
 
@@ -121,14 +121,14 @@ pub struct Returned {
 pub struct Log {
     /// The number of the request.
     pub request: u64,
-    /// Whether anything is kept of that attempt.
+    /// Whether the forager has a log of the attempt.
     pub found: bool,
-    /// The end of what it wrote to its standard error; empty if nothing is kept.
+    /// The end of the log. Empty if none was found.
     pub text: Arc<str>,
 }
 
 impl ForagerMessage {
-    /// The type, as it stands in JSON.
+    /// The value of the JSON `type` field.
     pub const fn type_name(&self) -> &'static str {
         match self {
             Self::Hello(_) => "forager.hello",

@@ -1,4 +1,4 @@
-//! A frame, closed and while it is being filled.
+//! WebSocket frames, and a builder that packs messages into them.
 
 use crate::bounds::MAX_MESSAGES;
 use crate::codec::Codec;
@@ -15,7 +15,7 @@ pub enum Frame {
 }
 
 impl Frame {
-    /// The bytes, of either kind.
+    /// The payload of a text or binary frame.
     pub fn as_bytes(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),
@@ -23,7 +23,7 @@ impl Frame {
         }
     }
 
-    /// The bytes, of either kind.
+    /// Takes the payload of a text or binary frame.
     pub fn into_bytes(self) -> Vec<u8> {
         match self {
             Self::Text(text) => text.into_bytes(),
@@ -32,14 +32,14 @@ impl Frame {
     }
 }
 
-/// A frame that takes encoded messages.
+/// A frame that is being filled with encoded messages.
 pub(crate) struct OpenFrame {
     codec: Codec,
     bytes: Vec<u8>,
     messages: usize,
 }
 
-/// What comes before a message in JSON, and after the last.
+/// The `[` or `,` before each JSON message. `END_BYTES` is the closing `]`.
 const SEPARATOR_BYTES: usize = 1;
 const END_BYTES: usize = 1;
 
@@ -52,7 +52,7 @@ impl OpenFrame {
         Self { codec, bytes, messages: 0 }
     }
 
-    /// Whether the bytes of so many messages fit in.
+    /// Whether `message`, which encodes `count` messages, still fits into the frame.
     pub(crate) fn takes(&self, message: &[u8], count: usize, limit: usize) -> bool {
         let framing = match self.codec {
             Codec::Json => SEPARATOR_BYTES + END_BYTES,

@@ -1,4 +1,4 @@
-//! Hostile bytes for both encodings, in both directions.
+//! Fuzzes the decoders of both encodings, in both directions.
 
 use std::fmt::Debug;
 
@@ -7,12 +7,12 @@ use antfarm_model::FeatureLevel;
 
 use crate::{Codec, Extension, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
 
-/// What ranges may become, however short they are: a frame full of messages, in a list that grows.
+/// The memory that ranges can expand to, however short the input: a full frame of messages in a growing `Vec`.
 const fn ranges<M>() -> usize {
     GROWTH * MAX_MESSAGES * size_of::<M>()
 }
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// The peak memory of a growing `Vec` relative to its contents: the old buffer plus a new one of twice the size.
 const GROWTH: usize = 3;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
@@ -50,12 +50,12 @@ fn in_binary(golden: &str) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-/// Many of one thing, as an array.
+/// Joins `elements` copies of `element` with commas, between `before` and `behind`.
 fn array(before: &str, element: &str, behind: &str, elements: usize) -> Vec<u8> {
     format!("{before}{}{behind}", vec![element; elements].join(",")).into()
 }
 
-/// What was read can be written in both encodings, and is then read as the same.
+/// Asserts that decoded messages round-trip through both encodings.
 fn is_the_same_again<M: Message + Debug + PartialEq>(messages: &[M]) {
     for codec in Codec::ALL {
         let frames = codec.encode(messages, LARGEST_FRAME_BYTES).expect("what was read can be written");

@@ -1,4 +1,4 @@
-//! JSON that is passed on and not looked into.
+//! Opaque JSON text, which is validated and passed on unchanged.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,17 +8,17 @@ use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
-/// A JSON document as text: arguments or a result. It is known to be JSON, and never becomes a tree of values here.
+/// Arguments or a result, as valid JSON text. This crate never parses it into a tree.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JsonText(Arc<str>);
 
-/// Why a text is no [`JsonText`].
+/// The text is not valid JSON, and so not a [`JsonText`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid JSON: {0}")]
 pub struct InvalidJson(String);
 
 impl JsonText {
-    /// Checks a text.
+    /// Wraps a text after validating it as JSON.
     pub fn new(text: impl Into<Arc<str>>) -> Result<Self, InvalidJson> {
         let text = text.into();
         match serde_json::from_str::<IgnoredAny>(&text) {

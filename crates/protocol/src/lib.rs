@@ -1,7 +1,7 @@
-//! What crosses a socket between queens and foragers: messages, their two encodings, and the bounds of both.
+//! The protocol between queens and foragers: messages, their two encodings, and size limits.
 //!
-//! Pure: no clock, socket, disk, thread or random number. `DESIGN.md` beside this crate shows every message and says
-//! what may be retried.
+//! The crate is pure: it uses no clock, socket, disk, thread or random number. Its `DESIGN.md` shows every message and
+//! the rules for retries.
 
 mod attempt;
 mod bounds;

@@ -6,41 +6,41 @@ use serde::{Deserialize, Serialize};
 
 use crate::json_text::JsonText;
 
-/// How an attempt ended. What was cancelled is reported by [`Cancelled`](crate::Cancelled).
+/// How an attempt ended. A cancellation is reported by [`Cancelled`](crate::Cancelled) instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// With a result.
+    /// The attempt produced a result.
     Succeeded {
         /// The result.
         result: JsonText,
     },
-    /// By itself, without a result.
+    /// The attempt failed without being stopped.
     Failed {
-        /// In which way.
+        /// The kind of failure.
         kind: FailureKind,
-        /// What there is to say, such as the end of its standard error.
+        /// A description of the failure, such as the end of standard error.
         message: Arc<str>,
     },
-    /// With its forager's process, lease or machine: it runs no more, but nobody knows how far it came.
+    /// The attempt ended with its forager's process, lease or machine. It is not running, and its progress is unknown.
     Interrupted,
 }
 
-/// In which way an attempt failed by itself.
+/// Why an attempt failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureKind {
-    /// The program ended with an exit code that says failure.
+    /// The program exited with a failure status.
     Exit,
-    /// The program ended with 75: worth a retry.
+    /// The program exited with status 75, so a retry may succeed.
     Temporary,
     /// The target refused the fence (exit code 76).
     Fenced,
-    /// The program was ended by a signal that was not its forager's.
+    /// The program was killed by a signal that its forager did not send.
     Signal,
     /// The program could not be started.
     NotStarted,
-    /// What it printed is no JSON.
+    /// The program's output is not a valid result.
     BadResult,
-    /// What it printed is larger than a result may be.
+    /// The program's output exceeds the result size limit.
     ResultTooLarge,
 }

@@ -1,4 +1,4 @@
-//! What a queen says to a forager.
+//! Messages from a queen to a forager.
 
 mod assign;
 
@@ -13,64 +13,64 @@ use crate::error::Bounded;
 
 pub use assign::{Assign, Work};
 
-/// What a queen says. What has an epoch comes from a leader; nothing else changes what a forager runs.
+/// A message from a queen. Only a leader's messages carry an epoch, and only those change what a forager runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type")]
 pub enum QueenMessage {
-    /// Whether the queen leads, and what follows from it.
+    /// Announces whether the queen is the leader.
     #[serde(rename = "queen.welcome")]
     Welcome(Welcome),
-    /// A heartbeat was heard.
+    /// Acknowledges a heartbeat.
     #[serde(rename = "queen.heartbeat_ack")]
     HeartbeatAck(HeartbeatAck),
-    /// Run an attempt.
+    /// Assigns an attempt.
     #[serde(rename = "task.assign")]
     Assign(Assign),
-    /// End an attempt.
+    /// Cancels an attempt.
     #[serde(rename = "task.cancel")]
     Cancel(Cancel),
-    /// Forget ended attempts.
+    /// Lets the forager forget ended attempts.
     #[serde(rename = "task.confirmed")]
     Confirmed(Confirmed),
-    /// Send what an attempt wrote to its standard error.
+    /// Requests the end of an attempt's log.
     #[serde(rename = "task.log_request")]
     LogRequest(LogRequest),
-    /// The queen will not talk to this forager.
+    /// Rejects the forager.
     #[serde(rename = "queen.refused")]
     Refused(Refused),
-    /// Hand back what has not begun.
+    /// Asks the forager to return unstarted attempts.
     #[serde(rename = "task.recall")]
     Recall(Recall),
 }
 
-/// Whether the queen leads, and who does. The answer to a hello, and sent unasked when that changes.
+/// Announces which queen is the leader. Sent in reply to a hello, and whenever the leader changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Welcome {
-    /// Which member this queen is, so that a forager notices two addresses of one queen.
+    /// This queen's id, by which a forager detects two addresses of the same queen.
     pub member: MemberId,
-    /// The leader's epoch; none from a queen that stands by.
+    /// The leader's epoch. `None` from a follower.
     #[serde(default)]
     pub epoch: Option<Epoch>,
     /// Whether this queen leads.
     pub leading: bool,
-    /// Who leads, as far as this queen knows.
+    /// The leader, as far as this queen knows.
     #[serde(default)]
     pub leader: Option<MemberId>,
     /// The members of the cluster; a forager keeps a session with each.
     #[serde(default)]
     pub members: Vec<MemberAddress>,
-    /// The forager's incarnation; only from a leader that has registered it, and work may follow.
+    /// The forager's incarnation. Only a leader that has registered the forager sets it, and assignments may follow.
     #[serde(default)]
     pub incarnation: Option<Incarnation>,
-    /// The right to run guarded attempts for this long, counted from when the oldest hello of the session was sent that no
-    /// welcome with an incarnation has answered.
+    /// The length of a lease for guarded attempts. It counts from when the forager sent the session's oldest hello that
+    /// no welcome with an incarnation has answered.
     #[serde(default)]
     pub lease_ms: Option<u64>,
-    /// How often a heartbeat is expected.
+    /// The interval at which the forager must send heartbeats.
     pub heartbeat_ms: u64,
 }
 
-/// Where a member's HTTP interface is.
+/// The HTTP address of a cluster member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberAddress {
     /// The member.
@@ -79,32 +79,32 @@ pub struct MemberAddress {
     pub http: Arc<str>,
 }
 
-/// A heartbeat was heard.
+/// Acknowledges a heartbeat, and may grant a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeartbeatAck {
-    /// The leader's epoch; none from a queen that stands by.
+    /// The leader's epoch. `None` from a follower.
     #[serde(default)]
     pub epoch: Option<Epoch>,
-    /// The incarnation that has the lease; none without one.
+    /// The incarnation that the lease is granted to. `None` without a lease.
     #[serde(default)]
     pub incarnation: Option<Incarnation>,
-    /// Which heartbeat of this session.
+    /// The sequence number of the acknowledged heartbeat.
     pub sequence: u64,
-    /// The right to run guarded attempts for this long, counted from when that heartbeat was sent. Only from a leader.
+    /// The length of a lease for guarded attempts, counted from when the heartbeat was sent. Only a leader sets it.
     #[serde(default)]
     pub lease_ms: Option<u64>,
 }
 
-/// End an attempt, and do not start it if it has not begun.
+/// Stops an attempt, or prevents its start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cancel {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// To which incarnation; any other ignores it.
+    /// The addressed incarnation. Any other ignores the message.
     pub incarnation: Incarnation,
-    /// Which attempt.
+    /// The attempt to cancel.
     pub attempt: AttemptRef,
-    /// Why.
+    /// The reason for the cancellation.
     pub reason: CancelReason,
 }
 
@@ -116,7 +116,7 @@ pub enum CancelReason {
     GraphStopped,
     /// Its deadline passed.
     Deadline,
-    /// It ran too long.
+    /// It exceeded its timeout.
     Timeout,
     /// Another attempt at the same instance won.
     Superseded,
@@ -124,47 +124,47 @@ pub enum CancelReason {
     Unknown,
 }
 
-/// The ends of these attempts (results, cancellations, rejects and returns alike) are committed, or discarded because
-/// nobody knows them: forget them.
+/// Lets the forager forget the final reports of these attempts: results, cancellations, rejections or returns. They are
+/// committed, or were discarded because the attempts are unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Confirmed {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// Which.
+    /// The confirmed attempts.
     pub attempts: Vec<AttemptRef>,
 }
 
-/// Hand these attempts back as far as they have not begun: somebody else could begin them now. What has begun goes on.
+/// Asks the forager to return unstarted attempts, because another forager could start them. Started ones continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recall {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// To which incarnation; any other ignores it.
+    /// The addressed incarnation. Any other ignores the message.
     pub incarnation: Incarnation,
-    /// Which.
+    /// The attempts to return.
     pub attempts: Vec<AttemptRef>,
 }
 
-/// Send what an attempt wrote to its standard error.
+/// Requests the end of an attempt's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRequest {
-    /// A number that the answer repeats.
+    /// The request id, repeated in the reply.
     pub request: u64,
-    /// Which attempt.
+    /// The attempt.
     pub attempt: AttemptRef,
 }
 
-/// The queen will not talk to this forager, and closes the session.
+/// Rejects the forager. The queen then closes the session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
-    /// Why, for people.
+    /// A human-readable reason.
     pub reason: Arc<str>,
-    /// Whether the same hello may be taken later.
+    /// Whether the same hello may be accepted later.
     pub retry: bool,
 }
 
 impl QueenMessage {
-    /// The type, as it stands in JSON.
+    /// The value of the JSON `type` field.
     pub const fn type_name(&self) -> &'static str {
         match self {
             Self::Welcome(_) => "queen.welcome",
@@ -190,8 +190,8 @@ impl QueenMessage {
         }
     }
 
-    /// The incarnation that it is addressed to, if it means something to one only. What ended has ended whoever hears of
-    /// it, so a confirmation is addressed to nobody; a welcome makes an incarnation known.
+    /// The incarnation that the message is addressed to, if any. A confirmation is valid for every incarnation, and a
+    /// welcome announces one, so neither has an addressee.
     pub const fn addressee(&self) -> Option<Incarnation> {
         match self {
             Self::HeartbeatAck(HeartbeatAck { incarnation, .. }) => *incarnation,

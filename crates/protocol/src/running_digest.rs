@@ -1,17 +1,17 @@
-//! A digest of a set of attempts that follows the set one by one.
+//! An incrementally updated digest of a set of attempts.
 
 use crate::attempt::AttemptRef;
 
-/// A digest of a set of attempts. It does not depend on the order; two ends that disagree about the set notice, though not
-/// on purpose: it is no protection against forgery.
+/// An order-independent digest of a set of attempts. It lets a forager and a queen detect that their sets differ, but
+/// does not protect against forgery.
 ///
-/// The exclusive or of one number for each attempt: the fields `graph`, `node`, `index`, `fence` in this order, each added
-/// to the state, which starts at 0 and is mixed after each by the finalizer of SplitMix64 (Steele, Lea, Flood, 2014).
+/// It is the XOR of one hash per attempt. A hash starts at 0. The fields `graph`, `node`, `index` and `fence` are added
+/// in this order, and each addition is followed by the SplitMix64 finalizer (Steele, Lea, Flood, 2014).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RunningDigest(u64);
 
 impl RunningDigest {
-    /// Adds an attempt that was not in the set, or takes out one that was.
+    /// Adds an attempt that is not in the set, or removes one that is.
     pub fn toggle(&mut self, attempt: &AttemptRef) {
         let fields = [attempt.graph.0, u64::from(attempt.node.0), u64::from(attempt.index), attempt.fence.0];
         self.0 ^= fields.into_iter().fold(0, |state: u64, field| mix(state.wrapping_add(field)));

@@ -1,7 +1,7 @@
 //! Binary frames: `[kind u8][version u16, little endian]`, then messages, one after the other, to the end of the frame.
 //!
-//! A message may stand for a range: one for each of consecutive instances of a node, which differ in nothing else.
-//! The types beneath are frozen: variants are appended, and a changed field is a new version.
+//! One encoded message can stand for a range: consecutive instances of a node whose messages are otherwise identical.
+//! The types in the submodules are frozen: variants are appended, and a changed field needs a new version.
 
 pub(crate) mod forager;
 pub(crate) mod queen;
@@ -22,12 +22,12 @@ pub(crate) fn header<D: Direction>() -> [u8; HEADER_BYTES] {
     [D::KIND, low, high]
 }
 
-/// The bytes of a frozen message.
+/// Encodes a wire message.
 pub(crate) fn freeze(message: &impl Serialize) -> Vec<u8> {
     antfarm_binary::encode(message)
 }
 
-/// A frozen message from the beginning of `bytes`, and how many bytes it took.
+/// Decodes a wire message from the start of `bytes`, and returns it with the number of bytes consumed.
 pub(crate) fn thaw<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), DecodeError> {
     antfarm_binary::decode_first(bytes).ok_or(DecodeError::Malformed)
 }

@@ -1,4 +1,4 @@
-//! `forager.hello`: who a forager is and what it holds.
+//! `forager.hello`: identifies a forager and lists its attempts.
 
 use std::collections::BTreeMap;
 
@@ -7,46 +7,46 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::attempt::AttemptRef;
 
-/// Who a forager is and what it holds. The first message of a session, and sent again when a queen says that it leads.
+/// Identifies a forager and lists its attempts. Sent when a session opens, and again when a queen announces leadership.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The cluster that it belongs to; any, if none.
+    /// The name of the forager's cluster. `None` accepts any cluster.
     #[serde(default)]
     pub cluster: Option<Name>,
-    /// The name.
+    /// The forager's name.
     pub name: Name,
-    /// A number that this process drew when it started, the same in all its hellos: by it a leader knows the process whose
-    /// registration was never answered.
+    /// A random number that the process chose at startup. It lets a leader recognize a process that did not receive the
+    /// reply to its registration.
     #[serde(default)]
     pub process: Option<u64>,
-    /// The incarnation of a former process whose journal this one holds.
+    /// The incarnation of the previous process, whose journal this one inherited.
     #[serde(default)]
     pub former: Option<Incarnation>,
     /// The incarnation of this process, once a leader has given it one.
     #[serde(default)]
     pub incarnation: Option<Incarnation>,
-    /// The highest epoch that it ever saw; 0 before the first.
+    /// The highest epoch that the forager has seen, or 0.
     pub epoch_seen: Epoch,
-    /// The machine booted since the former process: what the journal does not know may have started all the same.
+    /// Whether the machine has rebooted since the previous process. If so, unlisted attempts may still have started.
     #[serde(default)]
     pub rebooted: bool,
-    /// How many attempts it runs at once.
+    /// The maximum number of concurrent attempts.
     pub slots: u32,
-    /// How many of one class it runs at once.
+    /// The maximum number of concurrent attempts per cost class.
     #[serde(default)]
     pub class_slots: ClassSlots,
-    /// How many attempts it takes beyond its slots, to begin each as soon as a slot is free.
+    /// The number of attempts that the forager queues beyond its slots, to start as soon as a slot is free.
     #[serde(default)]
     pub prefetch: u32,
-    /// The tools that it has.
+    /// The tools that the forager offers.
     pub tools: Vec<Name>,
-    /// It finishes what it has and takes no more.
+    /// Whether the forager is finishing its attempts and accepts no new ones.
     #[serde(default)]
     pub draining: bool,
-    /// Attempts that it runs.
+    /// The running attempts.
     #[serde(default)]
     pub running: Vec<AttemptRef>,
-    /// Attempts that it holds and has not started.
+    /// The queued attempts that have not started.
     #[serde(default)]
     pub unstarted: Vec<AttemptRef>,
     /// Attempts that have ended and are not confirmed; a report of each end follows.
@@ -54,7 +54,7 @@ pub struct Hello {
     pub ended: Vec<AttemptRef>,
 }
 
-/// How many attempts of one class run at once, by [`CostClass::index`]; in JSON an object by class name.
+/// Concurrency limits per cost class, indexed by [`CostClass::index`]. In JSON, an object keyed by class name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ClassSlots(pub [Option<u32>; CostClass::ALL.len()]);
 

@@ -12,20 +12,20 @@ use crate::outcome::{FailureKind, Outcome};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Flat", try_from = "Flat")]
 pub struct TaskResult {
-    /// Which attempt.
+    /// The attempt.
     pub attempt: AttemptRef,
     /// How it ended.
     pub outcome: Outcome,
 }
 
 impl TaskResult {
-    /// Whether the other one is of the next instance of the same node, which ended in the same way.
+    /// Whether `next` is for the next instance of the same node, and has the same outcome.
     pub(crate) fn is_followed_by(&self, next: &Self) -> bool {
         self.attempt.is_followed_by(&next.attempt) && self.outcome == next.outcome
     }
 }
 
-/// The fields as they stand in JSON, where the outcome's own are among them.
+/// The JSON form, with the outcome's fields inlined.
 #[derive(Serialize, Deserialize)]
 struct Flat {
     attempt: AttemptRef,
@@ -46,7 +46,7 @@ enum Tag {
     Interrupted,
 }
 
-/// A result of `null` is a result.
+/// Deserializes `null` as a present result, not as a missing one.
 fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<JsonText>, D::Error> {
     JsonText::deserialize(deserializer).map(Some)
 }

@@ -1,4 +1,4 @@
-//! `task.assign`: run an attempt.
+//! `task.assign`: assigns an attempt to a forager.
 
 use std::sync::Arc;
 
@@ -8,55 +8,55 @@ use serde::{Deserialize, Serialize};
 use crate::attempt::AttemptRef;
 use crate::json_text::JsonText;
 
-/// Run an attempt. Sent again whenever the leader is not sure; the forager starts it once.
+/// Assigns an attempt. The leader resends it when in doubt, and the forager starts it only once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Flat", from = "Flat")]
 pub struct Assign {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// To which incarnation; any other ignores it.
+    /// The addressed incarnation. Any other ignores the message.
     pub incarnation: Incarnation,
-    /// Which attempt.
+    /// The attempt to run.
     pub attempt: AttemptRef,
-    /// The how-manieth attempt at this instance it is, from 1.
+    /// The number of this attempt for its instance, starting at 1.
     pub attempt_number: u32,
-    /// How long it is until the deadline.
+    /// The time left until the deadline, if there is one.
     pub deadline_ms: Option<u64>,
-    /// What is to be done.
+    /// The tool call to make.
     pub work: Arc<Work>,
 }
 
-/// What is to be done: the same for all instances of a node, which share it.
+/// The tool call of a node, which all its instances share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Work {
     /// The graph's name.
     pub graph_id: Name,
     /// The node's name.
     pub node_id: Name,
-    /// Whether the node is an array, so that the index means something to the tool.
+    /// Whether the node is an array, so that the tool receives the index.
     pub array: bool,
     /// The tool.
     pub tool: Name,
-    /// What repeating it would do.
+    /// The effect class, which states whether the tool is safe to repeat.
     pub effects: EffectClass,
-    /// How dear it is; which slots it takes.
+    /// The cost class, which selects the slot limit that applies.
     pub class: CostClass,
-    /// What the tool is given; references are replaced by results.
+    /// The tool's arguments, with references replaced by results.
     pub args: JsonText,
-    /// How long it may run. The queen watches it and cancels.
+    /// The attempt's timeout. The leader enforces it by cancelling the attempt.
     pub timeout_ms: u64,
 }
 
 impl Assign {
-    /// The same for all attempts at an instance, another for every instance and every submission:
-    /// `graph@submission-index/node[/index]`. An [`AttemptKey`](crate::AttemptKey) replaces it.
+    /// The default key, `graph@submission-index/node[/index]`. It is the same for all attempts of an instance, and
+    /// differs between instances and submissions. An [`AttemptKey`](crate::AttemptKey) replaces it.
     pub fn idempotency_key(&self) -> String {
         let Work { graph_id, node_id, array, .. } = &*self.work;
         let AttemptRef { graph, index, .. } = self.attempt;
         if *array { format!("{graph_id}@{graph}/{node_id}/{index}") } else { format!("{graph_id}@{graph}/{node_id}") }
     }
 
-    /// Whether the other one is an attempt at the next instance of the same node, and the same in everything else.
+    /// Whether `next` is for the next instance of the same node, and is otherwise identical.
     pub(crate) fn is_followed_by(&self, next: &Self) -> bool {
         self.attempt.is_followed_by(&next.attempt)
             && (self.epoch, self.incarnation) == (next.epoch, next.incarnation)
@@ -65,7 +65,7 @@ impl Assign {
     }
 }
 
-/// The fields as they stand in JSON, all side by side.
+/// The JSON form, with the fields of `Work` inlined.
 #[derive(Serialize, Deserialize)]
 struct Flat {
     epoch: Epoch,

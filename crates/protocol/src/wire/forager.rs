@@ -1,4 +1,4 @@
-//! The frozen forms of what a forager says.
+//! The frozen binary forms of forager messages.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub(crate) enum ForagerMessageV1 {
         attempt: AttemptV1,
         reason: RejectReasonV1,
     },
-    /// Of a range, all ended in the same way.
+    /// The results of a range of instances with the same outcome.
     Result {
         attempts: RangeV1,
         outcome: OutcomeV1,
@@ -99,7 +99,7 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
 }
 
 impl ForagerMessageV1 {
-    /// The form of the first messages: of as many as make one range, and how many those are.
+    /// Converts the leading messages that form one range. Also returns their number.
     pub(crate) fn of_first(messages: &[ForagerMessage]) -> (Self, usize) {
         let follows = |one: &ForagerMessage, next: &ForagerMessage| match (one, next) {
             (ForagerMessage::Result(one), ForagerMessage::Result(next)) => one.is_followed_by(next),
@@ -113,7 +113,7 @@ impl ForagerMessageV1 {
         (frozen, length as usize)
     }
 
-    /// Adds the messages that it is of, at most `room`.
+    /// Appends the messages that this stands for. Fails if they are more than `room`.
     pub(crate) fn thaw(self, room: usize, messages: &mut Vec<ForagerMessage>) -> Result<(), DecodeError> {
         let message = match self {
             Self::Result { attempts, outcome } => {

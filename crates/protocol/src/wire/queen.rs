@@ -1,4 +1,4 @@
-//! The frozen forms of what a queen says.
+//! The frozen binary forms of queen messages.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub(crate) struct WelcomeV1 {
     heartbeat_ms: u64,
 }
 
-/// Assignments of a range that differ in nothing else.
+/// The assignments of a range of instances, which differ only in their index.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AssignV1 {
     epoch: u64,
@@ -57,7 +57,7 @@ pub(crate) struct AssignV1 {
 }
 
 impl QueenMessageV1 {
-    /// The form of the first messages: of as many as make one range, and how many those are.
+    /// Converts the leading messages that form one range. Also returns their number.
     pub(crate) fn of_first(messages: &[QueenMessage]) -> (Self, usize) {
         let follows = |one: &QueenMessage, next: &QueenMessage| match (one, next) {
             (QueenMessage::Assign(one), QueenMessage::Assign(next)) => one.is_followed_by(next),
@@ -71,7 +71,7 @@ impl QueenMessageV1 {
         (frozen, count as usize)
     }
 
-    /// Adds the messages that it is of, at most `room`.
+    /// Appends the messages that this stands for. Fails if they are more than `room`.
     pub(crate) fn thaw(self, room: usize, messages: &mut Vec<QueenMessage>) -> Result<(), DecodeError> {
         let message = match self {
             Self::Assign(assign) => {

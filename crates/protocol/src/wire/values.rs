@@ -1,4 +1,4 @@
-//! The frozen forms of what messages share.
+//! The frozen binary forms of values that several messages use.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::json_text::JsonText;
 use crate::outcome::{FailureKind, Outcome};
 use crate::queen_message::CancelReason;
 
-/// An enumeration without fields, with its frozen twin.
+/// Defines the frozen wire form of a fieldless enum, with conversions in both directions.
 macro_rules! twin {
     ($name:ident = $frozen:ident { $($variant:ident),* }) => {
         #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -59,10 +59,10 @@ impl From<AttemptV1> for AttemptRef {
     }
 }
 
-/// Attempts at consecutive indices of one node that were assigned together: the first, and how many.
+/// Attempts at consecutive indices of one node that were assigned together: the first attempt and the count.
 pub(crate) type RangeV1 = (AttemptV1, u32);
 
-/// How many of the first messages make one range; at least one.
+/// The number of leading messages that form one range, at least 1.
 pub(crate) fn range_length<M>(messages: &[M], follows: impl Fn(&M, &M) -> bool) -> u32 {
     let pairs = messages.windows(2).take(MAX_MESSAGES - 1);
     pairs.take_while(|pair| follows(&pair[0], &pair[1])).map(|_| 1).sum::<u32>() + 1
@@ -76,7 +76,7 @@ pub(crate) fn thaw_all(attempts: Vec<AttemptV1>) -> Vec<AttemptRef> {
     attempts.into_iter().map(Into::into).collect()
 }
 
-/// The attempts of a range of which each has a message of its own, where a frame has room for so many.
+/// Expands a range into its attempts. Fails if it is empty, overflows the index, or has more than `room` attempts.
 pub(crate) fn thaw_range(
     (first, count): RangeV1,
     room: usize,
@@ -87,7 +87,7 @@ pub(crate) fn thaw_range(
     Ok((first.index..end).map(move |index| AttemptRef { index, ..first }))
 }
 
-/// JSON that crossed as text must be JSON.
+/// Validates JSON that a binary frame carried as a string.
 pub(crate) fn json(text: Arc<str>) -> Result<JsonText, DecodeError> {
     JsonText::new(text).map_err(|invalid| DecodeError::Json(invalid.to_string()))
 }

@@ -1,4 +1,4 @@
-//! Frames, lists and versions at and beyond their bounds.
+//! Tests of frames, lists and versions at and beyond their limits.
 
 use antfarm_model::{Epoch, Fence, GraphNo, NodeNo};
 use antfarm_protocol::{

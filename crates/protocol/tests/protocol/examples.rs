@@ -1,4 +1,4 @@
-//! Holds the examples of `DESIGN.md` to both encodings, and both encodings to the bytes that they once had.
+//! Checks the examples in `DESIGN.md` against both encodings, and both encodings against their golden bytes.
 
 use std::collections::BTreeSet;
 use std::fmt::{Debug, Write as _};
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 const PAGE: &str = include_str!("../../DESIGN.md");
 
-/// The JSON blocks of one half of the page.
+/// The JSON blocks in one section of the page.
 fn examples(heading: &str) -> Vec<String> {
     let (_, rest) = PAGE.split_once(&format!("\n## {heading}\n")).expect("the heading is there");
     let section = rest.split("\n## ").next().unwrap_or(rest);
@@ -17,7 +17,7 @@ fn examples(heading: &str) -> Vec<String> {
     blocks.map(|block| block.split("```").next().unwrap_or(block).to_owned()).collect()
 }
 
-/// A line for each example: its exact JSON and its binary frame.
+/// Returns the golden lines, a binary frame and the exact JSON for each example, and the message types seen.
 fn golden<M: Message + Debug + PartialEq>(heading: &str) -> (String, BTreeSet<String>) {
     let (mut lines, mut types) = (String::new(), BTreeSet::new());
     for example in examples(heading) {
@@ -74,7 +74,7 @@ fn no_damaged_frame_is_more_than_refused() {
     }
 }
 
-/// Cuts a frame everywhere, and changes each of its bytes: nothing panics, and what still decodes encodes again.
+/// Truncates a frame at every position and corrupts each byte. Nothing may panic, and what decodes must encode again.
 fn damage<M: Message + Debug + PartialEq>(codec: Codec, example: &str) {
     let messages: Vec<M> = Codec::Json.decode(example.as_bytes(), LARGEST_FRAME_BYTES).expect(example);
     let frames = codec.encode(&messages, LARGEST_FRAME_BYTES).expect("it is small");

@@ -1,4 +1,4 @@
-//! Ranges: in binary frames, messages about neighbours that differ in nothing else are one.
+//! Tests of ranges, which merge otherwise identical messages about consecutive instances in binary frames.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ fn bytes<M: antfarm_protocol::Message>(messages: &[M]) -> Vec<u8> {
     frame.as_bytes().to_vec()
 }
 
-/// Whether the messages are one in a binary frame; they come back as they were.
+/// Whether the messages are encoded as one range. Also asserts that they round-trip.
 fn is_one<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Debug>(messages: &[M]) -> bool {
     let together = bytes(messages);
     assert_eq!(Codec::Binary.decode::<M>(&together, LIMIT).as_deref(), Ok(messages));

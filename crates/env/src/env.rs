@@ -11,10 +11,10 @@ use tokio::sync::oneshot;
 /// A task to be run in the background.
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
 
-/// Work that would hold up the tasks beside it.
+/// Blocking work, which would stall other async tasks.
 pub type Work = Box<dyn FnOnce() + Send + 'static>;
 
-/// What an [`Env`] is made of. The system's own is [`SystemEnvironment`](crate::SystemEnvironment).
+/// The interface behind an [`Env`]. The real implementation is [`SystemEnvironment`](crate::SystemEnvironment).
 pub trait Environment: Send + Sync + 'static {
     /// Time since an arbitrary origin, on a clock that never goes back and does not count suspension.
     fn monotonic(&self) -> Duration;
@@ -31,7 +31,7 @@ pub trait Environment: Send + Sync + 'static {
     /// Runs a task in the background until it ends or the process does.
     fn spawn(&self, task: Task);
 
-    /// Does work on a thread that may be held up. Where there is only one thread, such as in a simulation, at once.
+    /// Runs work on a thread that may block. The default runs it inline, as a single-threaded simulation needs.
     fn run_blocking(&self, work: Work) {
         work();
     }
@@ -77,7 +77,7 @@ impl Env {
         self.0.memory_limit()
     }
 
-    /// A random duration below `bound`, to keep many from acting in the same moment.
+    /// A random duration below `bound`, so that many processes do not act at the same moment.
     pub fn jitter(&self, bound: Duration) -> Duration {
         let nanos = u64::try_from(bound.as_nanos()).unwrap_or(u64::MAX).max(1);
         Duration::from_nanos(self.random() % nanos)
@@ -88,21 +88,21 @@ impl Env {
         self.0.spawn(Box::pin(task));
     }
 
-    /// Runs a future as a task of this environment, so that what it spawns are such tasks too, and waits for its value.
+    /// Runs a future as a task of this environment, and waits for its value. Tasks that it spawns belong here too.
     pub async fn within<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
         self.spawn(async move {
-            let _ = sender.send(future.await); // nobody may wait for it any more
+            let _ = sender.send(future.await); // the caller may have stopped waiting
         });
         receiver.await.expect("the task has ended with a value, unless it panicked or the process is going down")
     }
 
-    /// Does work that would hold up the tasks beside it, on a thread that may be held up, and waits for its value.
+    /// Runs blocking work on a thread that may block, and waits for its value.
     /// Dropping the future does not stop the work.
     pub async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
         self.0.run_blocking(Box::new(move || {
-            let _ = sender.send(work()); // nobody may wait for it any more
+            let _ = sender.send(work()); // the caller may have stopped waiting
         }));
         receiver.await.expect("the work has ended with a value, unless it panicked or the process is going down")
     }

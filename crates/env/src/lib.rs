@@ -1,7 +1,7 @@
-//! What surrounds a process: its clocks, randomness, tasks and network, each replaceable by a test.
+//! Abstracts the clocks, randomness, tasks and network of a process, so that tests can replace them.
 //!
-//! Queens and foragers name neither `std::time`, nor `tokio::spawn`, nor sockets: they are handed an [`Env`] and a
-//! [`Net`]. A simulation hands them others, and one seed then decides everything.
+//! Queens and foragers do not use system clocks, `tokio::spawn` or sockets directly. They receive an [`Env`] and a
+//! [`Net`]. A simulation passes its own implementations, so that one seed determines the whole run.
 
 mod env;
 mod memory_limit;

@@ -23,18 +23,18 @@ pub type Stream = Box<dyn ByteStream>;
 /// Authenticates an accepted connection. It has its own timeout, and logs why it refuses a peer.
 pub type Handshake = Pending<'static, (Stream, Peer)>;
 
-/// What a [`Net`] is made of. The system's own is [`TcpNetwork`](crate::TcpNetwork).
+/// The interface behind a [`Net`]. The real implementation is [`TcpNetwork`](crate::TcpNetwork).
 pub trait Network: Send + Sync + 'static {
     /// Opens a connection to `address` (`host:port`).
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream>;
 
-    /// Takes connections at `address` (`host:port`; port 0 picks a free one).
+    /// Listens at `address` (`host:port`; port 0 picks a free one).
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>>;
 }
 
-/// Takes connections at one address.
+/// Accepts connections at one address.
 pub trait Listener: Send + 'static {
-    /// Waits for the next connection; also tells the address it came from.
+    /// Waits for the next connection, and returns it with the peer's address.
     fn accept(&mut self) -> Pending<'_, (Stream, String)>;
 
     /// Like [`Listener::accept`], but leaves any handshake to the caller, so that a slow peer delays no other.
@@ -46,7 +46,7 @@ pub trait Listener: Send + 'static {
         })
     }
 
-    /// The address that is listened at, with the real port.
+    /// The listening address, with the actual port.
     fn local_address(&self) -> String;
 }
 
@@ -65,7 +65,7 @@ impl Net {
         self.0.connect(address).await
     }
 
-    /// Takes connections at `address` (`host:port`; port 0 picks a free one).
+    /// Listens at `address` (`host:port`; port 0 picks a free one).
     pub async fn listen(&self, address: &str) -> io::Result<Box<dyn Listener>> {
         self.0.listen(address).await
     }

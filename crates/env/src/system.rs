@@ -1,4 +1,4 @@
-//! The environment that the operating system gives.
+//! The real environment, backed by the operating system and tokio.
 
 use std::time::Duration;
 
@@ -6,14 +6,14 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::env::{Environment, Task, Work};
 
-/// The system's clocks, the thread's random numbers and the tokio runtime that it was made in.
+/// The system clocks, the thread-local random generator, and the tokio runtime in which it was created.
 #[derive(Debug, Clone)]
 pub struct SystemEnvironment {
     runtime: tokio::runtime::Handle,
 }
 
 impl SystemEnvironment {
-    /// Takes the runtime that is running now.
+    /// Captures the current tokio runtime.
     ///
     /// # Panics
     /// Outside a tokio runtime.
@@ -68,7 +68,7 @@ impl SystemClocks {
     }
 }
 
-/// A clock before its origin reads as the origin.
+/// Reads a clock. A negative time is clamped to its origin.
 fn read(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);

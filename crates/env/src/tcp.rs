@@ -1,4 +1,4 @@
-//! The network that the operating system gives: TCP.
+//! The real network, over TCP.
 
 use std::future::Future;
 use std::io;
@@ -10,7 +10,7 @@ use crate::net::{Listener, Network, Stream};
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// TCP without Nagle's delay.
+/// TCP with Nagle's algorithm disabled.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TcpNetwork;
 

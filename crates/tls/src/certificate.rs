@@ -10,7 +10,7 @@ use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificat
 
 const SCHEME: &str = "antfarm://";
 
-/// Whom a certificate belongs to. It is stored as a URI among the subject alternative names:
+/// The owner of a certificate. It is stored as a URI among the subject alternative names:
 /// `antfarm://CLUSTER/queen/ID` or `antfarm://CLUSTER/forager/NAME`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subject {
@@ -41,7 +41,7 @@ pub struct Certificate {
     pub(crate) is_ca: bool,
     pub(crate) public_key: Vec<u8>,
     pub(crate) key_identifier: Option<Vec<u8>>,
-    /// As DER.
+    /// The subject's distinguished name, as DER.
     pub(crate) subject_name: Vec<u8>,
     issuer_name: Vec<u8>,
 }

@@ -1,4 +1,4 @@
-//! The credentials of a running queen or forager, which follow its files.
+//! The credentials of a running queen or forager, reloaded when its files change.
 
 use std::collections::BTreeMap;
 use std::fmt;

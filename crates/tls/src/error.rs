@@ -21,10 +21,10 @@ pub enum LoadError {
         /// The cause.
         error: io::Error,
     },
-    /// A file should hold certificates.
+    /// A file does not hold valid PEM certificates.
     #[error("{} is not a PEM file of X.509 certificates", .0.display())]
     NoCertificate(PathBuf),
-    /// A file should hold a private key.
+    /// A file does not hold a supported private key.
     #[error("{} is not a PEM file with an unencrypted RSA, ECDSA or Ed25519 private key", .0.display())]
     NoKey(PathBuf),
     /// The key is not the certificate's.
@@ -54,11 +54,11 @@ pub enum LoadError {
     OtherSubject {
         /// The certificate file.
         cert: PathBuf,
-        /// Whom it names.
+        /// The subject in the certificate.
         found: Subject,
-        /// Whom it should name.
+        /// The expected role and name.
         identity: Identity,
-        /// The cluster that it should name.
+        /// The expected cluster.
         cluster: String,
     },
     /// No CA file was given, and the system has no CAs.
@@ -87,7 +87,7 @@ impl From<Refusal> for io::Error {
     }
 }
 
-/// Whether a connection failed because of a certificate or because only one end uses TLS. The other end is then running.
+/// Whether a connection failed because of a certificate or because only one end uses TLS. If so, the peer is running.
 pub fn is_refusal(error: &io::Error) -> bool {
     refusal(error).is_some()
 }

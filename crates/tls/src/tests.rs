@@ -69,7 +69,7 @@ fn tcp() -> Net {
     Net::new(TcpNetwork)
 }
 
-/// Connects, sends a greeting, and returns what both ends got. A listener without TLS drops a handshake, as a queen does.
+/// Connects, sends a greeting, and returns both ends' results. A listener without TLS drops a handshake, like a queen.
 async fn connect(from: &Net, to: &Net) -> (io::Result<Stream>, io::Result<(Stream, Peer)>) {
     let mut listener = to.listen("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_address();

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_are_golden_and_damage_is_detected() {
+    fn binding_matches_golden_bytes_and_corruption_is_detected() {
         let cluster = ClusterIdentity { name: Name::new("a").ok(), uid: Name::new("7f").ok(), ..ClusterIdentity::ANY };
         let bytes = encode(&cluster);
         assert_eq!(bytes[..bytes.len() - 4], [1, 1, 1, b'a', 1, 2, b'7', b'f', 1]);

@@ -48,14 +48,14 @@ mod tests {
     }
 
     #[test]
-    fn whoever_makes_a_call_and_when_it_is_the_same() {
+    fn digest_is_independent_of_order_and_grouping() {
         let mut sum = calls([(1, 0, 2), (1, 0, 0)]);
         sum.add(calls([(2, 7, 0), (1, 0, 1)]));
         assert_eq!(sum, calls([(1, 0, 0), (1, 0, 1), (1, 0, 2), (2, 7, 0)]));
     }
 
     #[test]
-    fn one_instance_twice_and_another_never_is_not_each_of_them_once() {
+    fn digest_detects_one_duplicate_and_one_missing_call() {
         let each = calls((0..100).map(|index| (1, 0, index)));
         for (twice, never) in [(3, 4), (0, 99), (98, 1)] {
             let other = calls((0..100).map(|index| (1, 0, if index == never { twice } else { index })));

@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_refused_and_the_bytes_are_golden() {
+    fn epoch_matches_golden_bytes_and_corruption_is_detected() {
         let golden = [1, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0xca, 0x8e, 0xd2, 0xd2];
         assert_eq!(encode(Epoch(7)), golden, "{:02x?}", encode(Epoch(7)));
         for at in 0..golden.len() {

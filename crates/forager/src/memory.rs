@@ -43,7 +43,7 @@ mod tests {
     use crate::journal::Record;
 
     #[test]
-    fn a_journal_or_an_epoch_that_is_gone_is_noticed() {
+    fn missing_journal_or_epoch_file_is_detected() {
         let data = Path::new("/f");
         for gone in ["journal", "epoch"] {
             let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forager_that_never_heard_of_a_queen_may_begin_again() {
+    fn restart_without_an_epoch_file_is_allowed_before_the_first_leader() {
         let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
         disk.create_folders(Path::new("/f")).expect("memory takes everything");
         for _ in 0..2 {

@@ -40,7 +40,7 @@ mod tests {
     use crate::ForagerConfig;
 
     #[test]
-    fn the_section_survives_printing_and_a_misspelled_key_is_named() {
+    fn logs_section_round_trips_and_a_misspelled_key_is_reported() {
         let parse =
             |rest| ForagerConfig::parse_with_options(&format!("name = 'f'\ndata_dir = 'd'\nqueens = ['q:1']\n{rest}"));
         let (config, options) = parse("[logs]\nmax_bytes = '2GiB'").expect("it is valid");

@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn tls_survives_printing_and_confines_append() {
+    fn tls_section_round_trips_and_confines_append() {
         let (config, options) = parse("https://", TLS).expect("it is valid");
         let printed = config.print_with_options(&options).expect("it is UTF-8");
         assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn the_keys_beside_command_survive_printing() {
+    fn tool_options_round_trip() {
         let text = "allow_shell = true\nshell_cwd = 'jobs'\n[tools.plain]\ncommand = ['a']\n[tools.zip]\n\
                     command = ['gzip']\nargv = ['{{ file }}']\noutput = 'log'\ncwd = 'in'\nenv = { TZ = 'UTC' }\n\
                     secret_env = { KEY = 'key' }\non_masked = 'fail'\nno_retry_exit_codes = [2]";
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_keys_beside_command_are_refused() {
+    fn invalid_tool_options_are_refused() {
         let check = |text: &str| parse("", text).and_then(|(config, options)| config.check_with_options(&options));
         assert_eq!(check("builtin_tools = false\nallow_shell = true"), Ok(()));
         for (keys, cause) in [

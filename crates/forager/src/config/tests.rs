@@ -11,7 +11,7 @@ fn config(more: &str) -> Result<ForagerConfig, ConfigError> {
 }
 
 #[test]
-fn what_is_not_said_has_its_default() {
+fn omitted_keys_get_their_defaults() {
     let config = config("").expect("nothing else is required");
     let queens = vec!["a:1".parse().expect("an address")];
     assert_eq!(config, ForagerConfig::new(config.name.clone(), queens, "d"));
@@ -19,7 +19,7 @@ fn what_is_not_said_has_its_default() {
 }
 
 #[test]
-fn a_configuration_is_written_as_it_was_read() {
+fn configuration_round_trips_through_toml() {
     let config =
         config("kill_grace = \"250ms\"\n[class_slots]\nio = 3\n[tools.t]\ncommand = [\"/bin/true\"]").expect("valid");
     let text = toml::to_string(&config).expect("it is a table");
@@ -27,7 +27,7 @@ fn a_configuration_is_written_as_it_was_read() {
 }
 
 #[test]
-fn unknown_keys_and_broken_relations_are_named() {
+fn errors_name_the_unknown_key_or_invalid_value() {
     for (text, says) in [
         ("slot = 4", "unknown field `slot`"),
         ("slots = 0", "`slots` is 0, but must be from 1 to 16384"),
@@ -48,7 +48,7 @@ fn unknown_keys_and_broken_relations_are_named() {
 }
 
 #[test]
-fn relative_paths_can_be_taken_from_a_folder() {
+fn relative_paths_resolve_against_a_directory() {
     let config = ForagerConfig::parse(&format!(
         "{LEAST}[tools.t]\ncommand = [\"./t.sh\", \"./x\"]\n[tools.u]\ncommand = [\"u\"]"
     ));
@@ -60,7 +60,7 @@ fn relative_paths_can_be_taken_from_a_folder() {
 }
 
 #[test]
-fn a_queen_is_named_by_host_and_port() {
+fn queen_address_requires_host_and_port() {
     for text in ["http://queen-1.example:7101", "queen-1.example:7101", "http://[::1]:7101/", "127.0.0.1:80"] {
         assert!(text.parse::<QueenAddress>().is_ok(), "{text}");
     }

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_is_stopped_in_time_to_be_dead_at_the_end() {
+    fn stop_begins_early_enough_to_finish_before_the_lease_ends() {
         let mut lease = Lease::inherited(Due::PAST, ms(500), ms(500));
         assert!(!lease.holds(ms(500)));
         lease.renew(ms(1_000), ms(10_000), ms(2_000));
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_was_long_on_its_way_shortens_nothing_and_grants_nothing() {
+    fn delayed_grant_neither_shortens_nor_extends_the_lease() {
         let mut lease = Lease::inherited(Due::PAST, ms(0), ms(0));
         lease.renew(ms(5_000), ms(1_000), ms(2_000));
         let stop_at = lease.stop_at;
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lease_of_a_former_process_is_gone_on_with_and_can_be_renewed() {
+    fn inherited_lease_stays_valid_and_can_be_renewed() {
         let due = Due { stop_at: ms(900), kill_at: ms(1_000) };
         let mut lease = Lease::inherited(due, ms(500), ms(500));
         assert!(lease.holds(ms(899)) && !lease.holds(ms(900)));

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_offered_for_a_while_after_a_return() {
+    fn prefetch_pauses_after_attempts_are_returned() {
         let mut prefetcher = Prefetcher::new(1, ms(0));
         assert_eq!(end(&mut prefetcher, 4, "a", 1, 10), r#"4 ["a"]"#);
         prefetcher.pause(ms(20));

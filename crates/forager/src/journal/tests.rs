@@ -41,7 +41,7 @@ fn all() -> Vec<Record> {
 }
 
 #[test]
-fn what_was_started_ended_and_not_confirmed_is_remembered() {
+fn replay_restores_open_attempts_and_unconfirmed_reports() {
     let disk = disk();
     let (mut journal, nothing) = open(&disk);
     assert_eq!(nothing, Remembered::default());
@@ -56,7 +56,7 @@ fn what_was_started_ended_and_not_confirmed_is_remembered() {
 }
 
 #[test]
-fn only_what_was_noted_durably_must_survive_a_power_cut() {
+fn only_synced_records_survive_a_power_cut() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     journal.note(&started(1, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
@@ -69,7 +69,7 @@ fn only_what_was_noted_durably_must_survive_a_power_cut() {
 }
 
 #[test]
-fn compaction_keeps_what_it_is_given_and_nothing_else() {
+fn compaction_keeps_only_the_given_records() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     all().iter().try_for_each(|record| journal.note(record)).expect("memory takes everything");
@@ -84,7 +84,7 @@ fn compaction_keeps_what_it_is_given_and_nothing_else() {
 }
 
 #[test]
-fn a_journal_that_is_mostly_forgotten_wants_to_be_compacted() {
+fn compaction_is_due_once_the_journal_exceeds_its_size_threshold() {
     let (mut journal, _) = open(&disk());
     let result = JsonText::new(format!("\"{}\"", "x".repeat(1 << 20))).expect("a string is JSON");
     let large = Record::Ended(vec![Report::result(attempt(1), Outcome::Succeeded { result })]);
@@ -98,7 +98,7 @@ fn a_journal_that_is_mostly_forgotten_wants_to_be_compacted() {
 }
 
 #[test]
-fn a_record_of_a_newer_program_stops_an_older_one() {
+fn journal_with_a_newer_version_is_refused() {
     let disk = disk();
     let (mut file, _) = JournalFile::open(Arc::new(disk.clone()), Path::new(PATH)).expect("it is empty");
     file.append(&[2, 0, 7]).expect("memory takes everything");

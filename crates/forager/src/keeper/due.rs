@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_ends_the_earlier_counts_and_the_next_step_is_waited_for() {
+    fn earlier_deadline_wins_and_the_wait_is_until_the_next_one() {
         let lease = Due { stop_at: ms(800), kill_at: ms(1_000) };
         let stop = Due::within(ms(500), ms(400));
         let both = lease.and(stop);
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_suspension_is_noticed_once_and_a_slow_drift_is_not_one() {
+    fn suspension_is_detected_once_and_small_drift_is_ignored() {
         let mut suspension = Suspension::since(ms(100), ms(40));
         assert!(!suspension.is_noticed(ms(200), ms(140)));
         assert!(!suspension.is_noticed(ms(340), ms(240)), "40 ms are within what two readings may differ");

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_is_read_when_it_is_whole_and_the_next_one_after_it() {
+    fn frames_are_decoded_in_order_as_they_become_complete() {
         let (mut one, two) = (encode(&"one").expect("it is short"), encode(&"two").expect("it is short"));
         assert_eq!(one, [5, 0, 0, 0, 1, 3, b'o', b'n', b'e']);
         one.extend(&two);
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_long_or_unknown_is_refused_before_it_takes_memory() {
+    fn oversized_and_unknown_frames_are_refused_before_allocation() {
         let refused = |bytes: &[u8]| {
             let mut inbox = Inbox::default();
             inbox.fill(&mut &bytes[..]).expect("memory can be read");

@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_forager_says_keeps_its_golden_bytes() {
+    fn forager_messages_match_their_golden_bytes() {
         let start = Start {
             attempt: attempt(),
             mark: 10,
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_keeper_says_keeps_its_golden_bytes() {
+    fn keeper_messages_match_their_golden_bytes() {
         let held = Held { attempt: attempt(), mark: 10, guarded: true, program: Some(program()), has_ended: false };
         let ended = |exit| Ended { exit, stopped: None, output: vec![1], too_large: false, log: vec![2], masked: None };
         let stopped = Ended { stopped: Some(StopCause::Interrupted), too_large: true, ..ended(Exit::Unseen) };
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_to_and_by_a_sentry_keeps_its_golden_bytes() {
+    fn sentry_messages_match_their_golden_bytes() {
         let start = SentryOrder::Start {
             command: vec!["a".into()],
             environment: vec![(c"e".into(), c"f".into())],

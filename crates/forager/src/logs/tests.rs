@@ -83,7 +83,7 @@ fn a_character_is_never_split_between_chunks() {
 }
 
 #[test]
-fn failures_outlast_any_number_of_successes_and_a_restart() {
+fn failure_logs_survive_eviction_by_successes_and_a_restart() {
     let disk = MemoryDisk::new();
     let mut files = open(&disk, RETENTION);
     for fence in 0..100 {
@@ -134,7 +134,7 @@ fn memory_is_bounded_while_the_disk_hangs_and_drops_successes_first() {
 }
 
 #[test]
-fn a_deleted_directory_comes_back_private() {
+fn deleted_log_directory_is_recreated_with_private_permissions() {
     use std::os::unix::fs::PermissionsExt as _;
     let data = tempfile::tempdir().expect("a temporary directory");
     let folder = data.path().join("logs");

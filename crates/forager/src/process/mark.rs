@@ -57,13 +57,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_mark_is_not_repeated_without_a_bound() {
+    fn parse_error_truncates_the_invalid_text() {
         let error = "\"".repeat(1 << 15).parse::<ProcessMark>().expect_err("it is none").to_string();
         assert!(error.len() < 256, "{} bytes", error.len());
     }
 
     #[test]
-    fn a_mark_is_read_as_it_is_written() {
+    fn mark_round_trips_and_invalid_text_is_rejected() {
         let own = ProcessMark::of(std::process::id()).expect("this process runs");
         assert_eq!(own.to_string().parse(), Ok(own));
         for text in ["", "1", "1:", ":1", "1:2:3", "a:1"] {

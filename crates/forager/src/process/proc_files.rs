@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_name_is_parsed_and_a_short_read_is_not() {
+    fn stat_parses_with_any_process_name_but_not_when_truncated() {
         for name in [&b"a) b"[..], b"\xd0\xbe\xd0", b"", b") Z 9 9\n"] {
             let stat = [b"42 (", name, b") S 1 40 40 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 987654 0 0\n"].concat();
             assert_eq!(parse(&stat), Some(ProcessStatus { parent: 1, group: 40, started_ticks: 987_654 }));
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn this_process_can_be_seen() {
+    fn own_process_and_boot_id_are_readable_in_proc() {
         let id = std::process::id();
         assert!(processes().is_ok_and(|ids| ids.contains(&id)));
         assert!(status(id).expect("it is readable").is_some_and(|status| status.started_ticks > 0));

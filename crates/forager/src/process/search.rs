@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_spares_no_later_process() {
+    fn sum_all_consumes_every_item_after_an_error() {
         let mut kills = [Ok(1), failed(), Ok(1)].into_iter();
         assert!(sum_all(&mut kills).is_err());
         assert_eq!(kills.len(), 0);

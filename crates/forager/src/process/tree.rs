@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_and_the_root_itself_live_on() {
+    fn kill_below_spares_the_root_and_unrelated_processes() {
         let stranger = Family::of("exec sleep 600", 0);
         let family = Family::of("sleep 600 & wait; exec sleep 600", 1);
         while kill_below(family.id()).expect("/proc is readable") > 0 {}

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_count_only_in_order_and_a_new_transfer_replaces_an_unfinished_one() {
+    fn parts_must_arrive_in_order_and_a_new_transfer_replaces_an_unfinished_one() {
         let mut arguments = LargeArguments::default();
         let mut add = |offset, total, text: &str| {
             let added = arguments.add(&ArgsPart { offset, total, text: text.to_owned() });

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_upload_gets_its_time_but_then_a_drop_is_detected_in_a_fifth_of_a_lease() {
+    async fn slow_upload_is_tolerated_and_a_stall_is_detected_in_a_fifth_of_a_lease() {
         let watchdog = Watchdog::default();
         watchdog.begin_write(&[], 5_000_000);
         beat(&watchdog, 1);

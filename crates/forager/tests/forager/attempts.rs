@@ -42,7 +42,7 @@ async fn an_attempt_is_accepted_run_reported_and_forgotten() {
 }
 
 #[tokio::test]
-async fn an_assignment_that_is_heard_again_is_not_started_again() {
+async fn repeated_assignment_does_not_start_the_attempt_again() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(ground.config(&[&queen])).await;
     let (mut session, _) = queen.lead(3).await;
@@ -59,7 +59,7 @@ async fn an_assignment_that_is_heard_again_is_not_started_again() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_run_is_rejected_with_its_reason_and_never_started() {
+async fn unrunnable_attempt_is_rejected_with_a_reason_and_never_started() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let mut config = ground.config(&[&queen]);
     config.class_slots.insert(CostClass::Model, 1);
@@ -95,7 +95,7 @@ async fn what_cannot_be_run_is_rejected_with_its_reason_and_never_started() {
 }
 
 #[tokio::test]
-async fn what_is_kept_beyond_the_slots_begins_when_one_is_free_and_goes_back_when_it_is_recalled() {
+async fn prefetched_attempt_starts_when_a_slot_frees_or_is_returned_on_recall() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let config = ForagerConfig { slots: 1, prefetch: 2, ..ground.config(&[&queen]) };
     let _forager = start(config).await;
@@ -135,7 +135,7 @@ async fn cancel_kills_the_whole_process_group() {
 }
 
 #[tokio::test]
-async fn an_attempt_that_was_cancelled_before_it_came_is_never_started() {
+async fn attempt_cancelled_before_its_assignment_is_never_started() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(ground.config(&[&queen])).await;
     let (mut session, _) = queen.lead(3).await;

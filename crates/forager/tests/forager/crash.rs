@@ -14,7 +14,7 @@ use crate::queen::{
 };
 
 #[tokio::test]
-async fn programs_outlive_their_forager_and_the_next_one_tells_how_they_ended() {
+async fn programs_survive_a_forager_crash_and_the_next_forager_reports_their_results() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let script =
         "echo $$ > $1/$ANTFARM_FENCE; echo started >&2; until [ -e $1/go ]; do sleep 0.01; done; echo $ANTFARM_FENCE";
@@ -54,7 +54,7 @@ async fn programs_outlive_their_forager_and_the_next_one_tells_how_they_ended() 
 }
 
 #[tokio::test]
-async fn what_ends_while_there_is_no_forager_is_told_once_by_the_next() {
+async fn program_that_exits_without_a_forager_is_reported_once_per_restart_until_confirmed() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let script = "echo $$ > $1/pid; until [ -e $1/go ]; do sleep 0.01; done; echo said >&2; exit 3";
     let config = ground.config_with(&[&queen], script);
@@ -89,7 +89,7 @@ async fn what_ends_while_there_is_no_forager_is_told_once_by_the_next() {
 }
 
 #[tokio::test]
-async fn what_died_with_its_keeper_is_interrupted_once_nothing_of_it_is_left() {
+async fn attempts_of_a_dead_keeper_are_interrupted_after_their_processes_are_killed() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let script = "echo $$ > $1/program-$ANTFARM_FENCE
         setsid env -i /bin/sh -c 'trap \"\" TERM; echo $$ > $0; sleep 600; sleep 600' $1/hidden-$ANTFARM_FENCE & wait";
@@ -125,7 +125,7 @@ async fn what_died_with_its_keeper_is_interrupted_once_nothing_of_it_is_left() {
 }
 
 #[tokio::test]
-async fn an_end_that_was_written_is_reported_by_the_next_process() {
+async fn journaled_result_is_reported_after_a_restart() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let process = another_process();
     let forager = process.spawn(start(ground.config(&[&queen]))).await.expect("it starts");
@@ -145,7 +145,7 @@ async fn an_end_that_was_written_is_reported_by_the_next_process() {
 }
 
 #[tokio::test]
-async fn two_processes_do_not_share_a_data_folder() {
+async fn second_forager_cannot_use_the_same_data_directory() {
     let (ground, queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(ground.config(&[&queen])).await;
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
@@ -175,7 +175,7 @@ mod long_check {
 
     #[tokio::test]
     #[ignore = "long: waits 40 s for keeper timeouts"]
-    async fn a_keeper_that_gives_no_sign_of_life_is_ended_in_the_end_with_what_it_keeps() {
+    async fn unresponsive_keeper_is_killed_with_its_programs() {
         let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
         let config = ground.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600");
         let forager = start(config.clone()).await;

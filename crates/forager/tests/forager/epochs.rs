@@ -10,7 +10,7 @@ fn of_epoch(epoch: u64, assign: Assign) -> Assign {
 }
 
 #[tokio::test]
-async fn an_end_is_reported_to_leader_after_leader_until_one_confirms_it() {
+async fn result_is_resent_to_each_new_leader_until_confirmed() {
     let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(ground.config(&[&one, &two])).await;
     let (mut first, _) = one.lead(3).await;
@@ -70,7 +70,7 @@ async fn running_work_survives_a_change_of_leaders() {
 }
 
 #[tokio::test]
-async fn what_was_not_started_waits_for_the_new_leader_to_send_it_again() {
+async fn queued_attempt_starts_only_after_the_new_leader_resends_it() {
     let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(ground.config(&[&one, &two])).await;
     let mut first = one.session().await;

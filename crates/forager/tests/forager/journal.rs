@@ -22,7 +22,7 @@ fn booted_again() -> Host {
 }
 
 #[tokio::test]
-async fn a_power_cut_takes_neither_the_start_nor_the_result_of_what_must_not_run_twice() {
+async fn guarded_and_irrevocable_starts_and_results_survive_a_power_cut() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let disk = MemoryDisk::new();
     let mut config = ground.config_with(&[&queen], "test $ANTFARM_FENCE = 10 || exec sleep 600");
@@ -51,7 +51,7 @@ async fn a_power_cut_takes_neither_the_start_nor_the_result_of_what_must_not_run
 }
 
 #[tokio::test]
-async fn after_a_power_cut_what_the_journal_does_not_know_is_of_unknown_fate() {
+async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let disk = MemoryDisk::new();
     let config = ground.config(&[&queen]);
@@ -78,7 +78,7 @@ async fn after_a_power_cut_what_the_journal_does_not_know_is_of_unknown_fate() {
 }
 
 #[tokio::test]
-async fn without_another_boot_a_killed_process_has_lost_nothing() {
+async fn unsynced_records_survive_a_process_crash() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let process = another_process();
     process.spawn(start(ground.config(&[&queen]))).await.expect("it starts");
@@ -95,7 +95,7 @@ async fn without_another_boot_a_killed_process_has_lost_nothing() {
 }
 
 #[tokio::test]
-async fn what_was_returned_rejected_cancelled_or_finished_is_never_started_not_even_by_the_next_process() {
+async fn ended_attempt_is_never_started_even_after_a_restart() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let process = another_process();
     let forager = process.spawn(start(ground.config(&[&queen]))).await.expect("it starts");

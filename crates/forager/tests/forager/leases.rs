@@ -33,7 +33,7 @@ async fn grant(session: &mut Session, lease_ms: u64) {
 }
 
 #[tokio::test]
-async fn what_is_guarded_begins_with_the_lease_and_is_dead_at_its_end() {
+async fn guarded_attempt_starts_with_the_lease_and_is_killed_when_it_expires() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let script = "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600";
     let forager = start(ground.config_with(&[&queen], script)).await;
@@ -58,7 +58,7 @@ async fn what_is_guarded_begins_with_the_lease_and_is_dead_at_its_end() {
 }
 
 #[tokio::test]
-async fn what_is_irrevocable_begins_with_a_lease_and_is_not_ended_by_its_end() {
+async fn irrevocable_attempt_needs_a_lease_to_start_but_survives_its_expiry() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let forager = start(ground.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600")).await;
     let mut session = queen.session().await;
@@ -81,7 +81,7 @@ async fn what_is_irrevocable_begins_with_a_lease_and_is_not_ended_by_its_end() {
 }
 
 #[tokio::test]
-async fn a_lease_that_is_renewed_goes_on() {
+async fn renewals_keep_a_guarded_attempt_running() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(ground.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -121,7 +121,7 @@ async fn a_heartbeat_follows_the_registration_at_once_and_brings_the_lease() {
 }
 
 #[tokio::test]
-async fn what_is_addressed_to_another_incarnation_is_ignored() {
+async fn messages_for_another_incarnation_are_ignored() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let forager = start(ground.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -149,7 +149,7 @@ async fn what_is_addressed_to_another_incarnation_is_ignored() {
 }
 
 #[tokio::test]
-async fn what_was_held_for_a_former_incarnation_does_not_begin_under_the_lease_of_the_next() {
+async fn attempt_queued_for_an_old_incarnation_does_not_start_under_the_new_lease() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let forager = start(ground.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -224,7 +224,7 @@ impl Environment for Sleepy {
 }
 
 #[tokio::test]
-async fn a_new_leader_hears_that_what_was_said_to_run_lost_its_lease_before_it_began() {
+async fn hello_is_corrected_if_the_lease_expires_just_before_a_launch() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let is_tired = Arc::new(AtomicBool::new(false));
     let env =

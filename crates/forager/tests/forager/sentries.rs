@@ -35,7 +35,7 @@ async fn run(session: &mut Session, fence: u64, tool: &str) -> (u32, u32) {
 }
 
 #[tokio::test]
-async fn what_is_not_guarded_shares_a_sentry_and_finds_nothing_of_the_attempt_before() {
+async fn unguarded_attempts_reuse_a_sentry_and_leave_no_processes_behind() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(config(&ground, &queen)).await;
     let (mut session, _) = queen.lead(3).await;

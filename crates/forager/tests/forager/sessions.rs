@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use crate::queen::{Ground, Queen, start, until};
 
 #[tokio::test]
-async fn a_queen_that_sends_garbage_loses_her_session_and_gets_another() {
+async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(ground.config(&[&queen])).await;
     for garbage in [vec![], vec![0; 100], vec![2, 1, 0, 99], vec![2; (4 << 20) + 1]] {
@@ -22,7 +22,7 @@ async fn a_queen_that_sends_garbage_loses_her_session_and_gets_another() {
 }
 
 #[tokio::test]
-async fn a_refusal_ends_the_session_and_is_asked_about_again() {
+async fn refusal_closes_the_session_and_the_forager_retries() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let _forager = start(ground.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -57,7 +57,7 @@ async fn a_connection_whose_hello_is_unanswered_is_replaced() {
 }
 
 #[tokio::test]
-async fn other_queens_are_learned_and_forgotten() {
+async fn queens_are_discovered_from_any_welcome_and_removed_only_by_the_leader() {
     let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(ground.config(&[&one])).await;
     let mut first = one.session().await;
@@ -78,7 +78,7 @@ async fn other_queens_are_learned_and_forgotten() {
 }
 
 #[tokio::test]
-async fn two_addresses_of_one_queen_are_one_session() {
+async fn two_addresses_of_one_queen_share_one_session() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let mut config = ground.config(&[&queen]);
     let port = queen.address().as_str().rsplit_once(':').expect("it has a port").1.to_owned();
@@ -107,7 +107,7 @@ const SHORT_SESSIONS: usize = 7;
 const AT_ONCE: Duration = Duration::from_millis(900);
 
 #[tokio::test]
-async fn the_others_are_tried_at_once_when_the_leader_is_gone() {
+async fn losing_the_leader_skips_the_reconnect_backoff_for_other_queens() {
     let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(ground.config(&[&one, &two])).await;
     let (leader, _) = one.lead(3).await;
@@ -122,7 +122,7 @@ async fn the_others_are_tried_at_once_when_the_leader_is_gone() {
 }
 
 #[tokio::test]
-async fn a_queen_that_is_said_to_lead_is_tried_at_once_however_long_she_was_away() {
+async fn announced_leader_is_dialed_at_once_despite_backoff() {
     let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
     let _forager = start(ground.config(&[&one, &two])).await;
     let mut follower = one.session().await;

@@ -5,7 +5,7 @@ use antfarm_protocol::{Accept, ForagerMessage, QueenMessage, Reject, RejectReaso
 use crate::queen::{Ground, Queen, assign, attempt, confirmed, interrupted, is_alive, pid_in, start, succeeded, until};
 
 #[tokio::test]
-async fn a_drained_forager_finishes_what_runs_returns_the_rest_and_ends() {
+async fn drained_forager_finishes_running_attempts_returns_the_rest_and_exits() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let forager = start(ground.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -31,7 +31,7 @@ async fn a_drained_forager_finishes_what_runs_returns_the_rest_and_ends() {
 }
 
 #[tokio::test]
-async fn a_stopped_forager_leaves_nothing_running_and_says_so() {
+async fn stopped_forager_kills_its_attempts_and_reports_them_interrupted() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let forager = start(ground.config_with(&[&queen], "echo $$ > $1/pid; exec sleep 600")).await;
     let (mut session, _) = queen.lead(3).await;
@@ -47,7 +47,7 @@ async fn a_stopped_forager_leaves_nothing_running_and_says_so() {
 }
 
 #[tokio::test]
-async fn a_forager_that_hands_over_leaves_programs_and_nothing_else() {
+async fn handover_keeps_programs_running_and_interrupts_built_in_tools() {
     let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
     let config = ground.config_with(&[&queen], "echo $$ > $1/pid; until [ -e $1/go ]; do sleep 0.01; done");
     let forager = start(config.clone()).await;

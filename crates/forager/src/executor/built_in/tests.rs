@@ -25,7 +25,7 @@ fn failure(end: End) -> (FailureKind, String) {
 }
 
 #[tokio::test]
-async fn each_does_what_its_name_says() {
+async fn built_in_tools_return_their_documented_outcomes() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let trial = Trial::new(folder.path());
     assert_eq!(trial.end(tool("noop"), assign(1, "[1]")).await, result("null"));
@@ -45,7 +45,7 @@ async fn each_does_what_its_name_says() {
 }
 
 #[tokio::test]
-async fn a_sleeper_and_a_spinner_stop_when_they_are_told() {
+async fn sleep_spin_and_append_stop_when_cancelled() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let trial = Trial::new(folder.path());
     for name in ["sleep", "spin", "append"] {
@@ -66,7 +66,7 @@ fn ledger(disk: &MemoryDisk) -> Vec<(String, u64)> {
 }
 
 #[tokio::test]
-async fn the_ledger_shows_start_and_end_and_its_guard_refuses_what_is_late() {
+async fn append_records_start_and_end_and_its_guard_refuses_a_stale_fence() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let disk = MemoryDisk::new();
     antfarm_storage::Disk::create_folders(&disk, std::path::Path::new("/l")).expect("memory takes everything");

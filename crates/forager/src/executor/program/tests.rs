@@ -83,7 +83,7 @@ async fn pid_in(path: &Path) -> u32 {
 }
 
 #[tokio::test]
-async fn arguments_go_in_and_the_result_comes_out() {
+async fn arguments_arrive_on_stdin_and_stdout_becomes_the_result() {
     assert_eq!(success("cat", "{\"a\": [1, 2]}").await, "{\"a\": [1, 2]}");
     assert_eq!(success("echo; echo ' [1.50] '", "null").await, "[1.50]", "white space around it is not part of it");
     assert_eq!(success("true", "null").await, "null", "no output is no result");
@@ -93,7 +93,7 @@ async fn arguments_go_in_and_the_result_comes_out() {
 }
 
 #[tokio::test]
-async fn a_tool_is_told_what_it_may_rely_on() {
+async fn program_gets_the_attempt_variables_and_an_empty_directory() {
     let script = r#"
         printf '["%s","%s","%s","%s","%s","%s","%s","%s","%s"]' "$ANTFARM_GRAPH" "$ANTFARM_NODE" "$ANTFARM_ATTEMPT" \
             "$ANTFARM_FENCE" "$ANTFARM_EPOCH" "$ANTFARM_IDEMPOTENCY_KEY" "$ANTFARM_DEADLINE_MS" "$ANTFARM_ARRAY_INDEX" "$1"
@@ -103,7 +103,7 @@ async fn a_tool_is_told_what_it_may_rely_on() {
 }
 
 #[tokio::test]
-async fn exit_codes_and_outputs_have_their_meaning() {
+async fn exit_status_and_output_determine_the_failure_kind() {
     for (text, kind, says) in [
         ("echo went wrong >&2; exit 3", FailureKind::Exit, "exit code 3: went wrong"),
         ("exit 75", FailureKind::Temporary, "75"),
@@ -123,7 +123,7 @@ async fn exit_codes_and_outputs_have_their_meaning() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_started_says_why() {
+async fn failed_start_reports_its_cause() {
     let script = Script::new("");
     fs::set_permissions(script.path("t"), fs::Permissions::from_mode(0o644)).expect("it is ours");
     for (program, says) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
@@ -145,7 +145,7 @@ async fn the_end_of_standard_error_is_kept() {
 }
 
 #[tokio::test]
-async fn a_cancelled_program_dies_with_its_children_even_if_they_do_not_listen() {
+async fn cancel_kills_a_program_and_its_children_that_ignore_sigterm() {
     let script =
         Script::new("trap '' TERM; (trap '' TERM; sleep 600) & echo $! > ../../../child; sleep 600; sleep 600");
     let mut going = script.start("null");
@@ -156,7 +156,7 @@ async fn a_cancelled_program_dies_with_its_children_even_if_they_do_not_listen()
 }
 
 #[tokio::test]
-async fn a_cancelled_program_may_have_the_last_word() {
+async fn cancelled_program_that_exits_cleanly_keeps_its_result() {
     let script = Script::new(
         "trap 'echo \"\\\"saved\\\"\"; exit 0' TERM; echo $$ > ../../../ready; while :; do sleep 0.01; done",
     );

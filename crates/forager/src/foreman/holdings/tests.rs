@@ -31,7 +31,7 @@ fn assign(fence: u64, effects: EffectClass) -> Assign {
 }
 
 #[test]
-fn slots_guard_and_digest_follow_what_runs() {
+fn slot_counts_guarded_count_and_digest_track_running_attempts() {
     let mut holdings = Holdings::default();
     holdings.hold(assign(1, EffectClass::Guarded), Duration::ZERO);
     holdings.hold(assign(1, EffectClass::Guarded), Duration::ZERO);
@@ -58,7 +58,7 @@ fn unstarted_attempts_keep_the_order_of_their_first_arrival() {
 }
 
 #[test]
-fn there_is_no_memory_for_more_than_a_hello_can_name_or_for_too_many_bytes() {
+fn held_attempts_are_bounded_by_count_and_by_bytes() {
     let mut holdings = Holdings::default();
     for fence in 0..MAX_ATTEMPTS as u64 {
         assert!(holdings.has_memory());
@@ -75,7 +75,7 @@ fn there_is_no_memory_for_more_than_a_hello_can_name_or_for_too_many_bytes() {
 }
 
 #[test]
-fn a_confirmed_attempt_is_recognised_for_a_while() {
+fn only_recently_confirmed_attempts_are_remembered() {
     let mut holdings = Holdings::default();
     for fence in 0..=RECENT as u64 {
         holdings.end(Report::returned(attempt(fence)));

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_folder_is_handed_on_only_if_it_was_not_touched() {
+    async fn directory_is_reused_only_if_untouched() {
         assert!(is_handed_on_after(|_| {}).await);
         let touches: [fn(&Path); 6] = [
             |path| fs::write(path.join("file"), "left").expect("it can be written"),
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn none_is_left_in_the_end() {
+    async fn remove_spare_deletes_all_free_directories() {
         let below = tempfile::tempdir().expect("a temporary folder");
         let left = || fs::read_dir(below.path()).expect("it is a folder").count();
         let folders = Folders::below(below.path().to_owned());
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_former_keeper_left_is_not_used() {
+    fn directories_of_a_previous_keeper_are_not_reused() {
         let below = tempfile::tempdir().expect("a temporary folder");
         fs::create_dir_all(below.path().join("1/old")).expect("it can be made");
         fs::write(below.path().join("2"), "old").expect("it can be written");

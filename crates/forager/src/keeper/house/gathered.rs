@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_waits_a_part_of_what_it_took_and_all_are_told_with_the_first_that_is_due() {
+    fn batch_is_due_at_the_earliest_deadline_of_its_reports() {
         let mut gathered = Gathered::default();
         assert_eq!(gathered.due_in(ms(0)), None);
         gathered.add(attempt(1), ms(80), ms(1_000));

@@ -72,7 +72,7 @@ fn ended(house: &House) -> Option<&Ended> {
 }
 
 #[test]
-fn a_keeper_that_nobody_needs_ends_after_a_while_and_not_before() {
+fn idle_keeper_exits_only_after_the_idle_timeout() {
     let (mut house, clocks) = house();
     assert!(!house.is_done());
     clocks.pass(IDLE / 2);
@@ -82,7 +82,7 @@ fn a_keeper_that_nobody_needs_ends_after_a_while_and_not_before() {
 }
 
 #[test]
-fn an_end_that_no_journal_has_yet_keeps_a_keeper_until_it_is_forgotten() {
+fn keeper_stays_alive_until_its_results_are_acknowledged() {
     let (mut house, clocks) = house();
     house.obey(start(false));
     clocks.pass(100 * IDLE);
@@ -97,7 +97,7 @@ fn an_end_that_no_journal_has_yet_keeps_a_keeper_until_it_is_forgotten() {
 }
 
 #[tokio::test]
-async fn a_forager_keeps_a_keeper_until_it_tells_it_to_end_and_nothing_runs() {
+async fn attached_keeper_exits_only_on_request_and_with_no_running_program() {
     let (mut house, clocks) = house();
     let (ours, _theirs) = UnixStream::pair().expect("a machine has sockets");
     house.attach(Mail::open(&Env::new(SystemEnvironment::current()), ours), Vec::new());
@@ -112,7 +112,7 @@ async fn a_forager_keeps_a_keeper_until_it_tells_it_to_end_and_nothing_runs() {
 }
 
 #[test]
-fn what_is_guarded_is_not_started_without_a_lease_and_nothing_is_started_twice() {
+fn guarded_attempt_needs_a_lease_and_no_attempt_starts_twice() {
     let (mut house, clocks) = house();
     house.obey(start(true));
     assert_eq!(ended(&house).and_then(|ended| ended.stopped), Some(StopCause::Interrupted));
@@ -128,7 +128,7 @@ fn what_is_guarded_is_not_started_without_a_lease_and_nothing_is_started_twice()
 }
 
 #[test]
-fn a_suspension_ends_the_lease_for_what_is_guarded_until_another_is_granted() {
+fn suspension_revokes_the_lease_until_the_next_grant() {
     let (mut house, clocks) = house();
     house.obey(lease(&house, Duration::from_hours(1)));
     house.obey(start(true));
@@ -144,7 +144,7 @@ fn a_suspension_ends_the_lease_for_what_is_guarded_until_another_is_granted() {
 }
 
 #[test]
-fn an_end_waits_for_others_while_others_run_and_nobody_has_asked_for_it() {
+fn exit_report_is_delayed_only_if_others_run_and_no_stop_was_requested() {
     let (mut house, clocks) = house();
     let [one, two, three] = [1, 2, 3].map(|fence| AttemptRef { fence: Fence(fence), ..attempt() });
     let end = |house: &mut House, attempt| {
@@ -166,7 +166,7 @@ fn an_end_waits_for_others_while_others_run_and_nobody_has_asked_for_it() {
 }
 
 #[test]
-fn a_grace_extends_a_running_attempt_but_starts_nothing() {
+fn disconnect_grace_extends_a_running_attempt_but_allows_no_start() {
     let (mut house, clocks) = house();
     let second = Duration::from_secs(1);
     let with_grace = |attempt| {

@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn it_runs_out_in_time_and_can_be_set_again() {
+    fn timer_expires_and_can_be_rearmed() {
         let timer = Timer::new().expect("the kernel has timers");
         timer.set(Duration::from_hours(1));
         assert!(!runs_out(&timer, 0));

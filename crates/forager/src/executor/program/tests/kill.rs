@@ -56,7 +56,7 @@ async fn pid(script: &Script, file: &str) -> u32 {
 }
 
 #[tokio::test]
-async fn the_sentry_and_the_keeper_each_kill_odd_processes() {
+async fn sentry_and_keeper_each_kill_processes_that_look_dead_or_are_hidden() {
     let faults: [fn(i32, i32); 3] = [|keeper, _| kill(keeper), |_, sentry| pause(sentry), |_, sentry| kill(sentry)];
     for (number, fault) in faults.into_iter().enumerate() {
         let script = with_odd_process(TREE);

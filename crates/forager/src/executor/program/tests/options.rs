@@ -124,7 +124,7 @@ async fn a_masked_result_stays_json_unless_the_tool_chooses_to_fail() {
 }
 
 #[tokio::test]
-async fn a_foreign_kill_mentions_memory_and_programs_are_the_first_victims() {
+async fn external_sigkill_hints_at_memory_and_programs_get_a_higher_oom_score() {
     let folder = Script::new("");
     for script in ["kill -9 $$", "sh -c 'kill -9 $$'; exit $?"] {
         let (message, _) = run(&folder, "", script, "null").await;

@@ -59,7 +59,7 @@ fn secrets_are_masked_wherever_reads_split_them() {
 }
 
 #[test]
-fn the_spellings_of_ordinary_programs_are_masked() {
+fn common_encodings_of_a_secret_are_masked() {
     let spellings = [
         r#"a\/b\u0026c d'\u00E4\"\ud83d\uDE00"#,
         r#"a\\\/b\\u0026c d'ä\\\"😀"#,
@@ -79,7 +79,7 @@ fn the_spellings_of_ordinary_programs_are_masked() {
 }
 
 #[test]
-fn broken_escapes_pass_unchanged_and_hide_nothing() {
+fn invalid_escapes_pass_through_and_do_not_prevent_masking() {
     let broken = r"\ \u12 \ud83d\u0041 \udc00 \u{110000} \UFFFFFFFF \400 %4 %zz &#99999999999999; &#; &am 100%";
     check(&["hunter2"], broken, broken);
     check(&["hunter2"], r"\ud83d\u0068unter2 %%68unter2 &&#104;unter2 \hunter2", r"\ud83d*** %*** &*** \***");

@@ -29,7 +29,7 @@ fn messages_that_do_not_fit_into_one_frame_go_into_several_in_order() {
 }
 
 #[test]
-fn nothing_to_say_is_no_frame() {
+fn empty_message_list_encodes_to_no_frames() {
     for codec in Codec::ALL {
         assert_eq!(codec.encode::<ForagerMessage>(&[], LIMIT), Ok(Vec::new()));
     }
@@ -91,7 +91,7 @@ fn a_frame_of_too_many_messages_is_refused() {
 }
 
 #[test]
-fn the_other_direction_and_another_version_are_named() {
+fn wrong_direction_version_and_type_have_distinct_errors() {
     let frames = Codec::Binary.encode(&[cancelled(1)], LIMIT).expect("it is small");
     let error = Codec::Binary.decode::<QueenMessage>(frames[0].as_bytes(), LIMIT).expect_err("a forager sent it");
     assert_eq!(error, DecodeError::WrongKind { expected: 2, found: 1, from: "queen" });
@@ -104,7 +104,7 @@ fn the_other_direction_and_another_version_are_named() {
 }
 
 #[test]
-fn a_result_that_is_no_json_is_refused_in_binary_too() {
+fn invalid_json_result_is_refused_in_a_binary_frame() {
     let result = JsonText::new("12345").expect("a number is JSON");
     let message = TaskResult { attempt: attempt(1), outcome: Outcome::Succeeded { result } }.into();
     let frames = Codec::Binary.encode::<ForagerMessage>(&[message], LIMIT).expect("it is small");
@@ -116,7 +116,7 @@ fn a_result_that_is_no_json_is_refused_in_binary_too() {
 }
 
 #[test]
-fn json_keeps_its_text_and_a_null_result_is_a_result() {
+fn result_text_round_trips_exactly_including_null() {
     for (codec, text) in Codec::ALL
         .into_iter()
         .flat_map(|codec| ["null", "[1.50, 1e3]", "18446744073709551615"].map(|text| (codec, text)))
@@ -129,7 +129,7 @@ fn json_keeps_its_text_and_a_null_result_is_a_result() {
 }
 
 #[test]
-fn what_a_json_message_does_not_know_is_ignored_and_what_it_lacks_is_named() {
+fn unknown_json_fields_are_ignored_and_missing_ones_are_reported() {
     let text = br#"[{"type": "task.confirmed", "epoch": 7, "attempts": [], "colour": {"r": 1}}]"#;
     let confirmed = Confirmed { epoch: Epoch(7), attempts: Vec::new() };
     assert_eq!(Codec::Json.decode(text, LIMIT), Ok(vec![QueenMessage::Confirmed(confirmed)]));
@@ -146,7 +146,7 @@ fn the_binary_subprotocol_is_preferred() {
 }
 
 #[test]
-fn a_digest_follows_its_set_in_any_order() {
+fn running_digest_is_independent_of_order() {
     let (one, two) = (attempt(1), attempt(2));
     let mut digest = RunningDigest::default();
     digest.toggle(&one);

@@ -46,21 +46,21 @@ fn golden<M: Message + Debug + PartialEq>(heading: &str) -> (String, BTreeSet<St
 }
 
 #[test]
-fn the_page_shows_what_a_forager_really_sends() {
+fn documented_forager_messages_match_the_encoding() {
     let (lines, types) = golden::<ForagerMessage>("From the forager");
     expect_file!["../golden/from_forager.txt"].assert_eq(&lines);
     assert_eq!(types.len(), 8, "an example for each type: {types:?}");
 }
 
 #[test]
-fn the_page_shows_what_a_queen_really_sends() {
+fn documented_queen_messages_match_the_encoding() {
     let (lines, types) = golden::<QueenMessage>("From the queen");
     expect_file!["../golden/from_queen.txt"].assert_eq(&lines);
     assert_eq!(types.len(), 8, "an example for each type: {types:?}");
 }
 
 #[test]
-fn no_damaged_frame_is_more_than_refused() {
+fn corrupt_frames_never_cause_a_panic() {
     for (codec, heading) in
         Codec::ALL.into_iter().flat_map(|codec| [(codec, "From the forager"), (codec, "From the queen")])
     {

@@ -60,7 +60,7 @@ fn is_one<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Debug>(me
 }
 
 #[test]
-fn what_is_said_of_neighbours_is_said_once() {
+fn identical_messages_for_consecutive_instances_form_one_range() {
     let orders: Vec<QueenMessage> = (5..900).map(|index| assign(index).into()).collect();
     assert!(is_one(&orders));
     let reports: Vec<ForagerMessage> = (5..900).map(|index| result(index, "[1, 2, 3]").into()).collect();
@@ -68,7 +68,7 @@ fn what_is_said_of_neighbours_is_said_once() {
 }
 
 #[test]
-fn what_differs_stays_apart() {
+fn messages_that_differ_are_not_merged() {
     let others = [
         Assign { epoch: Epoch(4), ..assign(6) },
         Assign { incarnation: Incarnation(5), ..assign(6) },
@@ -88,7 +88,7 @@ fn what_differs_stays_apart() {
 }
 
 #[test]
-fn a_range_that_is_none_or_passes_its_frame_is_refused() {
+fn empty_oversized_or_overflowing_range_is_refused() {
     let longest = results(MAX_MESSAGES);
     let whole = bytes(&longest);
     assert!(is_one(&longest));

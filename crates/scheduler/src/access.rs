@@ -11,16 +11,16 @@ use crate::memory::{of_map, of_set};
 use crate::shared_map::SharedMap;
 use crate::state::State;
 
-/// A change of who may use the cluster, or a record of who made a change. Each can be repeated without harm.
+/// A change to access control, or a record of who made a change. Each command is idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessCommand {
     /// Attributes the next command of the entry to the token with this name.
     Author(Name),
     /// Adds a token. An expired token with the same name is revoked.
     CreateToken {
-        /// Its name.
+        /// The token's name.
         name: Name,
-        /// What it may do.
+        /// The token's permissions.
         role: TokenRole,
         /// The hash of its secret.
         hash: TokenHash,
@@ -35,9 +35,9 @@ pub enum AccessCommand {
     RevokeForager(Name),
     /// Emits an event for a change that the state machine does not make itself, such as a membership change.
     Announce {
-        /// What was done, such as `member_added`.
+        /// The action, such as `member_added`.
         action: Name,
-        /// The member that it concerns, if any.
+        /// The affected member, if any.
         member: Option<MemberId>,
     },
 }
@@ -47,7 +47,7 @@ pub enum AccessCommand {
 pub enum AccessEvent {
     /// A token was created or revoked.
     Token {
-        /// Its name.
+        /// The token's name.
         name: Name,
         /// Whether it was revoked.
         revoked: bool,
@@ -56,9 +56,9 @@ pub enum AccessEvent {
     ForagerRevoked(Name),
     /// See [`AccessCommand::Announce`].
     Announced {
-        /// What was done.
+        /// The action, such as `member_added`.
         action: Name,
-        /// The member that it concerns, if any.
+        /// The affected member, if any.
         member: Option<MemberId>,
     },
 }
@@ -66,15 +66,15 @@ pub enum AccessEvent {
 /// An API token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Token {
-    /// Its name, which only one token that is not revoked can have.
+    /// The name, unique among tokens that are not revoked.
     pub name: Name,
-    /// What it may do.
+    /// The token's permissions.
     pub role: TokenRole,
     /// When it expires, by the cluster's wall clock.
     pub expires_at: Option<WallTime>,
-    /// Its creation; `None` for a bootstrap token.
+    /// When and by whom it was created; `None` for a bootstrap token.
     pub created: Option<Stamp>,
-    /// Its revocation, if it is revoked.
+    /// When and by whom it was revoked, if it was.
     pub revoked: Option<Stamp>,
 }
 
@@ -87,7 +87,7 @@ pub struct Stamp {
     pub by: Option<Name>,
 }
 
-/// The stored part. Copies share everything that has not changed.
+/// The replicated access control state. Clones share unchanged data.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Access {
     tokens: Arc<BTreeMap<TokenHash, Token>>,
@@ -117,10 +117,10 @@ impl Token {
     /// The reserved name of the token in the queens' configuration.
     pub const BOOTSTRAP: &str = "bootstrap";
 
-    /// The most created tokens. A new one then replaces the token that was revoked or expired first.
+    /// Maximum number of created tokens. At the limit, a new one replaces the one that was revoked or expired first.
     pub const MAX_CREATED: usize = 1_024;
 
-    /// The most revoked bootstrap tokens. They are never dropped, because a configuration may still hold them.
+    /// Maximum number of revoked bootstrap tokens. They are never dropped, because a configuration may still hold them.
     pub const MAX_BOOTSTRAP: usize = 256;
 
     /// The token of `auth.bootstrap_token_sha256`.
@@ -134,14 +134,14 @@ impl Token {
         self.created.is_none()
     }
 
-    /// Whether its expiry time has come.
+    /// Whether the token has expired at `now`.
     pub fn is_expired(&self, now: WallTime) -> bool {
         self.expires_at.is_some_and(|at| at <= now)
     }
 }
 
 impl State {
-    /// The most forager names that can be revoked.
+    /// Maximum number of revoked forager names.
     pub const MAX_REVOKED_FORAGERS: usize = 4_096;
 
     /// The token whose secret has this hash, even if it is revoked or expired.
@@ -229,7 +229,7 @@ impl Access {
         }
     }
 
-    /// The bytes that it takes, without the text of names.
+    /// Memory use in bytes, excluding the text of names.
     pub(crate) fn bytes(&self) -> usize {
         of_map(&self.tokens) + of_set(&self.expiries) + of_map(&self.revoked_foragers) + self.submitters.bytes()
     }

@@ -1,4 +1,4 @@
-//! The transitions: one file per command, and what they share.
+//! State transitions: one file per command, plus shared helpers.
 
 mod access;
 mod assign;
@@ -60,22 +60,22 @@ use crate::state::State;
 type Answer = Result<Reply, Refusal>;
 
 impl State {
-    /// Applies the entry at `position`: total, deterministic, and the only thing that changes the state.
+    /// Applies the entry at `position`. This is total and deterministic, and nothing else changes the state.
     ///
-    /// An entry that was decided in another epoch than that of its term is refused as a whole. Otherwise the clocks
-    /// move first, then what has become due happens, then the commands in their order. From feature level 2 on,
-    /// consequences that exceed the work budget continue in later entries: see [`State::is_due`].
+    /// If the entry's epoch does not match its term, all its commands are refused. Otherwise the clocks advance, due
+    /// timers fire, and the commands are applied in order. From feature level 2 on, work that exceeds the budget
+    /// continues in later entries: see [`State::is_due`].
     ///
     /// A replica must call [`Entry::check_supported`] first.
     ///
     /// # Panics
-    /// If `position` does not follow the one that was applied last: the caller has lost an entry.
+    /// If `position` does not directly follow the last applied one, which means that the caller lost an entry.
     pub fn apply(&mut self, position: Position, entry: &Entry) -> Outcome {
         self.apply_drafted(position, entry, &mut Drafts::default())
     }
 
-    /// As [`State::apply`], with graphs that were read before: the outcome is the same, and is there sooner. Drafts that
-    /// are not used are left.
+    /// Like [`State::apply`], but faster because it uses graphs that were decoded in advance. The outcome is the same.
+    /// Unused drafts stay in `drafts`.
     ///
     /// # Panics
     /// As [`State::apply`].
@@ -106,10 +106,10 @@ impl State {
         Outcome { position, answers, events }
     }
 
-    /// Passes an entry that is not ours: a leader's first one.
+    /// Advances past a Raft entry without a scheduler payload, such as a leader's first entry.
     ///
     /// # Panics
-    /// If `position` does not follow the one that was applied last: the caller has lost an entry.
+    /// If `position` does not directly follow the last applied one, which means that the caller lost an entry.
     pub fn skip(&mut self, position: Position) {
         let applied = self.core.applied;
         assert_eq!(position.index.0, applied.index.0 + 1, "entries are applied one after another");
@@ -117,7 +117,7 @@ impl State {
         self.core.applied = position;
     }
 
-    /// Passes a change of membership, and keeps in mind who is no member any more.
+    /// Advances past a membership change and records the removed members.
     ///
     /// # Panics
     /// As [`State::skip`].

@@ -10,14 +10,14 @@ use antfarm_model::{
 use crate::graph_record::GraphRecord;
 use crate::shape::NodeSpec;
 
-/// Characters of each error in `$failures`, so that the whole list fits into an environment variable.
+/// Maximum characters per error in `$failures`, so that the whole list fits into an environment variable.
 const MAX_ERROR_CHARS: usize = 1_000;
 
 impl GraphRecord {
-    /// The arguments of a node as JSON, with results in the places of the references.
+    /// The arguments of a node as JSON, with each reference replaced by its result.
     ///
     /// # Errors
-    /// A result is missing, has no such part, or makes the arguments longer than [`GraphRecord::MAX_ARGS_BYTES`].
+    /// A result is missing, a pointer matches nothing, or the arguments exceed [`GraphRecord::MAX_ARGS_BYTES`].
     pub fn arguments(&self, node: NodeNo) -> Result<String, RenderError> {
         self.arguments_within(node, None, Self::MAX_ARGS_BYTES)
     }
@@ -70,7 +70,7 @@ impl<'a, R: Results> Template<'a, R> {
         let placeholders = &self.control.placeholders;
         let has_failures = placeholders.iter().any(|one| one.variable == Variable::Failures);
         let failures = if has_failures { self.record.failures_before(self.node) } else { String::new() };
-        // A conditional node gets null for a result that does not exist, which is what stands there already.
+        // A conditional node gets null for a missing result, and the placeholder text is already null.
         let exists = |reference: &Reference| !self.is_optional() || !self.lacks_result(reference);
         let mut references = self.spec.references().filter(exists).peekable();
         let item = index.map(|index| self.item(index));
@@ -143,7 +143,7 @@ impl<'a, R: Results> Template<'a, R> {
     }
 }
 
-/// Results in which a missing one is null, if enabled.
+/// A view of results that returns null for a missing one, if `enabled`.
 struct OrNull<'a, R> {
     results: &'a R,
     enabled: bool,

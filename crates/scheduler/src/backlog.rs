@@ -9,7 +9,7 @@ use crate::graph_record::GraphPhase;
 use crate::memory::{allocated, of_map};
 use crate::state::{Core, State};
 
-/// Tasks in one snapshot record.
+/// Maximum number of tasks in one snapshot record.
 const TASKS_PER_RECORD: usize = 16_384;
 
 /// The unfinished tasks of all graphs. Empty at feature level 1.
@@ -52,7 +52,7 @@ pub(crate) enum Task {
     Halt { next: u32 },
 }
 
-/// An instance that no longer holds back its successors.
+/// An instance that has stopped blocking its successors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Settled {
     pub(crate) node: NodeNo,
@@ -92,7 +92,7 @@ pub(crate) struct Checkpoint {
     pub(crate) skipped: BTreeSet<(NodeNo, bool)>,
 }
 
-/// A part of a snapshot. These follow the graphs.
+/// A snapshot record of the backlog. These records come after those of the graphs.
 #[derive(Debug)]
 pub(crate) enum BacklogRecord {
     Header { budget: u32, served: GraphNo },
@@ -122,7 +122,7 @@ impl Default for Backlog {
 }
 
 impl Backlog {
-    /// Takes out the tasks of the next graph in the round robin.
+    /// Removes and returns the tasks of the next graph in the round robin.
     pub(crate) fn take_next(&mut self) -> Option<(GraphNo, VecDeque<Task>)> {
         let later = self.tasks.range(GraphNo(self.served.0.saturating_add(1))..);
         self.served = *later.chain(&self.tasks).next()?.0;

@@ -1,4 +1,4 @@
-//! A vector in shared chunks: a copy costs one pointer for each chunk, a change copies at most one chunk.
+//! A copy-on-write vector: a clone costs one pointer per chunk, and a write copies at most one chunk.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -6,18 +6,18 @@ use std::sync::Arc;
 use crate::memo::Memo;
 use crate::memory::{COUNTERS, allocated};
 
-/// Elements in a chunk.
+/// Elements per chunk.
 pub(crate) const CHUNK: usize = 256;
 
-/// A vector whose copies share what neither of them changed since. Neighbours that are equal share a chunk as well, so
-/// that a million elements with which nothing has happened take as much as 256 of them, and their pointers.
+/// A vector whose clones share unchanged chunks. Equal adjacent chunks are shared too, so a million equal elements
+/// take one chunk of 256 plus the chunk pointers.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Chunked<T> {
     chunks: Vec<Arc<Chunk<T>>>,
     len: usize,
 }
 
-/// Some elements, and what is asked of them again and again.
+/// Up to `CHUNK` elements, with their cached digest and heap size.
 #[derive(Debug, Clone, PartialEq)]
 struct Chunk<T> {
     elements: Vec<T>,
@@ -32,7 +32,7 @@ impl<T> From<Vec<T>> for Chunk<T> {
 }
 
 impl<T: Clone> Chunk<T> {
-    /// The elements, to be changed; of a chunk that is shared, a copy takes its place first.
+    /// Mutable access to the elements. Copies a shared chunk first, and clears the cached values.
     fn change(shared: &mut Arc<Self>) -> &mut Vec<T> {
         let chunk = Arc::make_mut(shared);
         chunk.digest.forget();
@@ -63,19 +63,19 @@ impl<T: Clone + PartialEq> Chunked<T> {
         self.chunks.get(position / CHUNK)?.elements.get(position % CHUNK)
     }
 
-    /// The element at `position`, to be changed; its chunk is copied if it is shared.
+    /// Mutable access to the element at `position`. Its chunk is copied if it is shared.
     pub fn get_mut(&mut self, position: usize) -> Option<&mut T> {
         Chunk::change(self.chunks.get_mut(position / CHUNK)?).get_mut(position % CHUNK)
     }
 
-    /// The elements of a range, from its first one on, that are equal to that; each is looked at when it is asked for.
+    /// Lazily yields the leading elements of `range` that equal its first element.
     pub(crate) fn equal(&self, range: Range<usize>) -> impl Iterator<Item = &T> {
         let first = self.get(range.start);
         let within = pieces(range).filter_map(|(number, within)| self.chunks.get(number)?.elements.get(within));
         within.flatten().take_while(move |one| Some(*one) == first)
     }
 
-    /// Changes the elements of a range, which are equal: the first one, and what becomes of it takes the places of all.
+    /// Applies `change` to the first of a range of equal elements, and clones the result over the rest.
     pub(crate) fn change_equal(&mut self, range: Range<usize>, change: impl FnOnce(&mut T)) {
         let Some(first) = self.get_mut(range.start) else { return };
         change(first);
@@ -87,8 +87,8 @@ impl<T: Clone + PartialEq> Chunked<T> {
         }
     }
 
-    /// Adds an element at the end; one that equals the one before shares with it what a copy shares. A chunk that has become
-    /// full and equals the one before is not kept twice.
+    /// Appends an element. If it equals the last one, a clone of that is stored, so both share their allocations. A
+    /// chunk that becomes full and equals the previous chunk is shared with it.
     pub fn push(&mut self, element: T) {
         let before = self.len.checked_sub(1).and_then(|last| self.get(last));
         let element = before.filter(|before| **before == element).cloned().unwrap_or(element);
@@ -120,8 +120,8 @@ impl<T: Clone + PartialEq> Chunked<T> {
         }
     }
 
-    /// Puts `to` in the place of every element of a range, if each of them is `from`; tells whether they were. O(chunks),
-    /// where they are shared.
+    /// Replaces every element of `range` with `to` if all of them equal `from`. Returns whether they did. O(chunks) if
+    /// the chunks are shared.
     pub(crate) fn replace(&mut self, range: Range<usize>, from: &T, to: &T) -> bool {
         let mut known: Option<&Arc<Chunk<T>>> = None;
         for (number, within) in pieces(range.clone()) {
@@ -149,20 +149,19 @@ impl<T: Clone + PartialEq> Chunked<T> {
         self.chunks.iter().flat_map(|chunk| chunk.elements.iter())
     }
 
-    /// The digest of each chunk, in order. `of` computes one from its elements, and is asked again when those have
-    /// changed.
+    /// The digest of each chunk, in order. `of` computes a digest, which is cached until the chunk changes.
     pub(crate) fn digests(&self, of: impl Fn(&[T]) -> [u8; 32]) -> impl Iterator<Item = &[u8; 32]> {
         self.chunks.iter().map(move |chunk| chunk.digest.of(|| of(&chunk.elements)))
     }
 
-    /// Chunks that are not the very same as in the other.
+    /// The number of chunks that are not shared with `other`.
     #[cfg(test)]
     pub(crate) fn unshared_with(&self, other: &Self) -> usize {
         self.chunks.iter().zip(&other.chunks).filter(|(own, others)| !Arc::ptr_eq(own, others)).count()
     }
 
-    /// The bytes that it takes, with what the elements of each chunk own beside, which `beside` tells; it is asked again
-    /// when the chunk has changed. What neighbours share counts once.
+    /// Memory use in bytes. `beside` returns the heap bytes that a chunk's elements own, and is cached until the chunk
+    /// changes. Adjacent shared chunks count once.
     pub(crate) fn bytes(&self, beside: impl Fn(&[T]) -> usize) -> usize {
         let of_chunk = |chunk: &Arc<Chunk<T>>| {
             let elements = &chunk.elements;
@@ -179,7 +178,7 @@ impl<T: Clone + PartialEq> Chunked<T> {
     }
 }
 
-/// The chunks in which a range lies, each with the places in it.
+/// Splits a range into chunk numbers, each with the range within that chunk.
 fn pieces(range: Range<usize>) -> impl Iterator<Item = (usize, Range<usize>)> {
     (range.start / CHUNK..range.end.div_ceil(CHUNK)).map(move |number| {
         let first = number * CHUNK;
@@ -188,7 +187,7 @@ fn pieces(range: Range<usize>) -> impl Iterator<Item = (usize, Range<usize>)> {
     })
 }
 
-/// Whether a range takes in all places of a chunk.
+/// Whether `range` covers the whole chunk.
 fn is_whole(number: usize, range: &Range<usize>) -> bool {
     range.start <= number * CHUNK && (number + 1) * CHUNK <= range.end
 }

@@ -1,4 +1,4 @@
-//! The unique id that tells clusters of the same name apart.
+//! The unique id that distinguishes clusters with the same name.
 
 use std::fmt;
 

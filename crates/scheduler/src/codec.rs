@@ -28,7 +28,7 @@ use v2::{CommandV2, EntryV2, RecordV2};
 use v3::instance::InstanceV3;
 use v3::{EntryV3, RecordV3};
 
-/// What a blob is. Variants are appended, never renumbered.
+/// The type tag in a blob's header. Variants are appended, never renumbered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 enum Kind {
@@ -37,38 +37,38 @@ enum Kind {
     Graph = 3,
 }
 
-/// Why bytes could not be read.
+/// Why stored bytes could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// The header says that this is something else.
+    /// The header has another kind than expected.
     #[error("the data is of kind {found}, not of kind {expected}: it was stored or sent by something else")]
     WrongKind {
-        /// The kind that was asked for.
+        /// The expected kind.
         expected: u8,
         /// The kind in the header, 0 if there is none.
         found: u8,
     },
-    /// A newer program wrote them.
+    /// A newer build wrote the data.
     #[error(
         "the data has format version {found}, but this build reads up to version {known}: run a newer version of antfarm"
     )]
     UnknownVersion {
         /// The version in the header.
         found: u16,
-        /// The newest that is known here.
+        /// The newest version that this build reads.
         known: u16,
     },
-    /// They do not decode.
+    /// The payload does not decode.
     #[error("cannot decode the data as kind {kind}, version {version}: it is damaged or truncated")]
     Malformed {
-        /// The kind.
+        /// The kind in the header.
         kind: u8,
-        /// The version.
+        /// The version in the header.
         version: u16,
     },
 }
 
-/// The newest version of a graph.
+/// The newest format version for graphs.
 const GRAPH_VERSION: u16 = 2;
 
 /// The level of the oldest format that can express the command, not counting the graphs in it.
@@ -121,7 +121,7 @@ pub(crate) fn decode_graph(bytes: &[u8]) -> Result<Workflow, CodecError> {
     }
 }
 
-/// The level needed for the graph that starts with these bytes. Every level refuses bytes without a graph header alike.
+/// The level needed for the graph that starts with these bytes. Without a graph header it is 1: all levels refuse that.
 pub(crate) fn graph_level(start: &[u8]) -> FeatureLevel {
     Blob::parse(Kind::Graph, start).map_or(FeatureLevel::V1, |blob| FeatureLevel(blob.version.max(1)))
 }

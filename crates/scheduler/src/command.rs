@@ -1,4 +1,4 @@
-//! Every command that may stand in the log. The stored forms are in `codec`.
+//! The commands in the Raft log. Their stored forms are in `codec`.
 
 use std::sync::Arc;
 
@@ -15,25 +15,25 @@ use crate::lease::LeaseCommand;
 use crate::restore::Activation;
 use crate::settings::Settings;
 
-/// One change of the state. Names have become numbers before; where a name is not known yet, it stands itself.
+/// One change to the state. Names are resolved to numbers before proposal, unless they may not have a number yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// Declares a tool, or changes its manifest for graphs that are submitted later.
     PutTool(Manifest),
-    /// Withdraws a tool's manifest; refused while a graph that uses it has not been removed.
+    /// Deletes a tool's manifest. Refused until all graphs that use it are removed.
     DeleteTool {
         /// The tool.
         name: Name,
     },
     /// A part of a graph that is too large for one entry.
     Upload {
-        /// Which upload; chosen by the leader, never twice.
+        /// The upload's id, which the leader chooses and never reuses.
         upload: u64,
         /// The number of the part, from 0.
         part: u32,
-        /// The bytes.
+        /// The part's content.
         bytes: Arc<[u8]>,
-        /// How many parts it will have; with the last of them it can be read.
+        /// The total number of parts. The graph can be decoded once the last has arrived.
         parts: u32,
     },
     /// Submits a graph.
@@ -43,97 +43,97 @@ pub enum Command {
         /// The graph.
         graph: GraphNo,
     },
-    /// Assigns nothing more of a graph until it is resumed.
+    /// Stops assigning a graph's instances until it is resumed.
     PauseGraph {
         /// The graph.
         graph: GraphNo,
     },
-    /// Ends a pause.
+    /// Resumes a paused graph.
     ResumeGraph {
         /// The graph.
         graph: GraphNo,
     },
-    /// Removes a graph that has ended; its id stays taken for a while.
+    /// Removes a finished graph and reserves its id for `dedupe_window`.
     RemoveGraph {
         /// The graph.
         graph: GraphNo,
-        /// How long the id stays taken.
+        /// How long the id stays reserved.
         dedupe_window: Span,
     },
-    /// Decides what becomes of an instance in `needs_decision`.
+    /// Resolves an instance in `needs_decision`.
     Decide(Decision),
-    /// A forager process announces itself.
+    /// Registers a forager process.
     Register(Registration),
-    /// Assigns nothing more to a forager.
+    /// Stops assignments to a forager.
     Drain {
         /// The forager.
         forager: ForagerNo,
     },
-    /// Ends a drain, and a quarantine.
+    /// Ends a drain, and clears the forager's backoffs and quarantines.
     Undrain {
         /// The forager.
         forager: ForagerNo,
     },
-    /// A forager is not heard: what may run twice is reissued.
+    /// Marks a silent forager as suspect, and requeues its `pure` and `idempotent` instances.
     Suspect {
         /// The forager.
         forager: ForagerNo,
-        /// The incarnation that is not heard.
+        /// The silent incarnation.
         incarnation: Incarnation,
     },
-    /// A suspect forager is heard again.
+    /// Clears the suspicion of a forager whose heartbeats have resumed.
     Trust {
         /// The forager.
         forager: ForagerNo,
-        /// The incarnation that is heard.
+        /// The incarnation that is responsive again.
         incarnation: Incarnation,
     },
-    /// A forager's lease is over: its attempts are closed, except those with a disconnect grace.
+    /// Marks a forager with an expired lease as lost. Closes its attempts, except those with a disconnect grace.
     Lose {
         /// The forager.
         forager: ForagerNo,
-        /// The incarnation whose lease is over.
+        /// The incarnation whose lease has expired.
         incarnation: Incarnation,
     },
-    /// Opens an attempt at each of the instances; the log index of the entry is their fence.
+    /// Opens an attempt for each instance. The entry's log index determines their fence.
     Assign {
-        /// Who is to run them.
+        /// The forager that will run them.
         forager: ForagerNo,
-        /// The incarnation that was seen.
+        /// The forager's incarnation at the time of the decision.
         incarnation: Incarnation,
-        /// What is to be run.
+        /// The instances to run.
         instances: Instances,
     },
     /// Attempts have started.
     Started {
-        /// Whose.
+        /// The reporting forager.
         forager: ForagerNo,
-        /// Which.
+        /// The started attempts.
         attempts: Attempts,
     },
-    /// A forager will not run attempts and never started them.
+    /// A forager refuses attempts that it has not started.
     Reject {
-        /// Whose.
+        /// The reporting forager.
         forager: ForagerNo,
-        /// Which.
+        /// The rejected attempts.
         attempts: Attempts,
-        /// Why.
+        /// The forager's reason.
         reason: RejectReason,
     },
-    /// A forager hands back attempts that it never started.
+    /// A forager returns attempts that it has not started. Unlike a rejection, this causes no backoff.
     Return {
-        /// Whose.
+        /// The reporting forager.
         forager: ForagerNo,
-        /// Which.
+        /// The returned attempts.
         attempts: Attempts,
     },
     /// Attempts have ended.
     End {
-        /// Whose.
+        /// The reporting forager.
         forager: ForagerNo,
-        /// Which.
+        /// The ended attempts.
         attempts: Attempts,
-        /// How, the same for all of them.
+        /// The outcome of each of them.
         outcome: AttemptOutcome,
     },
     /// Raises the cluster's feature level; does nothing if it is that high already. The proposer must first check that
@@ -180,14 +180,14 @@ pub enum Command {
 }
 
 impl Command {
-    /// No result is larger, whatever the configured limit says, in bytes.
+    /// Hard limit on the size of a result in bytes, regardless of the configured limit.
     pub const MAX_RESULT_BYTES: usize = 1 << 20;
 
-    /// No message of a failure is longer, in bytes.
+    /// Maximum length of a failure message in bytes.
     pub const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
-    /// Takes in a command that says the same of the attempts that follow; tells whether it does. What is left means the
-    /// same as both, one after the other. Rejects stay apart: it counts how many there were.
+    /// Merges `next` into this command if it is the same report for the adjacent attempts. Returns whether it did. The
+    /// result is equivalent to applying both in order. Rejections are never merged, because their number matters.
     pub fn join(&mut self, next: &Self) -> bool {
         match (self, next) {
             (Self::End { forager, attempts, outcome }, Self::End { forager: of, attempts: more, outcome: equal }) => {
@@ -205,11 +205,11 @@ impl Command {
 /// Where a submitted graph's bytes are.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GraphSource {
-    /// Here.
+    /// In the command itself.
     Inline(Arc<[u8]>),
-    /// In an upload with that many parts.
+    /// In earlier `Upload` commands.
     Uploaded {
-        /// Which upload.
+        /// The upload's id.
         upload: u64,
         /// How many parts it must have.
         parts: u32,
@@ -217,7 +217,7 @@ pub enum GraphSource {
 }
 
 impl GraphSource {
-    /// The bytes of a graph, for [`GraphSource::Inline`] or to be cut into parts.
+    /// Encodes a graph for [`GraphSource::Inline`] or for an upload.
     pub fn encode(graph: &Graph) -> Vec<u8> {
         codec::encode_graph(graph)
     }
@@ -232,52 +232,52 @@ impl GraphSource {
     }
 }
 
-/// What somebody decided about an instance whose fate is unknown.
+/// An operator's decision about an instance whose outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decision {
     /// The instance.
     pub instance: InstanceId,
-    /// The attempt whose fate is unknown; a decision about an older one authorises nothing.
+    /// The attempt with the unknown outcome. A decision that names an older attempt changes nothing.
     pub fence: Fence,
-    /// What is to be done.
+    /// How to resolve the instance.
     pub verdict: Verdict,
     /// Who decided.
     pub by: Arc<str>,
-    /// Why.
+    /// The operator's reason.
     pub why: Arc<str>,
 }
 
-/// The ways out of `needs_decision`.
+/// The ways to resolve `needs_decision`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
-    /// Try again. Whoever says so must know that the former attempt has ended, or say that it is assumed.
+    /// Runs the instance again. The previous attempt must be known or assumed to have ended.
     Retry {
-        /// The end of the former attempt is taken for granted.
+        /// Allows the retry without proof that the previous attempt has ended.
         assume_ended: bool,
     },
-    /// It succeeded; this is the result, as JSON.
+    /// Marks the instance as succeeded.
     Succeed {
-        /// The result.
+        /// The result, as JSON.
         result: Arc<str>,
     },
-    /// It failed.
+    /// Marks the instance as failed.
     Fail,
 }
 
-/// A [`Verdict`] without what belongs to it.
+/// A [`Verdict`] without its fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum VerdictKind {
-    /// Try again.
+    /// Run the instance again.
     Retry,
-    /// It succeeded.
+    /// Mark the instance as succeeded.
     Succeed,
-    /// It failed.
+    /// Mark the instance as failed.
     Fail,
 }
 
 impl VerdictKind {
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Retry => "retry",
@@ -288,7 +288,7 @@ impl VerdictKind {
 }
 
 impl Verdict {
-    /// What it is, without what belongs to it.
+    /// The verdict without its fields.
     pub const fn kind(&self) -> VerdictKind {
         match self {
             Self::Retry { .. } => VerdictKind::Retry,
@@ -298,33 +298,33 @@ impl Verdict {
     }
 }
 
-/// What a forager process says of itself when it registers.
+/// What a forager process sends when it registers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registration {
-    /// The name.
+    /// The forager's name.
     pub name: Name,
-    /// A number that the process drew when it started, the same in all its registrations: one whose answer was lost is
-    /// repeated without harm.
+    /// A random number that the process picks at startup and sends in every registration. It makes a resend after a
+    /// lost reply idempotent.
     pub process: Option<u64>,
-    /// The former incarnation whose journal it holds: the proof that it may take over that one's attempts.
+    /// The earlier incarnation whose journal the process holds, which entitles it to take over that one's attempts.
     pub former: Option<Incarnation>,
-    /// The attempts of the former incarnation that the journal knows.
+    /// The earlier incarnation's attempts that are in the journal.
     pub known: Vec<AttemptId>,
-    /// The machine booted since: what the journal does not know may have started all the same.
+    /// Whether the machine has rebooted since. If so, attempts that are missing from the journal may have started.
     pub rebooted: bool,
     /// How many attempts it runs at once.
     pub slots: u32,
-    /// How many of one class, by [`CostClass::index`].
+    /// The slot limit of each cost class, indexed by [`CostClass::index`].
     pub class_slots: [Option<u32>; CostClass::ALL.len()],
-    /// How many attempts it takes beyond its slots, to begin each as soon as a slot is free.
+    /// How many attempts it queues beyond its slots, to start as soon as a slot is free.
     pub prefetch: u32,
-    /// The tools that it has.
+    /// The tools that it offers.
     pub tools: Vec<Name>,
-    /// After how many lost foragers in a row an instance fails as poison.
+    /// The number of consecutive forager losses after which an instance fails as poison.
     pub poison_limit: u32,
 }
 
-/// Why a forager will not run an attempt.
+/// Why a forager rejects an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RejectReason {
@@ -332,16 +332,16 @@ pub enum RejectReason {
     NoSlot,
     /// It does not have the tool.
     UnknownTool,
-    /// It takes no more work.
+    /// It is draining and accepts no new work.
     Draining,
-    /// By its clock the deadline has passed.
+    /// The deadline has passed by the forager's clock.
     DeadlinePassed,
     /// It has seen a higher epoch.
     StaleEpoch,
 }
 
 impl RejectReason {
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::NoSlot => "no_slot",
@@ -356,24 +356,24 @@ impl RejectReason {
 /// How an attempt ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttemptOutcome {
-    /// With a result, as JSON.
+    /// The program returned a result.
     Succeeded {
-        /// The result.
+        /// The result, as JSON.
         result: Arc<str>,
     },
-    /// By itself, without a result.
+    /// The program failed or could not be started.
     Failed {
-        /// In which way.
+        /// The kind of failure.
         kind: FailureKind,
-        /// What there is to say, such as the end of its standard error.
+        /// Details, such as the tail of the program's standard error.
         message: Arc<str>,
     },
-    /// By the forager, because it was cancelled.
+    /// The forager stopped the attempt after a cancellation.
     Cancelled {
         /// Whether it had started.
         started: bool,
     },
-    /// With its forager's process, lease or machine: it runs no more, but nobody knows how far it came.
+    /// The forager's process, lease or machine ended the attempt. It has stopped, but its effect is unknown.
     Interrupted,
     /// Like `Succeeded`, but masking replaced a secret in the result. Needs feature level 3.
     SucceededMasked {
@@ -392,22 +392,22 @@ impl AttemptOutcome {
     }
 }
 
-/// In which way an attempt failed by itself.
+/// How an attempt failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureKind {
-    /// The program ended with an exit code that says failure.
+    /// The program exited with a failure status.
     Exit,
-    /// The program ended with 75: worth a retry.
+    /// The program exited with status 75, which asks for a retry.
     Temporary,
     /// The target refused the fence (exit code 76).
     Fenced,
-    /// The program was ended by a signal that was not ours.
+    /// The program was killed by a signal from outside Antfarm.
     Signal,
     /// The program could not be started.
     NotStarted,
-    /// What it printed is no result.
+    /// The program's output is not a valid result.
     BadResult,
-    /// What it printed is larger than a result may be.
+    /// The program's output exceeds the result size limit.
     ResultTooLarge,
 }

@@ -1,7 +1,7 @@
-//! The leader's decisions: what should be proposed now.
+//! Computes the commands that the leader should propose.
 //!
-//! Pure, and not trusted: apply checks everything again. A decision looks at the committed state, at what is on its
-//! way, at the time, and at whom the leader hears.
+//! Decisions are pure and not trusted: `apply` checks everything again. Their inputs are the committed state, the
+//! proposals in flight, the time and forager liveness.
 
 mod assign;
 mod drill;
@@ -32,36 +32,36 @@ use crate::state::State;
 /// The time of a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Now {
-    /// By the cluster's wall clock.
+    /// The cluster's wall clock.
     pub wall: WallTime,
-    /// By the cluster's own counter.
+    /// The cluster's monotonic clock.
     pub elapsed: Elapsed,
 }
 
-/// What the leader knows of a forager because it talks to it.
+/// The leader's record of its session with a forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Contact {
-    /// The incarnation that it talks to.
+    /// The session's incarnation.
     pub incarnation: Incarnation,
-    /// When it was heard last.
+    /// When the leader last received a message from the forager.
     pub heard_at: Elapsed,
-    /// Since when the connection is broken, if it is.
+    /// When the connection broke; `None` while it is up.
     pub broken_at: Option<Elapsed>,
-    /// It finishes what it has, and wants no more.
+    /// Whether the forager has announced that it accepts no new work.
     pub draining: bool,
 }
 
-/// Whom the leader hears. It is not replicated: every leader begins anew.
+/// The leader's view of forager liveness. It is not replicated, so each leadership starts with an empty one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Liveness {
-    /// When this leadership began; nobody is missed from before.
+    /// When this leadership began. Earlier silence does not count.
     pub since: Elapsed,
-    /// The foragers that have talked to this leader.
+    /// The foragers that have contacted this leader.
     pub contacts: BTreeMap<ForagerNo, Contact>,
 }
 
 impl Liveness {
-    /// What is known of a forager, if it is its present incarnation that talks.
+    /// The contact with a forager, if it belongs to the current incarnation.
     pub(crate) fn contact(&self, forager: &Forager) -> Option<&Contact> {
         self.contacts.get(&forager.no).filter(|contact| contact.incarnation == forager.incarnation)
     }
@@ -79,10 +79,10 @@ impl Liveness {
     }
 }
 
-/// The settings that decisions depend on; what of them apply needs travels in the commands.
+/// The settings that decisions depend on. Commands carry the values that `apply` needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// How often a forager is heard when all is well.
+    /// The interval between a forager's heartbeats.
     pub heartbeat: Span,
     /// How long a lease lasts.
     pub lease_ttl: Span,
@@ -90,7 +90,7 @@ pub struct Policy {
     pub drift_percent: u32,
     /// How long a finished graph is kept.
     pub retention: Span,
-    /// How long the id of a removed graph stays taken.
+    /// How long the id of a removed graph stays reserved.
     pub dedupe_window: Span,
 }
 
@@ -109,9 +109,9 @@ impl Default for Policy {
 /// How much one decision may propose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
-    /// Instances that are assigned.
+    /// Maximum number of instances to assign.
     pub instances: usize,
-    /// Whether to look for what only time changes, silent foragers and old graphs. O(foragers): for the tick.
+    /// Whether to check for silent foragers and old graphs. This costs O(foragers), so it is set only on ticks.
     pub sweep: bool,
 }
 
@@ -121,7 +121,7 @@ impl Default for Budget {
     }
 }
 
-/// What should be proposed now: with a sweep judgements on silent foragers; then removals, then assignments.
+/// Returns the commands to propose: failure detection and drill cleanup (on a sweep), then removals, then assignments.
 pub fn decide(
     state: &State,
     in_flight: &InFlight,
@@ -146,7 +146,7 @@ pub fn decide(
     commands
 }
 
-/// The forager that a judgement is about.
+/// The forager that a `Suspect`, `Trust` or `Lose` command names.
 fn judged_forager(command: &Command) -> Option<ForagerNo> {
     if let Command::Suspect { forager, .. } | Command::Trust { forager, .. } | Command::Lose { forager, .. } = command {
         Some(*forager)

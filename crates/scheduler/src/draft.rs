@@ -1,7 +1,7 @@
-//! A submitted graph that is read before its submission is applied, where that holds up nobody.
+//! Decodes a submitted graph before its submission is applied, outside the state lock.
 //!
-//! What a draft holds follows from the bytes of the graph alone. So it makes no difference to what comes of a submission
-//! who has read the graph, and when: with a draft of the same bytes, apply only links what is ready.
+//! A draft depends only on the graph's bytes, so the outcome of a submission is the same with or without one. With a
+//! draft of the same bytes, `apply` only has to link it into the state.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -18,39 +18,39 @@ use crate::instance::{Instance, InstanceState};
 use crate::outcome::Refusal;
 use crate::shape::{Outline, Shape};
 
-/// A graph that was read, or why its bytes are none.
+/// A decoded graph, or the reason why its bytes are invalid.
 #[derive(Debug)]
 pub struct Draft {
     parts: Vec<Arc<[u8]>>,
-    /// Boxed, since it is moved while entries are held up.
+    /// Boxed, because it is moved while the state lock is held.
     content: Box<Result<Content, Refusal>>,
 }
 
-/// The graph in the form in which it becomes part of the state.
+/// A graph laid out for insertion into the state.
 #[derive(Debug)]
 pub(crate) struct Content {
-    /// Of the graph's canonical form.
+    /// The digest of the graph's canonical form.
     pub(crate) digest: [u8; 32],
     pub(crate) outline: Outline,
     pub(crate) counts: Counts,
     pub(crate) progress: Chunked<NodeProgress>,
-    /// The instances of `ready` are so already.
+    /// The instances of the nodes in `ready` are already in the ready state.
     pub(crate) instances: Chunked<Instance>,
-    /// Nodes that wait for nothing.
+    /// Nodes that are ready on submission.
     pub(crate) ready: Vec<NodeNo>,
-    /// The same, in the order in which they are given out.
+    /// The same nodes, in assignment order.
     pub(crate) roots: Roots,
     /// Nodes without dependencies that have a `not_before` time or a control.
     pub(crate) later: Vec<NodeNo>,
     pub(crate) gates: Chunked<Gate>,
 }
 
-/// Graphs that were read for the submissions of an entry.
+/// The drafts for an entry's submissions.
 #[derive(Debug, Default)]
 pub struct Drafts(Vec<Draft>);
 
 impl Draft {
-    /// Reads the graph whose bytes are these, end to end. O(n log n).
+    /// Decodes the graph from the concatenation of `parts`. O(n log n).
     pub fn read(parts: Vec<Arc<[u8]>>) -> Self {
         let content = match parts.as_slice() {
             [whole] => Content::read(whole),
@@ -59,24 +59,24 @@ impl Draft {
         Self { parts, content: Box::new(content) }
     }
 
-    /// What was read.
+    /// The decoded graph, or the refusal for its bytes.
     pub(crate) fn into_content(self) -> Result<Content, Refusal> {
         *self.content
     }
 
-    /// Whether it was read from these very pieces of memory, which never change.
+    /// Whether the draft was decoded from these same allocations. They are immutable, so comparing pointers suffices.
     fn is_of(&self, parts: &[Arc<[u8]>]) -> bool {
         self.parts.len() == parts.len() && self.parts.iter().zip(parts).all(|(own, other)| Arc::ptr_eq(own, other))
     }
 }
 
 impl Drafts {
-    /// Adds one.
+    /// Adds a draft.
     pub fn add(&mut self, draft: Draft) {
         self.0.push(draft);
     }
 
-    /// The one of these bytes, if there is one.
+    /// Removes and returns the draft that was decoded from `parts`, if any.
     pub(crate) fn take(&mut self, parts: &[Arc<[u8]>]) -> Option<Draft> {
         let at = self.0.iter().position(|draft| draft.is_of(parts))?;
         Some(self.0.swap_remove(at))
@@ -125,7 +125,7 @@ impl Content {
         self.counts.add(InstanceState::Waiting, total);
     }
 
-    /// What the graph says by itself.
+    /// The graph's shape, without tool settings.
     pub(crate) fn shape(&self) -> &Shape {
         self.outline.shape()
     }

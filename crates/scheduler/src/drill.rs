@@ -14,9 +14,9 @@ use crate::state::State;
 /// The running drill, or the one that ended last.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Drill {
-    /// Its id.
+    /// The drill's id.
     pub id: DrillId,
-    /// What it does, for people.
+    /// A human-readable description.
     pub plan: Arc<str>,
     /// When it expires unless it is renewed.
     pub expires_at: Elapsed,
@@ -37,14 +37,14 @@ pub enum DrillOutcome {
     Expired,
 }
 
-/// A change of the drill record. Each can be repeated without harm.
+/// A change to the drill record. Each command is idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DrillCommand {
     /// Starts a drill, unless another is running or has left canaries.
     Start {
         /// The new drill.
         id: DrillId,
-        /// What it does.
+        /// A human-readable description.
         plan: Arc<str>,
         /// The time until it expires.
         ttl: Span,

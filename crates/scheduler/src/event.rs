@@ -1,4 +1,4 @@
-//! What changed, for those who watch.
+//! The events that `apply` emits for watchers.
 
 use std::sync::Arc;
 
@@ -15,59 +15,59 @@ use crate::instances::{Attempts, Instances};
 /// One change of the state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// A graph is in another state, or is new.
+    /// A graph was submitted or changed state.
     Graph {
         /// The graph.
         graph: GraphNo,
-        /// The state that it is in now.
+        /// The new state.
         state: GraphState,
-        /// Nothing more will happen to it.
+        /// Whether the graph has finished.
         finished: bool,
     },
-    /// A graph is gone.
+    /// A graph was removed.
     GraphRemoved {
         /// The graph.
         graph: GraphNo,
-        /// Its id.
+        /// The graph's id.
         id: Name,
     },
-    /// Instances are in another state.
+    /// Instances changed state.
     Instances {
-        /// Which.
+        /// The affected instances.
         instances: Instances,
-        /// The state that all of them were in before.
+        /// Their previous state.
         from: InstanceState,
-        /// The state that they are in now.
+        /// Their new state.
         state: InstanceState,
-        /// The attempt that brought it about, if one did.
+        /// The attempt that caused the change, if any.
         attempt: Option<(ForagerNo, Fence)>,
     },
-    /// A forager would not run attempts.
+    /// A forager rejected attempts.
     Rejected {
         /// The forager.
         forager: ForagerNo,
-        /// Which.
+        /// The rejected attempts.
         attempts: Attempts,
         /// How many of them were open.
         number: u32,
-        /// Why.
+        /// The forager's reason.
         reason: RejectReason,
     },
-    /// A forager is in another state, or registered again.
+    /// A forager changed state or registered again.
     Forager {
         /// The forager.
         forager: ForagerNo,
-        /// The state that it is in now.
+        /// The new state.
         state: ForagerState,
     },
-    /// A forager that was lost for long is forgotten.
+    /// A lost or stopped forager was removed from the registry.
     ForagerForgotten {
         /// The forager.
         forager: ForagerNo,
-        /// Its name.
+        /// The forager's name.
         name: Name,
     },
-    /// A tool's manifest was set or withdrawn.
+    /// A tool's manifest was set or deleted.
     Tool {
         /// The tool.
         name: Name,
@@ -76,7 +76,7 @@ pub enum Event {
     Drill {
         /// The drill.
         id: DrillId,
-        /// What it does.
+        /// A human-readable description.
         plan: Arc<str>,
         /// How it ended; `None` at its start.
         outcome: Option<DrillOutcome>,

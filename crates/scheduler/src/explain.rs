@@ -1,4 +1,4 @@
-//! Why an instance is where it is, and what would change it: a pure function of state and liveness.
+//! Explains an instance's state and what would change it, as a pure function of the state and forager liveness.
 
 mod over;
 mod placement;
@@ -18,22 +18,22 @@ use crate::instances::InstanceId;
 use crate::lease::LeaseTerms;
 use crate::state::State;
 
-/// References, and foragers, that are listed.
+/// Maximum number of dependencies or foragers that a reason lists.
 const MAX_LISTED: usize = 8;
 
-/// The one reason why an instance is where it is.
+/// Why an instance is in its current state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Explanation {
-    /// What people call the instance: `nightly/clean`, `nightly/fan[3]`.
+    /// The instance's path, such as `nightly/clean` or `nightly/fan[3]`.
     pub path: String,
     /// The reason.
     pub reason: Reason,
-    /// When the instance expires, if it has a deadline and that still counts.
+    /// The instance's deadline, if it has one and can still expire.
     pub deadline: Option<WallTime>,
 }
 
-/// Explains an instance; `None` if there is no such instance. O(foragers), and the instances of the class before it up to
-/// a bound.
+/// Explains an instance; `None` if it does not exist. O(foragers), plus a bounded count of the instances ahead of it in
+/// its class.
 pub fn explain(state: &State, liveness: &Liveness, policy: &Policy, now: Now, id: InstanceId) -> Option<Explanation> {
     let (graph, instance) = state.instance(id)?;
     explanation(&View { state, liveness, policy, now, graph, instance, id })
@@ -77,7 +77,7 @@ fn explanation(view: &View<'_>) -> Option<Explanation> {
     Some(Explanation { path: format!("{}/{}", graph.shape().graph().id, view.name(id)), reason, deadline })
 }
 
-/// One instance, and everything that its place may follow from.
+/// One instance, and all inputs that its explanation depends on.
 struct View<'a> {
     state: &'a State,
     liveness: &'a Liveness,
@@ -115,11 +115,11 @@ impl View<'_> {
         }
     }
 
-    /// What the instance needs and does not have.
+    /// The names of the dependencies that the instance still waits for.
     fn unresolved(&self) -> Vec<String> {
         let Some(node) = self.graph.shape().node(self.id.node) else { return Vec::new() };
         let settled = |node, index| {
-            let states = [InstanceState::Succeeded, InstanceState::Expired]; // it expired, and the graph continues
+            let states = [InstanceState::Succeeded, InstanceState::Expired]; // `on_deadline: continue`
             self.graph.instance(node, index).is_some_and(|one| states.contains(&one.state))
         };
         let is_conditional = self.graph.shape().when(self.id.node) != When::Success;
@@ -140,7 +140,7 @@ impl View<'_> {
             .collect()
     }
 
-    /// An attempt is open: what its forager does.
+    /// Explains an instance that has an open attempt.
     fn open(&self) -> Reason {
         let newest = self.instance.open.last().and_then(|open| Some((open.fence, self.state.forager(open.forager)?)));
         let Some((fence, forager)) = newest else { return Reason::AboutToBeAssigned };
@@ -184,7 +184,7 @@ impl View<'_> {
         }
     }
 
-    /// For how long a forager that is not heard may still hold a lease, as far as this leader knows.
+    /// How much longer a silent forager may hold a lease, as far as this leader knows.
     fn lease_left(&self, forager: &Forager) -> Span {
         let over_at = self
             .liveness
@@ -206,7 +206,7 @@ impl View<'_> {
         self.instance.text.as_deref().unwrap_or_default().to_owned()
     }
 
-    /// What people call an instance within its graph.
+    /// An instance's display name within its graph.
     fn name(&self, id: InstanceId) -> String {
         let Some(node) = self.graph.shape().node(id.node) else { return String::new() };
         if self.graph.array_len(id.node).is_some() { format!("{}[{}]", node.id, id.index) } else { node.id.to_string() }

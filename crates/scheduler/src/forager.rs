@@ -1,4 +1,4 @@
-//! What is known of one forager, and what it should run.
+//! The replicated record of a forager and its open attempts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,26 +14,26 @@ use crate::standing::Standing;
 
 const CLASSES: usize = CostClass::ALL.len();
 
-/// Whether a forager takes work, and why not.
+/// Whether a forager accepts work, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ForagerState {
-    /// It takes work.
+    /// It accepts work.
     Ready,
-    /// It finishes what it has.
+    /// It finishes its open attempts and gets no new ones.
     Draining,
-    /// It is not heard.
+    /// It has missed heartbeats or is disconnected.
     Suspect,
-    /// Its lease is over.
+    /// Its lease has expired.
     Lost,
-    /// It rejected too much in a row, and gets nothing for a while.
+    /// It temporarily gets no work after too many consecutive rejections.
     Quarantined,
     /// It stopped cleanly. Only [`State::forager_state`](crate::State::forager_state) and events report this.
     Stopped,
 }
 
 impl ForagerState {
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "ready",
@@ -46,7 +46,7 @@ impl ForagerState {
     }
 }
 
-/// Why an attempt is to be cancelled.
+/// Why an attempt is being cancelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CancelReason {
@@ -54,31 +54,31 @@ pub enum CancelReason {
     GraphStopped,
     /// Its deadline passed.
     Deadline,
-    /// It ran too long.
+    /// It exceeded its timeout.
     Timeout,
-    /// Another attempt at the same instance won.
+    /// Another attempt of the same instance finished first.
     Superseded,
 }
 
 /// An open attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The incarnation that it is addressed to.
+    /// The forager incarnation that holds it.
     pub incarnation: Incarnation,
-    /// The leadership that assigned it.
+    /// The epoch of the leader that assigned it.
     pub epoch: Epoch,
     /// When it was assigned.
     pub assigned_at: Elapsed,
     /// When its start was committed, if it was.
     pub started_at: Option<Elapsed>,
-    /// Why it is to be cancelled, if it is.
+    /// Why it is being cancelled, if it is.
     pub cancel: Option<CancelReason>,
-    /// The same moments by the cluster's wall clock, for people.
+    /// The assignment and start times by the cluster's wall clock, for display.
     pub times: AttemptTimes,
 }
 
 impl Attempt {
-    /// Notes that it has started; tells whether that is new.
+    /// Records the start. Returns `false` if it was already recorded.
     pub(crate) fn note_start(&mut self, now: Elapsed, wall: WallTime) -> bool {
         let new = self.started_at.is_none();
         self.started_at.get_or_insert(now);
@@ -87,45 +87,45 @@ impl Attempt {
     }
 }
 
-/// A forager.
+/// A registered forager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forager {
-    /// The number: its place in the registry order.
+    /// The forager's number, which defines the registry order.
     pub no: ForagerNo,
-    /// The name.
+    /// The forager's name.
     pub name: Name,
-    /// The registration that counts.
+    /// The current incarnation.
     pub incarnation: Incarnation,
     /// When it was registered.
     pub registered_at: Elapsed,
-    /// The number that the registered process drew when it started, if it draws one.
+    /// The random number that the registered process picked at startup, if it sent one.
     pub process: Option<u64>,
     /// How many attempts it runs at once.
     pub slots: u32,
-    /// How many of one class, by [`CostClass::index`].
+    /// The slot limit of each cost class, indexed by [`CostClass::index`].
     pub class_slots: [Option<u32>; CLASSES],
-    /// How many attempts it takes beyond its slots.
+    /// How many attempts it queues beyond its slots.
     pub prefetch: u32,
-    /// The tools that it has.
+    /// The tools that it offers.
     pub tools: Arc<BTreeSet<ToolNo>>,
-    /// After how many lost foragers in a row an instance fails as poison.
+    /// The number of consecutive forager losses after which an instance fails as poison.
     pub poison_limit: u32,
-    /// It finishes what it has and gets no more.
+    /// Whether it is being drained.
     pub draining: bool,
-    /// It is not heard.
+    /// Whether it has missed heartbeats or is disconnected.
     pub suspect: bool,
-    /// Its lease is over.
+    /// Whether its lease has ended.
     pub lost: bool,
-    /// When it is forgotten, if it is lost.
+    /// If it is lost: when it will be removed from the registry.
     pub forget_at: Option<Elapsed>,
-    /// What speaks against it.
+    /// Its backoffs and quarantines.
     pub standing: Standing,
-    /// What it should run, by class; free slots follow from it.
+    /// Its open attempts, by cost class. Free slots are derived from them.
     pub open: [BTreeMap<AttemptId, Attempt>; CLASSES],
 }
 
 impl Forager {
-    /// Whether it takes work, and why not.
+    /// Whether it accepts work, and if not, why.
     pub fn state(&self) -> ForagerState {
         if self.lost {
             ForagerState::Lost
@@ -140,23 +140,23 @@ impl Forager {
         }
     }
 
-    /// Whether its lease and every disconnect grace are over.
+    /// Whether its lease and all disconnect graces have ended.
     pub(crate) fn is_gone(&self) -> bool {
         self.lost && self.open_count() == 0
     }
 
-    /// Whether this is the record of the process that drew that number.
+    /// Whether `number` identifies the registered process.
     pub fn is_process(&self, number: Option<u64>) -> bool {
         number.is_some() && number == self.process
     }
 
-    /// Whether a process may register under the name: the one that has it, one that holds the journal of the incarnation
-    /// that counts, or any when that incarnation is gone. Two processes never have one name at the same time.
+    /// Whether a process may register under this name: it is the registered process, it holds the current
+    /// incarnation's journal, or that incarnation is gone. Two processes thus never share a name.
     pub fn may_be_followed_by(&self, process: Option<u64>, former: Option<Incarnation>) -> bool {
         self.is_gone() || self.is_process(process) || former == Some(self.incarnation)
     }
 
-    /// Whether it has a tool, and is not kept from it.
+    /// Whether it offers the tool and is not quarantined for it.
     pub(crate) fn may_use(&self, tool: ToolNo) -> bool {
         self.tools.contains(&tool) && self.standing.tool_quarantined_until(tool).is_none()
     }
@@ -166,13 +166,12 @@ impl Forager {
         self.open.iter().map(|attempts| u32::try_from(attempts.len()).unwrap_or(u32::MAX)).sum()
     }
 
-    /// How many more attempts of `class` it could run at once, where so many more of each class than it has are counted as
-    /// open, or fewer.
+    /// Its free slots for `class`, after adding `more` (which may be negative) to the open attempts of each class.
     pub fn free(&self, class: CostClass, more: &[i64; CLASSES]) -> u32 {
         self.left(class, more, 0)
     }
 
-    /// How many more attempts of `class` it takes, to run them or to keep them until a slot is free.
+    /// Like `free`, but including its prefetch depth.
     pub fn room(&self, class: CostClass, more: &[i64; CLASSES]) -> u32 {
         self.left(class, more, self.prefetch)
     }
@@ -186,7 +185,7 @@ impl Forager {
         u32::try_from(left(self.slots, total).min(of_class).max(0)).unwrap_or(u32::MAX)
     }
 
-    /// An open attempt of its own.
+    /// The attempt, if it is open on this forager.
     pub fn attempt(&self, id: &AttemptId) -> Option<&Attempt> {
         self.open.iter().find_map(|attempts| attempts.get(id))
     }

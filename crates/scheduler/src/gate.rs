@@ -19,7 +19,7 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    /// The failures that a gate keeps, and that `$failures` lists.
+    /// Maximum number of failures that a gate keeps, and that `$failures` lists.
     pub(crate) const MAX_FAILURES: usize = 10;
 
     /// The gates of a new graph; none unless it has a conditional node.
@@ -29,7 +29,7 @@ impl Gate {
         shape.nodes().take_while(|_| shape.has_conditions()).map(|(node, _)| closed(node)).collect()
     }
 
-    /// Adds failures and counts `number` things as ended. Returns whether that opened the gate.
+    /// Adds failures and subtracts `number` from `pending`. Returns whether that opened the gate.
     pub(crate) fn advance(&mut self, number: u32, failures: impl Iterator<Item = (NodeNo, u32)>) -> bool {
         for failure in failures.take(Self::MAX_FAILURES) {
             if self.failures.len() < Self::MAX_FAILURES && !self.failures.contains(&failure) {

@@ -1,4 +1,4 @@
-//! What is known of one submitted graph.
+//! The replicated record of one submitted graph.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,26 +17,26 @@ use crate::result_index::ResultIndex;
 use crate::shape::Shape;
 use crate::shared_map::SharedMap;
 
-/// The state of a graph, as people see it.
+/// The state of a graph as reported to clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum GraphState {
     /// Its nodes are being run.
     Running,
-    /// Nothing more is assigned until it is resumed.
+    /// No instances are assigned until it is resumed.
     Paused,
     /// Every node succeeded.
     Succeeded,
     /// A node failed.
     Failed,
-    /// Somebody cancelled it.
+    /// A client cancelled it.
     Cancelled,
     /// A deadline passed.
     Expired,
 }
 
 impl GraphState {
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Running => "running",
@@ -55,14 +55,14 @@ impl std::fmt::Display for GraphState {
     }
 }
 
-/// How far a graph is.
+/// The lifecycle phase of a graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GraphPhase {
     /// Its nodes are being run.
     Running,
-    /// Nothing more is assigned.
+    /// No instances are assigned until it is resumed.
     Paused,
-    /// Its fate is sealed, never `Running` or `Paused`; what still runs is being cancelled.
+    /// Its final state is fixed, and is never `Running` or `Paused`. Remaining attempts are being cancelled.
     Stopped(GraphState),
 }
 
@@ -99,31 +99,31 @@ impl Counts {
     }
 }
 
-/// How far a node is.
+/// A node's dependency and completion counters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NodeProgress {
-    /// Dependencies that are not settled.
+    /// The number of dependencies that it still waits for.
     pub unresolved: u32,
-    /// Instances that are not settled: no result, nor anything that counts as one.
+    /// The number of its instances that have neither succeeded nor expired under `on_deadline: continue`.
     pub unsettled: u32,
-    /// It will never run, because of a node that it needs.
+    /// Whether the node was skipped and will not run.
     pub skipped: bool,
 }
 
 /// A submitted graph.
 #[derive(Debug, Clone, PartialEq)]
 pub struct GraphRecord {
-    /// The number.
+    /// The graph's number, assigned in submission order.
     pub no: GraphNo,
     /// When it was submitted, by the cluster's wall clock.
     pub submitted_at: WallTime,
-    /// Since when nothing more happens to it: by the wall clock, and by the cluster's counter.
+    /// When it finished, by the cluster's wall and monotonic clocks.
     pub finished_at: Option<(WallTime, Elapsed)>,
     /// The digest of its canonical form.
     pub digest: [u8; 32],
-    /// How far it is.
+    /// Its lifecycle phase.
     pub phase: GraphPhase,
-    /// The instance that sealed its fate, if one did before all had ended. If the graph is not stopped, it is *halted*:
+    /// The instance whose failure or expiry ended the graph early, if any. If the graph is not stopped, it is *halted*:
     /// only its [handlers](Shape::is_handler) still run.
     pub stopped_by: Option<InstanceId>,
     pub(crate) shape: Arc<Shape>,
@@ -138,7 +138,7 @@ pub struct GraphRecord {
     pub(crate) gates: Chunked<Gate>,
     /// 1, plus the number of retries.
     pub(crate) run: u32,
-    /// It got item keys at its submission: see [`Self::has_item_keys`].
+    /// Whether it got item keys at submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
     pub(crate) restored: Option<Box<RestoredGraph>>,
 }
@@ -162,12 +162,12 @@ impl GraphRecord {
     /// [`State::args_limit`](crate::State::args_limit).
     pub const MAX_ARGS_BYTES: usize = 1 << 20;
 
-    /// What never changes of it.
+    /// The immutable part of the graph.
     pub fn shape(&self) -> &Shape {
         &self.shape
     }
 
-    /// The state, as people see it.
+    /// The state as reported to clients.
     pub fn state(&self) -> GraphState {
         match self.phase {
             GraphPhase::Running => GraphState::Running,
@@ -176,7 +176,7 @@ impl GraphRecord {
         }
     }
 
-    /// The number of instances in each state, as people see them.
+    /// The number of instances in each state, as reported to clients.
     pub fn counts(&self) -> Counts {
         let mut counts = self.counts;
         for from in [InstanceState::Waiting, InstanceState::Ready] {
@@ -256,8 +256,8 @@ impl GraphRecord {
         ids.filter_map(|id| Some((id, self.instance(id.node, id.index)?)))
     }
 
-    /// The state of an instance, as people see it: what a stopped graph never started is cancelled or skipped, and
-    /// nothing of a paused graph is ready.
+    /// An instance's state as reported to clients. Unstarted instances appear as cancelled or skipped in a stopped
+    /// graph, and as waiting in a paused one.
     pub fn state_of(&self, instance: &Instance) -> InstanceState {
         self.shown(instance.state)
     }
@@ -272,12 +272,12 @@ impl GraphRecord {
         }
     }
 
-    /// How far a node is.
+    /// A node's dependency and completion counters.
     pub fn progress(&self, node: NodeNo) -> Option<&NodeProgress> {
         self.progress.get(node.0 as usize)
     }
 
-    /// Whether something may still happen to one of its instances.
+    /// Whether any instance can still change state.
     pub(crate) fn has_unfinished(&self) -> bool {
         let unfinished = [InstanceState::Assigned, InstanceState::Running, InstanceState::NeedsDecision];
         let unstarted = [InstanceState::Waiting, InstanceState::Ready];
@@ -286,7 +286,7 @@ impl GraphRecord {
                 && unstarted.iter().any(|state| self.counts.of(*state) > 0))
     }
 
-    /// Splits a run in runs of instances that are alike: they have the same state and the same story.
+    /// Splits a run into runs of equal instances, which have the same state and history.
     pub(crate) fn alike<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
         let mut left = *instances;
         std::iter::from_fn(move || {
@@ -296,7 +296,7 @@ impl GraphRecord {
         })
     }
 
-    /// Changes instances that are alike. They stay so, and share their story.
+    /// Modifies equal instances together, so that they stay equal and share one history.
     pub(crate) fn change_alike(&mut self, instances: &Instances, change: impl FnOnce(&mut Instance)) {
         if let Some((all, positions)) = self.locate_mut(instances) {
             all.change_equal(positions, change);

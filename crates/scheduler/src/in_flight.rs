@@ -1,4 +1,4 @@
-//! What this leader has proposed and not yet seen applied, so that nothing is proposed twice.
+//! Tracks the leader's proposals until they are applied, so that nothing is proposed twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +44,7 @@ impl Tally {
     }
 }
 
-/// Proposals on their way through the log.
+/// The proposals that are not applied yet.
 #[derive(Debug, Default)]
 pub struct InFlight {
     proposals: BTreeMap<u64, Proposal>,
@@ -52,7 +52,7 @@ pub struct InFlight {
     taken: Taken,
     turns: Option<Turns>,
     last_assigned: Option<ForagerNo>,
-    /// Proposals that judge or register a forager.
+    /// For each forager, the number of proposals that change its liveness or registration.
     touched: BTreeMap<ForagerNo, usize>,
 }
 
@@ -64,16 +64,16 @@ struct Proposal {
     freed: Taken,
     opened: Tally,
     closed: Tally,
-    /// One of those. As long as it is open the proposal has not been applied.
+    /// One of the attempts that it closes. While that attempt is open, the proposal has not been applied.
     open: Option<(AttemptId, ForagerNo)>,
     foragers: BTreeSet<ForagerNo>,
     graphs: BTreeSet<GraphNo>,
-    /// It submits graphs.
+    /// Whether it submits graphs.
     submits: bool,
 }
 
 impl InFlight {
-    /// Notes commands of a proposal. `proposal` is the caller's own number for it, never used for another.
+    /// Records commands of a proposal. The caller chooses the number `proposal` and must not reuse it for another.
     pub fn add(&mut self, proposal: u64, state: &State, commands: &[Command]) {
         let class_of = |(graph, node)| Some(state.graph(graph)?.shape().tool(node).class);
         self.note(proposal, state, commands, class_of);
@@ -149,17 +149,17 @@ impl InFlight {
         self.proposals.entry(proposal).or_default().absorb(noted);
     }
 
-    /// Notes what was foreseen for a proposal.
+    /// Records the speculative assignments of a proposal.
     pub fn add_foreseen(&mut self, proposal: u64, state: &State, foreseen: &Foreseen) {
         self.note(proposal, state, &foreseen.commands, |node| foreseen.classes.get(&node).copied());
     }
 
-    /// Whether another proposal than that one submits graphs.
+    /// Whether a proposal other than `proposal` submits graphs.
     pub(crate) fn submits_beside(&self, proposal: u64) -> bool {
         self.proposals.iter().any(|(number, noted)| *number != proposal && noted.submits)
     }
 
-    /// Forgets a proposal, once its outcome has been applied or it is certain that it never will be.
+    /// Removes a proposal once it has been applied, or certainly never will be.
     pub fn settle(&mut self, proposal: u64) {
         let Some(noted) = self.proposals.remove(&proposal) else { return };
         for id in &noted.assigned {
@@ -189,7 +189,7 @@ impl InFlight {
         self.proposals.len()
     }
 
-    /// Whether nothing is on its way.
+    /// Whether no proposal is in flight.
     pub fn is_empty(&self) -> bool {
         self.proposals.is_empty()
     }
@@ -202,7 +202,7 @@ impl InFlight {
         self.taken.get(&forager).copied().unwrap_or_default()
     }
 
-    /// How many attempts of each forager are open, and closed when everything on its way has been applied.
+    /// For each forager, the number of open attempts that the proposals in flight will close.
     pub(crate) fn freed(&self, state: &State) -> Taken {
         let mut freed = BTreeMap::new();
         self.closing(state).for_each(|proposal| add_up(&mut freed, &proposal.freed));
@@ -228,12 +228,12 @@ impl InFlight {
         self.last_assigned
     }
 
-    /// Whose turn it is when everything on its way has been applied.
+    /// The round-robin order after the proposals in flight, if any of them assigned work.
     pub(crate) fn turns(&self) -> Option<Turns> {
         self.turns
     }
 
-    /// Whether a judgement on the forager, or a new registration, is on its way: until then it gets nothing.
+    /// Whether a change to the forager's liveness or registration is in flight. If so, it must get no work.
     pub fn touches_forager(&self, forager: ForagerNo) -> bool {
         self.touched.contains_key(&forager)
     }

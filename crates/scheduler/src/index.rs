@@ -1,6 +1,6 @@
-//! What is derived from the state so that nothing has to be searched for.
+//! Indexes derived from the state, so that lookups never scan it.
 //!
-//! Not part of snapshots: [`Index::rebuild`] makes it anew, and `State::check` compares.
+//! Snapshots do not store them. [`Index::rebuild`] recomputes them, and `State::check` compares with that.
 
 mod forager_set;
 mod free;
@@ -42,7 +42,7 @@ pub(crate) struct Index {
     pub(crate) graphs: BTreeMap<Name, GraphNo>,
     pub(crate) schedules: ScheduleIndex,
     pub(crate) holding: Holding,
-    /// Graphs to which nothing more happens, the longest finished first.
+    /// Finished graphs, ordered by finish time.
     pub(crate) finished: BTreeSet<(antfarm_model::Elapsed, GraphNo)>,
     pub(crate) ready: ReadyQueues,
     pub(crate) timers: Timers,
@@ -103,12 +103,12 @@ impl Index {
         self.throttle.unproven = Unproven::rebuild(core);
     }
 
-    /// What counts against a graph's `max_parallel`.
+    /// The number of open attempts and unproven instances that count against a graph's `max_parallel`.
     pub(crate) fn parallel(&self, graph: GraphNo) -> u32 {
         self.holding.open_of(graph) + self.throttle.unproven.of_graph(graph)
     }
 
-    /// Counts the attempts of tools that have just got limits. O(open attempts).
+    /// Counts the attempts of newly limited tools. O(open attempts).
     pub(crate) fn count_usage(&mut self, core: &Core, tools: impl IntoIterator<Item = ToolNo>) {
         let mut counted: BTreeMap<ToolNo, ToolUsage> =
             tools.into_iter().map(|tool| (tool, ToolUsage::default())).collect();
@@ -159,7 +159,7 @@ impl Index {
         ready.settle(throttle);
     }
 
-    /// The bytes that the indexes take. O(graphs).
+    /// Memory use in bytes. O(graphs).
     pub(crate) fn bytes(&self) -> usize {
         let graphs = of_map(&self.graphs) + of_set(&self.finished) + self.schedules.bytes();
         let foragers =
@@ -171,7 +171,7 @@ impl Index {
     }
 }
 
-/// When foragers, or what they should run, changed last.
+/// The log index at which each forager or its attempts last changed.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Changed {
     of: BTreeMap<ForagerNo, LogIndex>,

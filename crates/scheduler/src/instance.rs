@@ -1,4 +1,4 @@
-//! What is known of one instance of a node.
+//! The state and attempt history of one instance of a node.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,35 +11,35 @@ use serde::{Deserialize, Serialize};
 use crate::command::{FailureKind, RejectReason, VerdictKind};
 use crate::memory::{COUNTERS, allocated, of_text};
 
-/// Where an instance is.
+/// The state of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum InstanceState {
-    /// For references, for `not_before`, or for a back-off.
+    /// It waits for dependencies, `not_before` or a retry backoff.
     #[default]
     Waiting,
-    /// It could run.
+    /// It waits for a forager.
     Ready,
-    /// A forager was told to run it.
+    /// It is assigned to a forager that has not reported its start.
     Assigned,
-    /// A forager runs it.
+    /// It is running on a forager.
     Running,
     /// It has a result.
     Succeeded,
-    /// It will have none.
+    /// It failed and will not be retried.
     Failed,
-    /// Its deadline passed first.
+    /// Its deadline passed before it had a result.
     Expired,
     /// Its graph was cancelled or failed while it ran.
     Cancelled,
-    /// A node that it needs has no result.
+    /// It never ran, because a dependency did not succeed or its `when` condition was not met.
     Skipped,
-    /// Nobody knows whether it took effect; somebody must decide.
+    /// It is unknown whether the attempt took effect, so an operator must decide.
     NeedsDecision,
 }
 
 impl InstanceState {
-    /// All states, in the order of their numbers.
+    /// All states, in discriminant order.
     pub const ALL: [Self; 10] = [
         Self::Waiting,
         Self::Ready,
@@ -53,12 +53,12 @@ impl InstanceState {
         Self::NeedsDecision,
     ];
 
-    /// Whether nothing more will happen to the instance.
+    /// Whether the state is final. Only a retry of the graph leaves a final state.
     pub const fn is_final(self) -> bool {
         matches!(self, Self::Succeeded | Self::Failed | Self::Expired | Self::Cancelled | Self::Skipped)
     }
 
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Waiting => "waiting",
@@ -74,7 +74,7 @@ impl InstanceState {
         }
     }
 
-    /// Whether an instance may go from here to `next` in one step.
+    /// Whether the transition from this state to `next` is legal.
     pub const fn may_become(self, next: Self) -> bool {
         match self {
             Self::Waiting => !matches!(next, Self::Assigned | Self::Running | Self::Succeeded | Self::NeedsDecision),
@@ -94,12 +94,12 @@ impl fmt::Display for InstanceState {
     }
 }
 
-/// An open attempt, as its instance knows it; the forager has the rest.
+/// An instance's link to an open attempt. The forager's record holds the details.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenAttempt {
-    /// The fence.
+    /// The attempt's fence.
     pub fence: Fence,
-    /// Who runs it.
+    /// The forager that holds the attempt.
     pub forager: ForagerNo,
 }
 
@@ -107,23 +107,23 @@ pub struct OpenAttempt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
-    /// With a result.
+    /// The program returned a result.
     Succeeded,
-    /// By itself, without one.
+    /// The program failed or could not be started.
     Failed(FailureKind),
     /// Cancelled: its graph was stopped, its deadline passed, or another attempt won.
     Cancelled,
-    /// Cancelled: it ran too long.
+    /// Cancelled because it exceeded its timeout.
     TimedOut,
-    /// With its forager's process, lease or machine.
+    /// Stopped by the end of its forager's process, lease or machine.
     Interrupted,
-    /// Its forager was lost; nobody knows whether it still runs.
+    /// Its forager was lost, so it may still be running.
     Lost,
-    /// The forager would not run it.
+    /// The forager rejected it.
     Rejected(RejectReason),
-    /// The forager handed it back.
+    /// The forager returned it unstarted.
     Returned,
-    /// With a result in which masking replaced a secret.
+    /// The program returned a result in which masking replaced a secret.
     SucceededMasked,
 }
 
@@ -133,12 +133,12 @@ impl Ending {
         matches!(self, Self::Succeeded | Self::SucceededMasked)
     }
 
-    /// Whether the attempt may have taken effect although nothing came back.
+    /// Whether the attempt may have taken effect without reporting a result.
     pub const fn fate_unknown(self) -> bool {
         matches!(self, Self::Interrupted | Self::Lost | Self::TimedOut | Self::Cancelled)
     }
 
-    /// Whether it is certain that the attempt runs no more.
+    /// Whether the attempt has certainly stopped.
     pub const fn is_proven(self) -> bool {
         !matches!(self, Self::Lost)
     }
@@ -153,57 +153,58 @@ pub struct AttemptTimes {
     pub started_at: Option<WallTime>,
 }
 
-/// An attempt that is over.
+/// The record of a closed attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClosedAttempt {
-    /// The fence.
+    /// The attempt's fence.
     pub fence: Fence,
-    /// Who was to run it.
+    /// The forager that it was assigned to.
     pub forager: ForagerNo,
-    /// The leadership that assigned it.
+    /// The epoch of the leader that assigned it.
     pub epoch: Epoch,
     /// When it was assigned and started.
     pub times: AttemptTimes,
     /// When it was closed, by the cluster's wall clock.
     pub closed_at: WallTime,
-    /// How.
+    /// How it ended.
     pub ending: Ending,
-    /// What there is to say of it, such as the end of its standard error.
+    /// Details, such as the tail of the program's standard error.
     pub message: Option<Arc<str>>,
-    /// What somebody decided about it, if its fate was unknown.
+    /// The operator's decision, if the outcome was unknown.
     pub decided: Option<Box<Decided>>,
 }
 
-/// What somebody decided about an attempt of unknown fate.
+/// An operator's decision about an attempt with an unknown outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decided {
-    /// What.
+    /// The operator's verdict.
     pub verdict: VerdictKind,
-    /// Who.
+    /// Who decided.
     pub by: Arc<str>,
-    /// Why.
+    /// The operator's reason.
     pub why: Arc<str>,
-    /// When, by the cluster's wall clock.
+    /// The time of the decision, by the cluster's wall clock.
     pub at: WallTime,
 }
 
-/// Attempts that are no longer kept one by one: how many ended in which way.
+/// Counts, by ending, of the attempts that are too old to be kept individually.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct OlderAttempts(pub(crate) BTreeMap<Ending, u32>);
 
 impl OlderAttempts {
-    /// How many there are of each ending.
+    /// Each ending with its count.
     pub fn endings(&self) -> impl Iterator<Item = (Ending, u32)> {
         self.0.iter().map(|(ending, number)| (*ending, *number))
     }
 }
 
-/// One instance: its state, and its [`Story`] as soon as it has one. Reads as its story.
+/// One instance: its state and, once it has one, its history. It dereferences to the history ([`Story`]).
 ///
-/// Most instances of a large graph wait, so that nothing is to be told of them yet; then it takes 16 bytes.
+/// Most instances of a large graph are waiting and have no history, so they take only 16 bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Instance {
-    /// Where it is. A stopped or paused graph shows some states as others: see [`GraphRecord::state_of`](crate::GraphRecord::state_of).
+    /// The stored state. A stopped or paused graph reports some states differently: see
+    /// [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
     pub(crate) story: Option<Arc<Story>>,
     /// Whether masking changed its result. The closed attempts cannot show this: several of them may have succeeded.
@@ -211,28 +212,28 @@ pub struct Instance {
     pub(crate) masked: bool,
 }
 
-/// What has happened to an instance.
+/// The attempt history and result of an instance.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Story {
     /// How many attempts were opened.
     pub attempts: u32,
-    /// How often it failed by itself.
+    /// How many failed attempts count against its retries.
     pub failures: u32,
-    /// How many foragers in a row were lost or died while it ran.
+    /// How many consecutive foragers were lost or died while it ran.
     pub losses: u32,
-    /// Until when it is held back, if it is.
+    /// The end of its retry backoff, if it is in one.
     pub held_until: Option<Elapsed>,
     /// Its open attempts: at most one, or two if its tool allows it.
     pub open: Vec<OpenAttempt>,
-    /// Its closed attempts, the newest last; of many, the first ones are only counted, in `older`.
+    /// Its most recent closed attempts, the newest last. Earlier ones are only counted, in `older`.
     pub closed: Vec<ClosedAttempt>,
     /// The closed attempts before those, if there are any.
     pub older: Option<Box<OlderAttempts>>,
-    /// The result as JSON if it succeeded, else why it did not.
+    /// The result as JSON if it succeeded, otherwise the reason why it did not.
     pub text: Option<Arc<str>>,
 }
 
-/// The story of those that have none.
+/// The empty history, for instances that have none.
 static NO_STORY: Story = Story {
     attempts: 0,
     failures: 0,
@@ -253,12 +254,12 @@ impl Deref for Instance {
 }
 
 impl Instance {
-    /// One in this state, of which nothing is to be told.
+    /// An instance in `state` without a history.
     pub(crate) const fn new(state: InstanceState) -> Self {
         Self { state, story: None, masked: false }
     }
 
-    /// Closed attempts that are kept.
+    /// Maximum number of closed attempts that are kept individually.
     pub const MAX_CLOSED: usize = 16;
 
     /// The result as JSON, if it succeeded.
@@ -271,17 +272,17 @@ impl Instance {
         self.masked
     }
 
-    /// Its story, to be continued. From then on it has one: a change to nothing is better not made.
+    /// Mutable access to the history. This allocates one if needed, so call it only to make a change.
     pub fn story_mut(&mut self) -> &mut Story {
         Arc::make_mut(self.story.get_or_insert_default())
     }
 
-    /// The bytes of its story.
+    /// Memory use of its history in bytes.
     pub(crate) fn story_bytes(&self) -> usize {
         self.story.as_deref().map_or(0, Story::bytes)
     }
 
-    /// The bytes of the stories of instances in a row. One that neighbours share counts once.
+    /// Memory use of the instances' histories in bytes. A history that adjacent instances share counts once.
     pub(crate) fn stories_bytes(all: &[Self]) -> usize {
         let is_shared = |one: &Self, other: &Self| match (&one.story, &other.story) {
             (Some(one), Some(other)) => Arc::ptr_eq(one, other),
@@ -304,7 +305,7 @@ impl Story {
         self.closed.push(attempt);
     }
 
-    /// The bytes that it takes.
+    /// Memory use in bytes.
     fn bytes(&self) -> usize {
         let texts = self.closed.iter().filter_map(|closed| closed.message.as_ref()).chain(&self.text);
         allocated(COUNTERS + size_of::<Self>())

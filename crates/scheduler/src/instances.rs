@@ -1,4 +1,4 @@
-//! Node instances and attempts, alone and in ranges.
+//! Identifiers of instances and attempts, singly and in ranges.
 
 use std::fmt;
 use std::ops::Range;
@@ -6,14 +6,14 @@ use std::ops::Range;
 use antfarm_model::{Fence, GraphNo, NodeNo};
 use serde::{Deserialize, Serialize};
 
-/// One index of a node; index 0 is the only one of a node without an array.
+/// Identifies one instance of a node. A node that is not an array has only index 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct InstanceId {
     /// The graph.
     pub graph: GraphNo,
     /// The node.
     pub node: NodeNo,
-    /// The index.
+    /// The instance's index within the node.
     pub index: u32,
 }
 
@@ -26,40 +26,40 @@ pub struct Instances {
     pub node: NodeNo,
     /// The first index.
     pub start: u32,
-    /// How many, at least 1.
+    /// The number of instances, at least 1.
     pub len: u32,
 }
 
-/// One try at a node instance: the same instance never has two with one fence.
+/// Identifies one attempt of an instance. No two attempts of an instance have the same fence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AttemptId {
-    /// What is tried.
+    /// The instance.
     pub instance: InstanceId,
-    /// The log index of the assignment.
+    /// The fence, derived from the log index of the assignment.
     pub fence: Fence,
 }
 
-/// One attempt at each of a run of instances, all assigned by one entry.
+/// One attempt for each instance of a run, all assigned by one entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempts {
-    /// What is tried.
+    /// The instances.
     pub instances: Instances,
-    /// The log index of the assignment.
+    /// The fence, derived from the log index of the assignment.
     pub fence: Fence,
 }
 
 impl Instances {
-    /// The run of length 1.
+    /// A run that contains only `instance`.
     pub fn one(instance: InstanceId) -> Self {
         Self { graph: instance.graph, node: instance.node, start: instance.index, len: 1 }
     }
 
-    /// The first one.
+    /// The first instance.
     pub(crate) fn first(&self) -> InstanceId {
         InstanceId { graph: self.graph, node: self.node, index: self.start }
     }
 
-    /// Takes the first `len` out, or all.
+    /// Splits off and returns the first `len` instances, or all if there are fewer.
     pub(crate) fn take_first(&mut self, len: u32) -> Self {
         let first = Self { len: len.min(self.len), ..*self };
         self.start += first.len;
@@ -67,12 +67,12 @@ impl Instances {
         first
     }
 
-    /// The indices; empty where the run would pass the largest index.
+    /// The indices; empty if the end of the run overflows `u32`.
     pub fn range(&self) -> Range<u32> {
         self.start.checked_add(self.len).map_or(0..0, |end| self.start..end)
     }
 
-    /// Each instance.
+    /// Iterates over the instances.
     pub fn iter(&self) -> impl Iterator<Item = InstanceId> + use<> {
         let Self { graph, node, .. } = *self;
         self.range().map(move |index| InstanceId { graph, node, index })
@@ -86,7 +86,7 @@ impl From<AttemptId> for Attempts {
 }
 
 impl Attempts {
-    /// Takes in the attempts that follow these without a gap; tells whether they do.
+    /// Appends `next` if it has the same fence and directly follows these attempts. Returns whether it did.
     pub(crate) fn join(&mut self, next: &Self) -> bool {
         let follows = self.fence == next.fence
             && (self.instances.graph, self.instances.node) == (next.instances.graph, next.instances.node)
@@ -97,12 +97,12 @@ impl Attempts {
         follows
     }
 
-    /// The first one.
+    /// The first attempt.
     pub(crate) fn first(&self) -> AttemptId {
         AttemptId { instance: self.instances.first(), fence: self.fence }
     }
 
-    /// Each attempt.
+    /// Iterates over the attempts.
     pub fn iter(&self) -> impl Iterator<Item = AttemptId> + use<> {
         let fence = self.fence;
         self.instances.iter().map(move |instance| AttemptId { instance, fence })

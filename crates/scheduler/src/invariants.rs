@@ -1,4 +1,4 @@
-//! What must hold in every state: one function for each invariant.
+//! The invariants of the state, one function each.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::state::{Core, State};
 #[cfg(checked_state)]
 const SMALL: usize = 1_000;
 
-/// Larger ones are checked in full after this many applies.
+/// Larger states are checked in full once per this many entries.
 #[cfg(checked_state)]
 const EVERY: u64 = 1_024;
 
@@ -25,7 +25,7 @@ impl State {
     /// Checks every invariant. O(n log n).
     ///
     /// # Panics
-    /// With the name of the invariant that does not hold, and where.
+    /// If an invariant is violated. The message names the invariant and the record.
     pub fn check(&self) {
         let core = &self.core;
         for graph in core.graphs.values() {

@@ -1,6 +1,6 @@
-//! The arithmetic of leases: what a leader may promise, and when nothing that anybody promised can still hold.
+//! Lease arithmetic: how long a lease a leader may grant, and when every granted lease has certainly expired.
 //!
-//! Every instant is an argument, so that a test stands on either side of every inequality. `DESIGN.md` has the argument.
+//! Every instant is an argument, so tests can check both sides of each inequality. `DESIGN.md` has the proof.
 
 mod command;
 mod records;
@@ -13,7 +13,7 @@ use crate::decide::{Liveness, Policy};
 pub use command::LeaseCommand;
 pub(crate) use records::{Absence, LeaseRecord, Leases};
 
-/// What all queens of a cluster agree on about leases.
+/// The lease settings that all queens of a cluster share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseTerms {
     /// How long a lease lasts.
@@ -23,43 +23,43 @@ pub struct LeaseTerms {
 }
 
 impl LeaseTerms {
-    /// What a leader may grant at `now` to a forager that counts from an earlier moment: nothing beyond the lease that
-    /// began at `quorum_asked_at`, when the leader sent the message that a quorum acknowledged last. Both instants are of
-    /// the leader's clock that counts suspension. Rounded down to what a message can say.
+    /// The lease duration that a leader may grant at `now`; the forager counts it from an earlier instant. The lease
+    /// ends at most `ttl` after `quorum_asked_at`, when the leader sent the last message that a quorum acknowledged.
+    /// Both instants are from the leader's clock that counts suspension. Rounded down to whole milliseconds.
     pub fn grant(self, now: Duration, quorum_asked_at: Duration) -> Option<Span> {
         let left = (quorum_asked_at + self.ttl.to_std()).checked_sub(now)?;
         let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
         (millis > 0).then(|| self.ttl.min(Span(millis)))
     }
 
-    /// For how long a leader waits before it takes a lease for over: the whole of it, by the fastest clock that it may have
-    /// itself while the forager has the slowest. Rounded up.
+    /// How long a leader waits before it treats a lease as expired: `ttl` plus the drift allowance, rounded up. This
+    /// holds even if the leader has the fastest allowed clock and the forager the slowest.
     pub fn patience(self) -> Span {
         Span(self.ttl.0.saturating_add(self.ttl.0.saturating_mul(self.drift_percent.into()).div_ceil(100)))
     }
 
-    /// Whether no lease can hold any more at `now` that answers what was heard at `heard_at` or before. Both are whole
-    /// milliseconds, rounded down, so their difference may be one too many: it must be more than the wait.
+    /// Whether all leases granted for heartbeats received up to `heard_at` have expired at `now`. Both are rounded down
+    /// to milliseconds, so their difference may be one too large and must strictly exceed the wait.
     pub fn is_over(self, heard_at: Elapsed, now: Elapsed) -> bool {
         now.since(heard_at) > self.patience()
     }
 }
 
-/// For how long a loop stood still that took its last turns at these moments; nothing if it was in time.
+/// The gap between two iterations of the leader's loop, rounded up to milliseconds; `None` if it is within `bound`.
 pub fn stall(last_turn: Duration, this_turn: Duration, bound: Duration) -> Option<Span> {
     let gap = this_turn.saturating_sub(last_turn);
     (gap > bound).then(|| Span(u64::try_from(gap.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)))
 }
 
 impl Policy {
-    /// The terms of leases.
+    /// The lease settings.
     pub fn lease(&self) -> LeaseTerms {
         LeaseTerms { ttl: self.lease_ttl, drift_percent: self.drift_percent }
     }
 }
 
 impl Liveness {
-    /// A leader that stood still until `now` heard nobody meanwhile: for that long nobody counts as silent or gone.
+    /// Extends all liveness deadlines by a stall that ended at `now`, during which the leader received no heartbeats.
     pub fn forgive(&mut self, stall: Span, now: Elapsed) {
         let later = |at: Elapsed| at.plus(stall).min(now);
         self.since = later(self.since);

@@ -1,8 +1,8 @@
 //! The replicated state machine and the leader's decisions.
 //!
-//! Pure: [`State::apply`] is the only thing that changes state; it is total and deterministic and has no effects.
-//! [`decide()`] looks at a state and proposes commands; it may be wrong or late, since apply checks everything again.
-//! What a forager should run follows from the state ([`State::forager`]); nothing is sent from here.
+//! This crate is pure. Only [`State::apply`] changes the state; it is total, deterministic and free of side effects.
+//! [`decide()`] reads a state and proposes commands, which may be wrong or stale because `apply` checks them again.
+//! A forager's work follows from the state ([`State::forager`]); this crate sends nothing.
 
 mod access;
 mod apply;

@@ -19,7 +19,7 @@ const SLACK_US: u64 = 5_000;
 /// their request, and a strict server counts requests.
 const MAX_MARGIN: Span = Span(100);
 
-/// Starts within the same fraction of a period share one entry of the window.
+/// The window divides a period into this many parts. Starts within the same part share one entry.
 const WINDOW_PARTS: u64 = 256;
 
 /// A manifest with limits.
@@ -33,7 +33,7 @@ pub struct LimitedTool {
     pub limits: ToolLimits,
 }
 
-/// The attempts of a limited tool.
+/// The attempt counts of a limited tool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ToolUsage {
     /// Open attempts.
@@ -83,7 +83,7 @@ impl Limiter {
         self.free(usage.counted()).min(self.due(usage.unstarted, now))
     }
 
-    /// From when one more attempt is permitted. `None` if an attempt must start or end first.
+    /// The earliest time at which one more attempt is permitted. `None` if an attempt must start or end first.
     pub(crate) fn next_permit(&self, usage: ToolUsage) -> Option<Elapsed> {
         if self.free(usage.counted()) == 0 {
             return None;
@@ -156,7 +156,7 @@ impl State {
         limiter.map(|limiter| limiter.limits).unwrap_or_default()
     }
 
-    /// The attempts of a tool, if it has limits.
+    /// The attempt counts of a tool, if it has limits.
     pub fn tool_usage(&self, name: &str) -> Option<ToolUsage> {
         self.index.throttle.usage.get(self.index.tools.get(name)?).copied()
     }

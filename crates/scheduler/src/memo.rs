@@ -1,19 +1,19 @@
-//! What follows from a value, computed when it is first asked for and kept as long as the value does not change.
+//! A lazily computed value that is cached until its owner changes.
 
 use std::sync::OnceLock;
 
-/// A place for what follows from the value in which it stands. It says nothing of its own: a copy begins empty, and all
-/// are equal.
+/// A cache for data derived from the struct that contains it. It is not part of that struct's value: a clone starts
+/// empty, and all memos compare equal.
 #[derive(Debug)]
 pub(crate) struct Memo<T>(OnceLock<T>);
 
 impl<T> Memo<T> {
-    /// What follows, by `compute` if it is not known.
+    /// Returns the cached value, calling `compute` if there is none.
     pub(crate) fn of(&self, compute: impl FnOnce() -> T) -> &T {
         self.0.get_or_init(compute)
     }
 
-    /// The value is about to change.
+    /// Clears the cache. Call this whenever the owner changes.
     pub(crate) fn forget(&mut self) {
         self.0.take();
     }

@@ -1,4 +1,4 @@
-//! How much memory the state takes, counted from what it holds.
+//! Estimates the state's memory use from its contents.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::size_of;
@@ -14,42 +14,42 @@ use crate::shape::Shape;
 use crate::state::Core;
 use crate::tombstone::GraphSummary;
 
-/// What the allocator sets aside for so many bytes: jemalloc has four sizes for each doubling, at least 16 bytes apart. Of
-/// a large piece only the pages count that are used.
+/// The bytes that an allocation of this size occupies. jemalloc has four size classes per doubling, at least 16 bytes
+/// apart. For a large allocation, only the used pages count.
 pub(crate) fn allocated(bytes: usize) -> usize {
     bytes.next_multiple_of((bytes.next_power_of_two() / 8).clamp(16, 4_096))
 }
 
-/// The bytes behind a shared value, without what it owns beside.
+/// The heap bytes of an `Arc<T>`, excluding allocations that `T` owns.
 pub(crate) fn of_shared<T>() -> usize {
     allocated(COUNTERS + size_of::<T>())
 }
 
-/// A counted reference's two counters, in front of what is shared.
+/// The size of the strong and weak counts at the start of an `Arc` allocation.
 pub(crate) const COUNTERS: usize = 2 * size_of::<usize>();
 
-/// The bytes behind a shared text.
+/// The heap bytes of an `Arc<str>`.
 pub(crate) fn of_text(text: &str) -> usize {
     allocated(COUNTERS + text.len())
 }
 
-/// The bytes of a sorted map.
+/// The heap bytes of a `BTreeMap`.
 pub(crate) fn of_map<K, V>(map: &BTreeMap<K, V>) -> usize {
     of_entries::<(K, V)>(map.len())
 }
 
-/// The bytes of a sorted set.
+/// The heap bytes of a `BTreeSet`.
 pub(crate) fn of_set<T>(set: &BTreeSet<T>) -> usize {
     of_entries::<T>(set.len())
 }
 
-/// The bytes of so many entries of a sorted map. A block has places for eleven, and keeps six where keys come in their
-/// order, as most do here.
+/// The heap bytes of `number` B-tree entries. A tree node has room for eleven, and holds six if keys are inserted in
+/// ascending order, as most are here.
 fn of_entries<T>(number: usize) -> usize {
     number.div_ceil(6) * allocated(16 + 11 * size_of::<T>())
 }
 
-/// The bytes of everything that is stored. O(chunks + taken ids) and what has changed since it was asked last.
+/// Memory use of the stored state in bytes. O(chunks + reserved ids), plus the changes since the last call.
 pub(crate) fn of_core(core: &Core) -> usize {
     let graphs: usize = core.graphs.values().map(|graph| graph.bytes()).sum();
     let foragers: usize = core.foragers.values().map(|forager| of_forager(forager)).sum();
@@ -79,7 +79,7 @@ fn of_forager(forager: &Forager) -> usize {
 }
 
 impl GraphRecord {
-    /// The bytes that it takes. O(chunks) and what has changed since it was asked last.
+    /// Memory use in bytes. O(chunks), plus the changes since the last call.
     fn bytes(&self) -> usize {
         let all = self.expanded.iter().map(|(_, instances)| instances).chain([&self.instances]);
         let instances = all.map(|instances| instances.bytes(Instance::stories_bytes)).sum::<usize>()

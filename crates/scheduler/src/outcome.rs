@@ -1,4 +1,4 @@
-//! What apply answers: for each command a reply or a refusal, and what changed.
+//! The output of `apply`: a reply or a refusal for each command, and the events.
 
 use std::sync::Arc;
 
@@ -8,39 +8,39 @@ use crate::command::VerdictKind;
 use crate::entry::Position;
 use crate::event::Event;
 
-/// The answer to an entry, the same on every replica.
+/// The result of applying an entry. It is the same on every replica.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Outcome {
-    /// The entry.
+    /// The entry's position in the log.
     pub position: Position,
     /// One answer for each command, in order.
     pub answers: Vec<Result<Reply, Refusal>>,
-    /// What changed, in order.
+    /// The events, in order.
     pub events: Vec<Event>,
 }
 
-/// The answer «yes».
+/// The answer to an accepted command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// Done, or it was so already.
+    /// The command took effect, or the state already satisfied it.
     Done,
-    /// The graph is there.
+    /// The graph was submitted, by this command or an earlier one.
     Submitted {
-        /// Its number.
+        /// The graph's number.
         graph: GraphNo,
-        /// Whether this command brought it.
+        /// Whether this command added the graph.
         new: bool,
     },
     /// The forager is registered.
     Registered {
-        /// Its number.
+        /// The forager's number.
         forager: ForagerNo,
-        /// Its incarnation.
+        /// The incarnation given to the process.
         incarnation: Incarnation,
     },
     /// The instance is decided.
     Decided {
-        /// Whether this command brought it about; otherwise the same was decided before, and nothing has changed.
+        /// `false` if the same decision was already recorded, so that nothing changed.
         new: bool,
     },
     /// The graph has been retried, or has nothing to retry.
@@ -64,31 +64,31 @@ pub enum Reply {
     },
     /// Every time of the backfill is queued or has had a graph.
     Backfilled {
-        /// The times that this command queued.
+        /// The number of times that this command queued.
         queued: usize,
-        /// The others.
+        /// The number of times that were already queued or had a graph.
         existing: usize,
     },
 }
 
-/// The answer «no». Nothing has changed, but what the text says.
+/// Why a command was refused. The state is unchanged, except that a refused submission discards its upload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The entry was decided in another leadership than the one that wrote it.
+    /// The entry was decided in one epoch and written to the log in another.
     #[error("decided in epoch {decided}, written in epoch {written}")]
     StaleEpoch {
-        /// Of the decision.
+        /// The epoch in which the commands were decided.
         decided: Epoch,
-        /// Of the entry.
+        /// The epoch of the entry's term.
         written: Epoch,
     },
-    /// The bytes of the graph are no graph.
+    /// The submitted bytes do not decode as a graph.
     #[error("the submitted bytes are not a graph: {0}")]
     BadGraph(crate::codec::CodecError),
-    /// The bytes are a graph that this program would not have made.
+    /// The submitted bytes decode, but the graph fails validation.
     #[error("the submitted graph is not valid: {0}")]
     UnsoundGraph(antfarm_model::Unsound),
-    /// A result is larger than any may be.
+    /// A result exceeds the hard size limit.
     #[error("a result may have at most {} bytes", crate::Command::MAX_RESULT_BYTES)]
     ResultTooLarge,
     /// Parts of the upload are missing.
@@ -102,7 +102,7 @@ pub enum Refusal {
         "another graph with the id {0} exists, and graphs are immutable: choose another id (`antfarm submit --id`)"
     )]
     GraphConflict(Name),
-    /// A removed graph had that id not long ago.
+    /// The id is still reserved by a recently removed graph.
     #[error("the id {0} belonged to a graph that was removed recently: choose another id (`antfarm submit --id`)")]
     IdTaken(Name),
     /// Nodes name tools that have no manifest.
@@ -128,10 +128,10 @@ pub enum Refusal {
     /// There is no such forager.
     #[error("there is no such forager")]
     UnknownForager,
-    /// The forager has registered again since.
+    /// The command names an earlier incarnation of the forager.
     #[error("the forager has registered again with a newer incarnation")]
     StaleIncarnation,
-    /// Another process holds the name, and its lease is not over.
+    /// Another process holds the name, and its lease has not expired.
     #[error(
         "the name {0} belongs to another process, which is sending heartbeats or still holds a lease: give this one \
          another name, start it with that process's data directory, or stop that process and wait until its lease \
@@ -144,7 +144,7 @@ pub enum Refusal {
     /// The instance is not ready.
     #[error("the instance is not ready")]
     NotReady,
-    /// The forager takes no work now.
+    /// The forager is not accepting work.
     #[error("the forager is not accepting work")]
     ForagerUnavailable,
     /// The forager has no free slot.
@@ -168,23 +168,23 @@ pub enum Refusal {
     /// The instance needs no decision.
     #[error("the instance needs no decision")]
     NothingToDecide,
-    /// The decision names another attempt than the one whose fate is unknown.
+    /// The decision does not name the attempt whose outcome is unknown.
     #[error("the decision does not name the attempt whose outcome is unknown: check the node again")]
     WrongFence,
-    /// The former attempt may still run.
+    /// The previous attempt may still be running.
     #[error("the previous attempt may still be running: make sure that it has ended, then decide with --assume-ended")]
     EndNotProven,
-    /// Somebody has decided about that attempt before.
+    /// The attempt already has a different decision.
     #[error("{by} decided {} about this attempt at {at}: nothing was changed; check the node again", .verdict.as_str())]
     AlreadyDecided {
-        /// Who.
+        /// Who made that decision.
         by: Arc<str>,
-        /// What.
+        /// The earlier verdict.
         verdict: VerdictKind,
-        /// When.
+        /// The time of that decision.
         at: WallTime,
     },
-    /// The forager would not run this node not long ago.
+    /// The forager recently rejected this node.
     #[error("the forager recently rejected this node: it can be assigned again after a backoff")]
     BacksOff,
     /// The tool is quarantined at the forager.
@@ -253,7 +253,7 @@ pub enum Refusal {
     /// The request names a run that has not begun.
     #[error("there is no such run: the graph is in run {current}")]
     UnknownRun {
-        /// The graph's run.
+        /// The graph's current run.
         current: u32,
     },
     /// A retry would repeat irrevocable nodes.
@@ -263,12 +263,12 @@ pub enum Refusal {
         some_of(.first, *.count)
     )]
     RepeatsIrrevocable {
-        /// The first of them.
+        /// The names of the first few.
         first: Vec<Name>,
-        /// Their number.
+        /// Their total number.
         count: usize,
     },
-    /// One decision cannot stand for the results of all items.
+    /// A `for_each` node cannot be marked as succeeded before its list is known.
     #[error(
         "the list of this for_each node is not known, so it has no items that could have succeeded: resume the graph to \
          compute the list, then decide each item"
@@ -301,7 +301,7 @@ pub enum Refusal {
     ScheduleQueueFull {
         /// The kind of the runs.
         kind: crate::RunKind,
-        /// The most queued runs of that kind.
+        /// Maximum number of queued runs of that kind.
         limit: usize,
     },
     /// The limit on schedules is reached.

@@ -1,4 +1,4 @@
-//! The state as text, for tests and for people who look into one.
+//! Renders the state as text, for tests and debugging.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use antfarm_model::CostClass;
 use crate::state::State;
 
 impl State {
-    /// The state as text: one line for each forager, graph and instance that is not waiting. For small states.
+    /// Renders one line for each forager, graph and instance. Intended for small states.
     pub fn render(&self) -> String {
         let mut text = String::new();
         let core = &self.core;

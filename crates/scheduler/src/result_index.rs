@@ -16,7 +16,7 @@ use crate::shared_map::SharedMap;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ResultIndex {
-    /// For each large result of a node that a pointer leads into.
+    /// A pointer index for each large result that a JSON pointer refers into.
     pointers: SharedMap<(NodeNo, u32), Arc<PointerIndex>>,
     /// For each array node that is referenced as a list: the number of its results, and their total length.
     lists: SharedMap<NodeNo, (u32, usize)>,

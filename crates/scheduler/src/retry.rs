@@ -27,7 +27,7 @@ pub(crate) enum Scope {
     All,
 }
 
-/// What the nodes before a node pass on to it.
+/// The flags that a node inherits from its dependencies while a retry is planned.
 #[derive(Debug, Clone, Copy, Default)]
 struct Inherited {
     unvisited: u32,
@@ -35,7 +35,7 @@ struct Inherited {
     requested: bool,
     /// A result that it used is discarded, or the handler that it follows runs again.
     outdated: bool,
-    /// Something before it runs again.
+    /// An upstream node runs again.
     follows_rerun: bool,
 }
 
@@ -72,7 +72,7 @@ impl GraphRecord {
         plan
     }
 
-    /// One of each run of equal instances.
+    /// The first instance of each run of equal instances.
     pub(crate) fn distinct_instances(&self, node: NodeNo) -> impl Iterator<Item = &Instance> {
         self.alike(&self.all_of(node)).filter_map(move |run| self.instance(node, run.start))
     }

@@ -1,8 +1,8 @@
-//! Many short lists in two pieces of memory: their elements end to end, and where each list ends.
+//! Stores many short lists in two allocations: their concatenated elements, and the end offset of each list.
 
 use std::ops::Range;
 
-/// Lists that are built once, one after another, and then only read; «compressed sparse rows» in the books.
+/// Append-only lists in compressed sparse row layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Rows<T> {
     ends: Ends,
@@ -10,35 +10,35 @@ pub(crate) struct Rows<T> {
 }
 
 impl<T> Rows<T> {
-    /// No lists, with space for so many.
+    /// Creates an empty table with capacity for `lists` rows.
     pub(crate) fn with_capacity(lists: usize) -> Self {
         Self { ends: Ends(Vec::with_capacity(lists)), elements: Vec::new() }
     }
 
-    /// Adds a list behind the others.
+    /// Appends a list.
     pub(crate) fn push(&mut self, list: impl IntoIterator<Item = T>) {
         self.elements.extend(list);
         self.ends.push(self.elements.len());
     }
 
-    /// The list at `row`; an empty one, if there are fewer.
+    /// The list at `row`; empty if `row` is out of range.
     pub(crate) fn get(&self, row: usize) -> &[T] {
         self.ends.range(row).map_or(&[], |range| &self.elements[range])
     }
 
-    /// Gives back the memory that was set aside for more.
+    /// Releases unused capacity.
     pub(crate) fn shrink(&mut self) {
         self.ends.0.shrink_to_fit();
         self.elements.shrink_to_fit();
     }
 
-    /// The bytes that it takes.
+    /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.ends.bytes() + self.elements.capacity() * size_of::<T>()
     }
 }
 
-/// Texts that are added one after another, and then only read.
+/// Append-only strings in one buffer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Texts {
     ends: Ends,
@@ -46,40 +46,40 @@ pub(crate) struct Texts {
 }
 
 impl Texts {
-    /// No texts, with space for so many.
+    /// Creates an empty table with capacity for `texts` rows.
     pub(crate) fn with_capacity(texts: usize) -> Self {
         Self { ends: Ends(Vec::with_capacity(texts)), all: String::new() }
     }
 
-    /// Adds a text behind the others.
+    /// Appends a string.
     pub(crate) fn push(&mut self, text: &str) {
         self.all.push_str(text);
         self.ends.push(self.all.len());
     }
 
-    /// The text at `row`; an empty one, if there are fewer.
+    /// The string at `row`; empty if `row` is out of range.
     pub(crate) fn get(&self, row: usize) -> &str {
         self.ends.range(row).map_or("", |range| &self.all[range])
     }
 
-    /// The number of texts.
+    /// The number of strings.
     pub(crate) fn len(&self) -> usize {
         self.ends.0.len()
     }
 
-    /// Gives back the memory that was set aside for more.
+    /// Releases unused capacity.
     pub(crate) fn shrink(&mut self) {
         self.ends.0.shrink_to_fit();
         self.all.shrink_to_fit();
     }
 
-    /// The bytes that they take.
+    /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.ends.bytes() + self.all.capacity()
     }
 }
 
-/// Where each row ends; it begins where the one before ends.
+/// The end offset of each row. A row starts where the previous one ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Ends(Vec<u32>);
 

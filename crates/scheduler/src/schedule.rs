@@ -29,7 +29,7 @@ pub(crate) use store::{ScheduleIndex, Schedules, SchedulesRecord};
 use crate::state::State;
 
 impl State {
-    /// The most schedules in a cluster.
+    /// Maximum number of schedules in a cluster.
     pub const MAX_SCHEDULES: usize = 100_000;
 
     /// The schedule with this id.

@@ -1,4 +1,4 @@
-//! What never changes of a submitted graph: its nodes, their tools as they were at submission, and who waits for whom.
+//! The immutable part of a submitted graph: its nodes, its edges, and its tools' settings at submission.
 
 mod builder;
 mod kind;
@@ -31,7 +31,7 @@ use kind::Kind;
 use lookups::Lookups;
 use packed::{PackedDependency, PackedReference, Which};
 
-/// A tool as a graph uses it: later changes of the manifest do not touch the graph.
+/// A tool's settings, copied at submission so that later changes to the manifest do not affect the graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolUse {
     /// The tool.
@@ -40,11 +40,11 @@ pub struct ToolUse {
     pub class: CostClass,
     /// Its effect class.
     pub effects: EffectClass,
-    /// The longest run, unless a node says another.
+    /// The attempt timeout, unless a node overrides it.
     pub timeout: Span,
-    /// Further tries, unless a node says another number.
+    /// The number of retries, unless a node overrides it.
     pub retries: u32,
-    /// The wait between tries.
+    /// The backoff between retries.
     pub backoff: Backoff,
 }
 
@@ -61,19 +61,19 @@ impl ToolUse {
     }
 }
 
-/// What a submitted graph is, beside its nodes.
+/// A graph's id and policies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GraphSpec {
     /// The name, which is also the submission's idempotency key.
     pub id: Name,
-    /// What a failed node does to the rest.
+    /// How a failed node affects the graph.
     pub on_failure: OnFailure,
-    /// What an expired node does to the rest.
+    /// How an expired node affects the graph.
     pub on_deadline: OnDeadline,
 }
 
-/// The immutable part of a submitted graph, by columns: the names of all nodes in one piece of memory, all arguments in
-/// another, and so on. A node is a row; [`NodeSpec`] reads one.
+/// The immutable part of a submitted graph, stored in columns: one buffer for all node names, one for all arguments,
+/// and so on. A node is a row; [`NodeSpec`] reads one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
     graph: GraphSpec,
@@ -100,15 +100,15 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// Compiles a sound graph; `tool` tells how it uses each tool by name. O(n log n) in nodes and dependencies.
+    /// Compiles a validated graph. `tool` looks up each tool's settings by name. O(n log n) in nodes and dependencies.
     ///
     /// # Errors
-    /// The names of the tools for which `tool` has no answer, in order.
+    /// The sorted names of the tools for which `tool` returns `None`.
     pub(crate) fn new(graph: impl Into<Workflow>, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Self, Vec<Name>> {
         Outline::new(graph.into()).using(tool)
     }
 
-    /// What the graph is, beside its nodes.
+    /// The graph's id and policies.
     pub fn graph(&self) -> &GraphSpec {
         &self.graph
     }
@@ -139,17 +139,17 @@ impl Shape {
         &self.kinds[self.kind_of[node.0 as usize] as usize]
     }
 
-    /// How the graph uses the tool of a node.
+    /// The settings of a node's tool.
     pub fn tool(&self, node: NodeNo) -> &ToolUse {
         &self.tools[self.kind(node).tool as usize]
     }
 
-    /// Whether an attempt at a node must never be repeated by itself.
+    /// Whether a node's attempts must never be repeated automatically.
     pub(crate) fn is_irrevocable(&self, node: NodeNo) -> bool {
         self.tool(node).effects == EffectClass::Irrevocable
     }
 
-    /// The only forager that may run a node, and when it expires.
+    /// The forager that a node is pinned to, and the node's deadline.
     pub(crate) fn pin_and_deadline(&self, node: NodeNo) -> (Option<&Name>, Option<WallTime>) {
         let kind = self.kind(node);
         (kind.pin.as_ref(), kind.deadline_from(self.anchor))
@@ -166,12 +166,12 @@ impl Shape {
         (0..).map(NodeNo).take(nodes).filter_map(|node| Some((node, Arc::clone(self.requires(node)?))))
     }
 
-    /// The most attempts of the graph that may be open at one time.
+    /// Maximum number of open attempts in the graph.
     pub fn max_parallel(&self) -> Option<u32> {
         self.max_parallel
     }
 
-    /// The kinds of nodes that have a deadline, and that.
+    /// Each kind of node that has a deadline, with that deadline.
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, WallTime)> {
         (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline_from(self.anchor)?)))
     }
@@ -204,22 +204,22 @@ impl Shape {
         self.anchor
     }
 
-    /// Whether a time of the graph counts from its submission. O(kinds).
+    /// Whether any node has a relative deadline or `not_before` time. O(kinds).
     pub(crate) fn has_relative_times(&self) -> bool {
         self.kinds.iter().any(|kind| kind.relative_deadline.is_some() || kind.relative_not_before.is_some())
     }
 
-    /// Every tool of the graph, once.
+    /// The graph's distinct tools.
     pub fn tools(&self) -> &[ToolUse] {
         &self.tools
     }
 
-    /// The longest run of an attempt at a node.
+    /// The timeout of a node's attempts.
     pub fn timeout(&self, node: NodeNo) -> Span {
         self.kind(node).timeout.unwrap_or(self.tool(node).timeout)
     }
 
-    /// The further tries that a node has after the first.
+    /// The number of retries that a node has after its first attempt.
     pub fn retries(&self, node: NodeNo) -> u32 {
         self.kind(node).retries.unwrap_or(self.tool(node).retries)
     }
@@ -229,7 +229,7 @@ impl Shape {
         self.first_instance.last().copied().unwrap_or(0)
     }
 
-    /// The number of instances of a node as submitted; none, if there is no such node. See
+    /// The number of instances of a node as submitted, or 0 if there is no such node. See
     /// [`GraphRecord::instance_count`](crate::GraphRecord::instance_count) for the current number.
     pub fn instances(&self, node: NodeNo) -> u32 {
         let at = node.0 as usize;
@@ -254,7 +254,7 @@ impl Shape {
         instances.len > 0 && end.is_some_and(|end| end <= self.instances(instances.node))
     }
 
-    /// The number of different dependencies of a node.
+    /// The number of distinct dependencies of a node.
     pub(crate) fn dependency_count(&self, node: NodeNo) -> u32 {
         self.dependencies[node.0 as usize]
     }
@@ -264,7 +264,7 @@ impl Shape {
         !self.successors.get(node.0 as usize).is_empty()
     }
 
-    /// Those that wait for all instances of a node.
+    /// The successors that wait for all instances of a node.
     pub(crate) fn successors_of_all(&self, node: NodeNo) -> &[Successor] {
         let all = self.successors.get(node.0 as usize);
         &all[..all.partition_point(|successor| successor.which == Which::ALL)]
@@ -275,7 +275,7 @@ impl Shape {
         self.successors.get(node.0 as usize).last().is_some_and(|last| last.which != Which::ALL)
     }
 
-    /// Those that wait for one instance of a node.
+    /// The successors that wait for one instance of a node.
     pub(crate) fn successors_of_one(&self, node: NodeNo, index: u32) -> &[Successor] {
         let (all, one) = (self.successors.get(node.0 as usize), Which::from(Some(index)));
         let from = all.partition_point(|successor| successor.which < one);
@@ -283,12 +283,12 @@ impl Shape {
         &all[from..to]
     }
 
-    /// The digest of what it is, which `compute` tells once.
+    /// The shape's digest. `compute` is called once, and its result is cached.
     pub(crate) fn digest(&self, compute: impl FnOnce() -> [u8; 32]) -> &[u8; 32] {
         self.digest.of(compute)
     }
 
-    /// The bytes that it takes.
+    /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let columns = self.kind_of.capacity()
             + self.first_instance.capacity()

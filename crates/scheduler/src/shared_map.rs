@@ -1,16 +1,16 @@
-//! A sorted map in shared blocks: a copy costs one pointer for each block, a change copies at most two blocks.
+//! A copy-on-write sorted map: a clone costs one pointer per block, and a write copies at most two blocks.
 
 use std::sync::Arc;
 
 use crate::memory::{COUNTERS, allocated};
 
-/// Entries in a block, at most.
+/// Maximum number of entries per block.
 const BLOCK: usize = 256;
 
-/// A sorted map whose copies share what neither of them changed since: a B-tree of two levels.
+/// A two-level B-tree whose clones share unchanged blocks.
 #[derive(Debug, Clone)]
 pub(crate) struct SharedMap<K, V> {
-    /// None is empty; all keys of one are less than those of the next.
+    /// No block is empty, and all keys in a block are less than those in the next.
     blocks: Vec<Arc<Vec<(K, V)>>>,
 }
 
@@ -27,13 +27,13 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         Some(&self.blocks[block][at].1)
     }
 
-    /// The value of a key, to be changed.
+    /// Mutable access to a key's value. Its block is copied if it is shared.
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         let (block, at) = self.place(key).ok()?;
         Some(&mut Arc::make_mut(&mut self.blocks[block])[at].1)
     }
 
-    /// Whether there is a value of a key.
+    /// Whether the map contains the key.
     pub(crate) fn contains_key(&self, key: &K) -> bool {
         self.place(key).is_ok()
     }
@@ -54,7 +54,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    /// Takes out a key with its value.
+    /// Removes a key and its value.
     pub(crate) fn remove(&mut self, key: &K) {
         let Ok((block, at)) = self.place(key) else { return };
         let entries = Arc::make_mut(&mut self.blocks[block]);
@@ -67,7 +67,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.join(block.saturating_sub(1));
     }
 
-    /// Joins a block and the next one where both together have few entries.
+    /// Merges a block with the next one if together they fill at most half a block.
     fn join(&mut self, block: usize) {
         let few = |pair: &[Arc<Vec<(K, V)>>]| pair.iter().map(|entries| entries.len()).sum::<usize>() <= BLOCK / 2;
         if self.blocks.get(block..block + 2).is_some_and(few) {
@@ -81,19 +81,19 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.blocks.iter().map(|block| block.len()).sum()
     }
 
-    /// All entries, by rising keys.
+    /// All entries, in key order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.blocks.iter().flat_map(|block| block.iter()).map(|(key, value)| (key, value))
     }
 
-    /// The bytes that it takes, without what its entries own beside.
+    /// Memory use in bytes, excluding allocations that the entries own.
     pub(crate) fn bytes(&self) -> usize {
         let entries = |block: &Arc<Vec<(K, V)>>| allocated(block.capacity() * size_of::<(K, V)>());
         let block = |block| allocated(COUNTERS + size_of::<Vec<(K, V)>>()) + entries(block);
         self.blocks.iter().map(block).sum()
     }
 
-    /// Where an entry is; or where it would be.
+    /// The block and offset of a key, or as `Err` its insertion point.
     fn place(&self, key: &K) -> Result<(usize, usize), (usize, usize)> {
         let not_behind = |block: &Arc<Vec<(K, V)>>| block.first().is_some_and(|(first, _)| first <= key);
         let block = self.blocks.partition_point(not_behind).saturating_sub(1);
@@ -103,7 +103,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     }
 }
 
-/// Equal if they have the same entries, whatever their blocks.
+/// Maps with the same entries are equal, regardless of block boundaries.
 impl<K: Ord + Clone, V: Clone + PartialEq> PartialEq for SharedMap<K, V> {
     fn eq(&self, other: &Self) -> bool {
         self.iter().eq(other.iter())

@@ -1,4 +1,4 @@
-//! The state as a sequence of records, each small enough to be written, sent and checked by itself.
+//! Stores the state as a sequence of records, each small enough to be written, sent and verified separately.
 
 mod digest;
 mod graph;
@@ -34,25 +34,25 @@ use crate::turns::Turns;
 pub(crate) use graph::{GraphHead, WorkflowRecord};
 use graph::{Partial, graph_records};
 
-/// A copy of the state that later entries do not change; it shares everything with the state until that changes.
+/// A copy-on-write copy of the state, which later entries do not change.
 #[derive(Debug, Clone)]
 pub struct Snapshot(Core);
 
-/// Why records are no state.
+/// Why a snapshot could not be loaded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LoadError {
     /// A record does not decode.
     #[error("record {number} of the snapshot: {error}")]
     BadRecord {
-        /// Its number, from 0.
+        /// The record's number, from 0.
         number: usize,
-        /// Why not.
+        /// The decoding error.
         error: CodecError,
     },
-    /// A record stands where it has no place, or the last one is missing.
+    /// A record is out of order or inconsistent with the others, or the end record is missing.
     #[error("record {number} of the snapshot is out of place, or the snapshot ends too early")]
     OutOfPlace {
-        /// Its number, from 0.
+        /// The record's number, from 0.
         number: usize,
     },
 }
@@ -130,19 +130,18 @@ impl Snapshot {
         self.0.applied
     }
 
-    /// The bytes of memory that the state takes, without what is derived from it. O(chunks) and what has changed since they
-    /// were counted last.
+    /// Memory use of the state in bytes, excluding indexes. O(chunks), plus the changes since the last call.
     pub fn bytes(&self) -> usize {
         memory::of_core(&self.0)
     }
 
-    /// The records, encoded, in the order in which [`State::load`] wants them.
+    /// The encoded records, in the order that [`State::load`] expects.
     pub fn records(&self) -> impl Iterator<Item = Vec<u8>> + Send + '_ {
         records(&self.0).map(|record| codec::encode_record(&record))
     }
 
-    /// A digest of everything in it: equal on replicas that applied the same entries. O(chunks) and what has changed since
-    /// there was one last, in the state or in a copy of it.
+    /// A digest of the whole state, equal on replicas that applied the same entries. O(chunks), plus the changes since
+    /// the last digest of the state or of any copy of it.
     pub fn digest(&self) -> [u8; 32] {
         digest::of_core(&self.0)
     }
@@ -232,7 +231,7 @@ impl State {
     }
 }
 
-/// Takes one record in; `None` if it stands where it has no place.
+/// Adds one record to the state being loaded. Returns `None` if the record is out of place.
 fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Option<()> {
     match record {
         Record::Header { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager } => {
@@ -307,7 +306,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
     Some(())
 }
 
-/// Whether the parts of a state that was read fit together, so that nothing can be looked up in vain.
+/// Whether a loaded state is consistent, so that later lookups between its records cannot fail.
 fn is_coherent(core: &Core) -> bool {
     let known = |tool: &ToolNo| core.tools.contains_key(tool);
     let foragers = core.foragers.values().all(|forager| forager.tools.iter().all(known));

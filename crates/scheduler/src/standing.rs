@@ -1,8 +1,8 @@
-//! What speaks against a forager: assignments that it would not run, and tools of which everything fails there at once.
+//! A forager's backoffs and quarantines, caused by its rejections and by quick failures of its tools.
 //!
-//! Three answers, each for a time that grows while nothing goes well, and each bounded:
-//! a node backs off at a forager that would not run it; a forager that keeps rejecting is quarantined; a tool is
-//! quarantined at a forager where everything of it fails quickly, while somebody else may still run it well.
+//! There are three penalties, and each doubles on repetition up to a maximum. A forager that rejects a node gets a
+//! backoff for that node. A forager that keeps rejecting is quarantined. A tool that keeps failing quickly on a forager
+//! is quarantined there, if another forager may run it successfully.
 
 use std::collections::BTreeMap;
 
@@ -12,72 +12,72 @@ use serde::{Deserialize, Serialize};
 use crate::command::RejectReason;
 use crate::instances::InstanceId;
 
-/// The wait of a node at a forager after the n-th rejection in a row: doubled each time, up to the longest.
+/// The backoff after a forager's first rejection of a node. It doubles with each further one, up to the maximum.
 const REJECT_WAIT: Span = Span(100);
 const REJECT_WAIT_MAX: Span = Span(10_000);
 
-/// Nodes whose back-off is kept for one forager; of more, the one that ends first is dropped.
+/// Maximum number of backoffs per forager. Beyond that, the one that ends first is dropped.
 const MAX_BACKOFFS: usize = 64;
 
-/// Decisions in a row of which a forager rejects something until it is quarantined.
+/// A forager is quarantined after rejecting work from this many consecutive assignments.
 const REJECTS: u32 = 8;
 
-/// Quick failures of a tool in a row, of different instances, until it is quarantined at the forager.
+/// A tool is quarantined on a forager after this many consecutive quick failures on different instances.
 const FAILURES: u32 = 16;
 
 /// A failure is quick if the attempt was open no longer than this.
 const QUICK: Span = Span::from_secs(2);
 
-/// How long the n-th quarantine in a row lasts: doubled each time, up to the longest.
+/// The length of the first quarantine. It doubles with each consecutive one, up to the maximum.
 const QUARANTINE: Span = Span::from_secs(30);
 const QUARANTINE_MAX: Span = Span::from_secs(600);
 
-/// The record of one forager.
+/// The backoffs, quarantines and failure counts of one forager.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Standing {
-    /// Decisions in a row of which it rejected something.
+    /// The number of consecutive assignments from which it rejected work.
     pub rejects: u32,
-    /// Why it rejected last.
+    /// The reason for its last rejection.
     pub last_reject: Option<RejectReason>,
-    /// Until when it gets nothing, because it rejected too much in a row.
+    /// The end of its quarantine, if it is quarantined.
     pub quarantined_until: Option<Elapsed>,
-    /// The newest assignment of which it rejected something: each counts once.
+    /// The fence of the newest assignment from which it rejected work, so that each assignment counts once.
     pub(crate) rejected: Fence,
-    /// How often in a row it was quarantined.
+    /// The number of consecutive quarantines.
     pub(crate) quarantines: u32,
-    /// Nodes that it would not run.
+    /// The backoffs of the nodes that it rejected.
     pub(crate) backoffs: BTreeMap<(GraphNo, NodeNo), Backoff>,
-    /// Tools of which everything failed of late.
+    /// The tools with a quick failure since their last success.
     pub(crate) tools: BTreeMap<ToolNo, ToolStanding>,
 }
 
-/// A node that a forager would not run.
+/// The backoff of a node that a forager rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Backoff {
     pub(crate) rejects: u32,
     pub(crate) until: Elapsed,
 }
 
-/// A tool of which everything failed of late at a forager.
+/// The recent quick failures of a tool on one forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolStanding {
-    /// Quick failures in a row, of different instances.
+    /// The number of consecutive quick failures on different instances.
     pub failures: u32,
-    /// Until when the forager gets nothing of the tool.
+    /// The end of the tool's quarantine, if it is quarantined.
     pub quarantined_until: Option<Elapsed>,
     /// The instance that failed last.
     pub(crate) last: InstanceId,
-    /// How often in a row the tool was quarantined.
+    /// The number of consecutive quarantines.
     pub(crate) quarantines: u32,
 }
 
 impl Standing {
-    /// Until when a node is not given to the forager, if it has to wait at all.
+    /// The end of the forager's backoff for a node, if one is active.
     pub fn backs_off(&self, graph: GraphNo, node: NodeNo, now: Elapsed) -> Option<Elapsed> {
         self.backoffs.get(&(graph, node)).map(|backoff| backoff.until).filter(|until| *until > now)
     }
 
-    /// The nodes that wait for the end of a back-off.
+    /// The nodes with an active backoff, each with its end.
     pub fn backoffs(&self, now: Elapsed) -> impl Iterator<Item = (GraphNo, NodeNo, Elapsed)> {
         let waiting = move |backoff: &Backoff| backoff.until > now;
         self.backoffs
@@ -86,39 +86,39 @@ impl Standing {
             .map(|((graph, node), backoff)| (*graph, *node, backoff.until))
     }
 
-    /// The tools of which everything failed of late.
+    /// The tools with a quick failure since their last success.
     pub fn tools(&self) -> impl Iterator<Item = (ToolNo, &ToolStanding)> {
         self.tools.iter().map(|(tool, standing)| (*tool, standing))
     }
 
-    /// Until when a tool is quarantined, if it is.
+    /// The end of a tool's quarantine, if it is quarantined.
     pub fn tool_quarantined_until(&self, tool: ToolNo) -> Option<Elapsed> {
         self.tools.get(&tool)?.quarantined_until
     }
 
-    /// Whether nothing of a tool failed quickly since it last went well.
+    /// Whether the tool has had no quick failure since its last success.
     pub(crate) fn is_well_with(&self, tool: ToolNo) -> bool {
         !self.tools.contains_key(&tool)
     }
 
-    /// An attempt of a node has started: what it rejected is forgiven.
+    /// Records a start, which resets the rejection count and the node's backoff.
     pub(crate) fn note_start(&mut self, graph: GraphNo, node: NodeNo) {
         self.rejects = 0;
         self.backoffs.remove(&(graph, node));
     }
 
-    /// An attempt ended by itself, so the forager does work.
+    /// Records a reported end. It shows that the forager does work, so the rejection count is reset.
     pub(crate) fn note_end(&mut self) {
         self.rejects = 0;
     }
 
-    /// An attempt succeeded. What happened to its tool is to be forgotten, too.
+    /// Records a success. The caller must also clear the tool's failures.
     pub(crate) fn note_success(&mut self) {
         self.rejects = 0;
         self.quarantines = 0;
     }
 
-    /// It would not run attempts of a node, all of one assignment. Tells when its quarantine ends, if one begins.
+    /// Records a rejection of a node's attempts from one assignment. Returns the end of the quarantine, if one begins.
     pub(crate) fn note_reject(
         &mut self,
         (graph, node): (GraphNo, NodeNo),
@@ -150,8 +150,8 @@ impl Standing {
         Some(until)
     }
 
-    /// An attempt that was open for so long failed. Tells whether there have been so many quick failures in a row that
-    /// the tool should be quarantined, if that leaves anybody who may run it well.
+    /// Records the failure of an attempt that was open for `open_for`. Returns whether the consecutive quick failures
+    /// justify quarantining the tool. The caller must still check that another forager can run it.
     pub(crate) fn note_failure(&mut self, tool: ToolNo, instance: InstanceId, open_for: Span) -> bool {
         if open_for > QUICK {
             return false;
@@ -166,7 +166,7 @@ impl Standing {
         standing.quarantined_until.is_none() && standing.failures.is_multiple_of(FAILURES)
     }
 
-    /// Quarantines a tool, and tells until when.
+    /// Quarantines a tool and returns the end of the quarantine.
     pub(crate) fn quarantine_tool(&mut self, tool: ToolNo, now: Elapsed) -> Option<Elapsed> {
         let standing = self.tools.get_mut(&tool)?;
         let until = now.plus(doubled(QUARANTINE, standing.quarantines, QUARANTINE_MAX));
@@ -175,14 +175,14 @@ impl Standing {
         Some(until)
     }
 
-    /// Ends the quarantine if it is over. The next rejection brings another, and a longer one.
+    /// Lifts an expired quarantine. The next rejection then starts a longer one.
     pub(crate) fn release(&mut self, now: Elapsed) {
         if self.quarantined_until.take_if(|until| *until <= now).is_some() {
             self.rejects = REJECTS - 1;
         }
     }
 
-    /// Ends the quarantine of a tool if it is over. The next quick failure brings another, and a longer one.
+    /// Lifts a tool's expired quarantine. The next quick failure then starts a longer one.
     pub(crate) fn release_tool(&mut self, tool: ToolNo, now: Elapsed) {
         if let Some(standing) = self.tools.get_mut(&tool)
             && standing.quarantined_until.take_if(|until| *until <= now).is_some()
@@ -191,12 +191,12 @@ impl Standing {
         }
     }
 
-    /// Forgets what happened to a tool, and tells until when it was quarantined, if it was.
+    /// Clears a tool's failures. Returns the end of its quarantine, if it had one.
     pub(crate) fn forget_tool(&mut self, tool: ToolNo) -> Option<Elapsed> {
         self.tools.remove(&tool)?.quarantined_until
     }
 
-    /// Whether it keeps its bounds: that many nodes, and no tool but those that the forager has.
+    /// Whether it has at most `MAX_BACKOFFS` backoffs, and records only for tools that the forager offers.
     pub(crate) fn keeps_bounds(&self, has: impl Fn(ToolNo) -> bool) -> bool {
         self.backoffs.len() <= MAX_BACKOFFS && self.tools.keys().all(|tool| has(*tool))
     }

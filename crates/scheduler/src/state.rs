@@ -30,15 +30,15 @@ use crate::snapshot::Snapshot;
 use crate::tombstone::Tombstone;
 use crate::turns::Turns;
 
-/// The generation stands above this bit in the epochs and fences of a cluster that was never restored.
+/// The bit offset of the generation in the epochs and fences of a cluster that was never restored.
 pub(crate) const GENERATION_SHIFT: u32 = 48;
 
-/// A tool that somebody has named.
+/// A tool that has a manifest, is used by a graph or is offered by a forager.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ToolRecord {
     pub(crate) name: Name,
     pub(crate) manifest: Option<Arc<Manifest>>,
-    /// Graphs that use it and have not been removed.
+    /// The number of graphs that use it and have not been removed.
     pub(crate) users: u32,
 }
 
@@ -50,13 +50,13 @@ pub(crate) struct Upload {
 }
 
 impl Upload {
-    /// Its parts, if there are just so many.
+    /// All parts in order, if exactly the parts `0..parts` have arrived.
     pub(crate) fn whole(&self, parts: u32) -> Option<Vec<Arc<[u8]>>> {
         (0..parts).eq(self.parts.keys().copied()).then(|| self.parts.values().cloned().collect())
     }
 }
 
-/// Everything that is stored. A copy shares all graphs, chunks and foragers with the original.
+/// The state that snapshots store. A clone shares all graphs, chunks and foragers with the original.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Core {
     pub(crate) generation: u16,
@@ -73,7 +73,7 @@ pub(crate) struct Core {
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,
-    /// The cost classes, the one that was served longest ago first.
+    /// The cost classes, least recently served first.
     pub(crate) turns: Turns,
     pub(crate) next_graph: GraphNo,
     pub(crate) next_tool: ToolNo,
@@ -86,12 +86,12 @@ pub(crate) struct Core {
     pub(crate) backlog: Backlog,
     pub(crate) uploads: BTreeMap<u64, Upload>,
     pub(crate) tombstones: SharedMap<Name, Tombstone>,
-    /// Members that were removed. An id is never used again.
+    /// Removed cluster members, whose ids are never reused.
     pub(crate) removed_members: BTreeSet<MemberId>,
 }
 
 impl Core {
-    /// Nothing at all.
+    /// An empty state, without even the built-in tools.
     pub(crate) fn empty(generation: u16) -> Self {
         Self {
             generation,
@@ -129,15 +129,15 @@ impl Core {
 pub struct State {
     pub(crate) core: Core,
     pub(crate) index: Index,
-    /// Graphs that the last entry removed: no part of the state any more.
+    /// Graphs that the last entry removed, kept until the caller frees them.
     pub(crate) removed: Vec<Arc<GraphRecord>>,
     pub(crate) garbage: Garbage,
     pub(crate) last_work: u64,
 }
 
 impl State {
-    /// The state before the first entry: nothing but the manifests of the built-in tools. `generation` tells how often
-    /// the cluster was restored from a backup.
+    /// The initial state, which contains only the manifests of the built-in tools. `generation` is the number of times
+    /// that the cluster was restored from a backup.
     pub fn new(generation: u16) -> Self {
         let built_in = Manifest::built_in().into_iter().map(|manifest| ToolRecord {
             name: manifest.name.clone(),
@@ -154,13 +154,13 @@ impl State {
         Self { core, index, removed: Vec::new(), garbage: Garbage::default(), last_work: 0 }
     }
 
-    /// The bytes of memory that the indexes take, which are not part of a snapshot. O(graphs).
+    /// Memory use of the indexes in bytes. They are not part of a snapshot. O(graphs).
     pub fn index_bytes(&self) -> usize {
         self.index.bytes()
     }
 
-    /// The graphs that the last entry removed. To free a large one takes a while: the caller may do that where it holds up
-    /// nobody. What is not taken is freed when the next entry is applied.
+    /// Takes the graphs that the last entry removed. Freeing a large graph is slow, so the caller can do it outside the
+    /// state lock. Graphs that are not taken are freed when the next entry is applied.
     pub fn take_removed(&mut self) -> Vec<Arc<GraphRecord>> {
         std::mem::take(&mut self.removed)
     }
@@ -170,12 +170,12 @@ impl State {
         Snapshot::new(self.core.clone())
     }
 
-    /// The parts of an upload, if there are just so many: what there is to be read ahead of the submission.
+    /// The parts of an upload if all `parts` have arrived, so that the graph can be decoded before its submission.
     pub fn uploaded(&self, upload: u64, parts: u32) -> Option<Vec<Arc<[u8]>>> {
         self.core.uploads.get(&upload)?.whole(parts)
     }
 
-    /// Whether an upload is still to be submitted, or dropped when its time is over.
+    /// Whether the upload exists, which it does until it is submitted or expires.
     pub fn is_uploading(&self, upload: u64) -> bool {
         self.core.uploads.contains_key(&upload)
     }
@@ -217,7 +217,7 @@ impl State {
         self.core.wall
     }
 
-    /// The cluster's own counter.
+    /// The cluster's monotonic clock.
     pub fn elapsed(&self) -> Elapsed {
         self.core.elapsed
     }
@@ -271,7 +271,7 @@ impl State {
         self.core.foragers.values().map(Arc::as_ref)
     }
 
-    /// The foragers behind that one, in registry order.
+    /// The foragers after `forager`, in registry order.
     pub fn foragers_after(&self, forager: ForagerNo) -> impl Iterator<Item = &Forager> {
         self.core.foragers.range(ForagerNo(forager.0.saturating_add(1))..).map(|(_, forager)| forager.as_ref())
     }
@@ -281,7 +281,7 @@ impl State {
         self.index.changed.since(index).filter_map(|forager| self.forager(forager))
     }
 
-    /// Who has that attempt, if it is open.
+    /// The forager that holds the attempt, if it is open.
     pub fn holder(&self, attempt: &AttemptId) -> Option<ForagerNo> {
         let (_, instance) = self.instance(attempt.instance)?;
         instance.open.iter().find(|open| open.fence == attempt.fence).map(|open| open.forager)

@@ -1,11 +1,11 @@
-//! The round robin between the cost classes: who was served longest ago is served first.
+//! The round robin between cost classes: the least recently served class goes first.
 
 use antfarm_model::CostClass;
 
-/// The cost classes, the one that was served longest ago first.
+/// The cost classes, least recently served first.
 ///
-/// With k classes that could use an assignment, each gets at least every k-th one that it could use: whoever is passed
-/// over moves forward, and only who is served goes to the back.
+/// Of k classes that could use an assignment, each gets at least every k-th one that it could use: a class that is
+/// passed over moves forward, and only the served class moves to the back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Turns(pub(crate) [CostClass; CostClass::ALL.len()]);
 
@@ -16,12 +16,12 @@ impl Default for Turns {
 }
 
 impl Turns {
-    /// In the order in which they are to be tried.
+    /// The classes in the order in which to try them.
     pub(crate) fn order(self) -> [CostClass; CostClass::ALL.len()] {
         self.0
     }
 
-    /// A class was served.
+    /// Moves a served class to the back.
     pub(crate) fn serve(&mut self, class: CostClass) {
         if let Some(place) = self.0.iter().position(|other| *other == class) {
             self.0[place..].rotate_left(1);

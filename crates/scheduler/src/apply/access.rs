@@ -56,7 +56,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The token that must make room for a new one, if there is no room.
+    /// The token to evict for a new one, if the limit is reached.
     fn token_to_drop(&self) -> Result<Option<TokenHash>, Refusal> {
         let created = || self.state.tokens().filter(|(_, token)| !token.is_bootstrap());
         if created().count() < Token::MAX_CREATED {
@@ -100,7 +100,7 @@ impl Step<'_> {
         found.map(|(hash, token)| (*hash, token.clone()))
     }
 
-    /// The forager becomes suspect for good. It is lost only when its lease is over, because its programs may still run.
+    /// Makes the forager permanently suspect. It is lost only after its lease expires, as its programs may still run.
     fn revoke_forager(&mut self, name: &Name) -> Result<(), Refusal> {
         if self.state.is_forager_revoked(name.as_str()) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! `CancelGraph`: nothing more of the graph starts, and what runs is cancelled.
+//! `CancelGraph`: stops assigning a graph's instances and cancels its open attempts.
 
 use antfarm_model::GraphNo;
 

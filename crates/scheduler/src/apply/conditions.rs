@@ -11,7 +11,7 @@ use crate::instances::{InstanceId, Instances};
 use crate::shape::Shape;
 
 impl Step<'_> {
-    /// Counts equal instances as ended if they are. Called after every change that can end an instance, and only then.
+    /// Updates the node's gate if these equal instances have ended. Call it once per change that can end an instance.
     pub(super) fn note_if_ended(&mut self, instances: &Instances) {
         let Instances { graph, node, start, len } = *instances;
         let Some(record) = self.state.graph(graph).filter(|record| !record.gates.is_empty()) else { return };
@@ -33,7 +33,7 @@ impl Step<'_> {
         }
     }
 
-    /// Tells one successor that the gate of `node` has opened.
+    /// Propagates the opening of the gate of `node` to one successor.
     pub(super) fn pass_gate(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32) {
         let Some(gate) = self.state.graph(graph).and_then(|record| record.gates.get(node.0 as usize)) else { return };
         let (failures, successors) = (gate.failures.clone(), shape.successors(node));
@@ -52,14 +52,14 @@ impl Step<'_> {
         }
     }
 
-    /// Skips a `when: failure` node before which nothing failed, and its dependents.
+    /// Skips a `when: failure` node that has no upstream failure, and its dependents.
     pub(super) fn skip_untriggered(&mut self, graph: GraphNo, node: NodeNo) {
         self.mark_skipped(graph, node);
         let dependents = Task::Skip { node, edges: Edges::Any, only_results: false, next: 0 };
         self.spawn(graph, [Some(Task::Sweep { node, next: 0, change: Change::Skip }), Some(dependents)]);
     }
 
-    /// Bars all nodes but the handlers from starting, and cancels their attempts. Returns the task that skips them.
+    /// Blocks all nodes except handlers and cancels their attempts. Returns the task that skips them.
     pub(super) fn halt_graph(&mut self, by: InstanceId) -> Option<Task> {
         if !self.is_active(by.graph) || self.state.graph(by.graph)?.stopped_by.is_some() {
             return None;

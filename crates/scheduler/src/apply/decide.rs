@@ -1,4 +1,4 @@
-//! `Decide`: somebody says what becomes of an instance whose fate is unknown.
+//! `Decide`: an operator resolves an instance whose outcome is unknown.
 
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ impl Step<'_> {
         }
     }
 
-    /// Writes who decided what, and why, to the attempt that it is about.
+    /// Stores the verdict, its author and the reason with the instance's last attempt.
     fn note(&mut self, decision: &Decision) {
         let Decision { by, why, verdict, .. } = decision;
         let decided = Decided { verdict: verdict.kind(), by: Arc::clone(by), why: Arc::clone(why), at: self.wall() };
@@ -65,8 +65,8 @@ impl Step<'_> {
     }
 }
 
-/// The answer to a decision about an attempt about which somebody has decided: yes, if it was the very same decision,
-/// which may have been sent again because its answer was lost. In neither case it changes anything.
+/// The answer if the attempt already has a decision. An identical decision succeeds, because it may be a resend after
+/// a lost reply; a different one is refused. Neither changes the state.
 fn decided_before(instance: &Instance, decision: &Decision) -> Option<Answer> {
     let attempt = instance.closed.iter().find(|closed| closed.fence == decision.fence)?;
     let before = attempt.decided.as_deref()?;

@@ -1,4 +1,4 @@
-//! `DeleteTool`: withdraws a manifest that no graph uses.
+//! `DeleteTool`: deletes a manifest that no graph uses.
 
 use antfarm_model::{Name, ToolLimits};
 

@@ -1,4 +1,4 @@
-//! `Drain` and `Undrain`: assign nothing more to a forager; go on, and forgive what spoke against it.
+//! `Drain` stops assignments to a forager. `Undrain` resumes them and clears its backoffs and quarantines.
 
 use antfarm_model::ForagerNo;
 

@@ -1,4 +1,4 @@
-//! `End`: attempts have ended. Every report of an end closes its attempt, whether its result is taken or not.
+//! `End`: closes attempts that a forager reports as ended, whether or not their result is used.
 
 use std::sync::Arc;
 
@@ -26,8 +26,8 @@ impl Step<'_> {
         let mut any = false;
         let mut left = *attempts;
         while left.instances.len > 0 {
-            // A success is the same for all that are alike, unless it decides what waits for one of them, which may decide
-            // about the next; any other end is judged one by one.
+            // Successes of equal instances are applied together, unless a successor waits for a single instance: then
+            // one success can affect the next instance. All other outcomes are applied one by one.
             let alike = if succeeded && !is_awaited_singly && !overdue { self.alike(&left, forager) } else { 1 };
             let run = Attempts { instances: left.instances.take_first(alike), ..left };
             if overdue && self.state.holder(&run.first()) == Some(forager) {
@@ -39,7 +39,7 @@ impl Step<'_> {
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
-    /// Attempts that are alike have ended: one, or several that succeeded. Tells whether they were open.
+    /// Ends one attempt, or several equal ones that succeeded. Returns whether they were open.
     fn end_alike(
         &mut self,
         mut attempts: Attempts,
@@ -71,7 +71,7 @@ impl Step<'_> {
         true
     }
 
-    /// Makes the result of a successful outcome that of the attempts' instances, which are alike and not final.
+    /// Stores the result of a successful outcome in the attempts' instances, which must be equal and not final.
     fn take_result(&mut self, attempts: &Attempts, forager: ForagerNo, outcome: &AttemptOutcome) {
         let (Attempts { instances, fence }, Some(result)) = (attempts, outcome.result()) else { return };
         if matches!(outcome, AttemptOutcome::SucceededMasked { .. })
@@ -83,7 +83,7 @@ impl Step<'_> {
         self.succeed(instances, result, Some((forager, *fence)));
     }
 
-    /// An attempt whose forager knows that it began counts as begun, even if nobody said so before.
+    /// Marks an interrupted attempt as started, even if its forager never reported the start.
     fn note_interruption(&mut self, id: AttemptId, forager: ForagerNo) {
         let (now, wall) = (self.elapsed(), self.wall());
         let note = |record: &mut Forager| record.attempt_mut(&id).is_some_and(|attempt| attempt.note_start(now, wall));
@@ -94,20 +94,20 @@ impl Step<'_> {
         }
     }
 
-    /// What becomes of the instance of an attempt that was just closed, without a result.
+    /// Retries, fails or requeues an instance, or asks for a decision, after its attempt was closed without a result.
     fn follow(&mut self, id: AttemptId, outcome: &AttemptOutcome, attempt: &Attempt, irrevocable: bool) {
         let instance = id.instance;
         match outcome {
             AttemptOutcome::Failed { .. } if self.is_attempted_elsewhere(id) => {}
             AttemptOutcome::Failed { kind: FailureKind::Signal, message } if irrevocable => {
-                self.need_decision(instance, Arc::clone(message)); // no exit of its own
+                self.need_decision(instance, Arc::clone(message)); // killed, so the effect is unknown
             }
             AttemptOutcome::Failed { kind, message } => {
                 let retryable = !irrevocable || matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
                 self.fail_attempt(instance, retryable && !self.is_permanent(outcome), Arc::clone(message));
             }
             AttemptOutcome::Cancelled { started: false } if irrevocable && attempt.started_at.is_some() => {
-                self.need_decision(instance, Self::fate_of(Ending::Cancelled).into()); // it said before that it ran
+                self.need_decision(instance, Self::fate_of(Ending::Cancelled).into()); // a start was reported
             }
             AttemptOutcome::Cancelled { started: false } => {
                 if !self.is_attempted_elsewhere(id) {
@@ -140,13 +140,13 @@ impl Step<'_> {
         outcome.is_permanent_failure() && self.state.feature_level() >= FeatureLevel::V2
     }
 
-    /// Whether the instance is ready again, or another attempt at it is open: then this one's end decides nothing.
+    /// Whether the instance is ready again or has another open attempt. If so, this attempt's end does not affect it.
     fn is_attempted_elsewhere(&self, id: AttemptId) -> bool {
         self.instance(id.instance)
             .is_some_and(|instance| !instance.open.is_empty() || instance.state == InstanceState::Ready)
     }
 
-    /// The late end of an irrevocable attempt whose fate was unknown is taken, unless somebody has decided.
+    /// Accepts a late report for an irrevocable attempt with an unknown outcome, unless an operator has decided it.
     fn take_late(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
         if self.state.precedes_restore(id.fence) {
             return self.take_restored(id, forager, outcome);
@@ -162,7 +162,7 @@ impl Step<'_> {
                 self.take_result(&id.into(), forager, outcome);
             }
             AttemptOutcome::Failed { kind: FailureKind::Signal, .. } | AttemptOutcome::Interrupted => {
-                last.ending = Ending::Interrupted; // it runs no more, and that is all that is known
+                last.ending = Ending::Interrupted; // it has stopped, but its effect is still unknown
             }
             AttemptOutcome::Failed { kind, message } => {
                 last.ending = Ending::Failed(*kind);
@@ -180,7 +180,7 @@ impl Step<'_> {
         true
     }
 
-    /// Only a success of the previous cluster's attempt is conclusive: after any other end, that cluster may have retried.
+    /// Accepts only a success from the previous cluster's attempt: after any other end, that cluster may have retried.
     fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
         // Level 2 took an item's result for the whole node, and its logs must replay unchanged.
         let accepts =
@@ -204,7 +204,7 @@ impl AttemptOutcome {
     }
 }
 
-/// The outcome without texts that are longer than any may be: a forager that keeps the contract sends none.
+/// Turns an oversized result into a failure and truncates an oversized message. A correct forager sends neither.
 fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
     match outcome {
         AttemptOutcome::Succeeded { result } | AttemptOutcome::SucceededMasked { result }

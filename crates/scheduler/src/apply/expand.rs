@@ -41,7 +41,7 @@ impl Step<'_> {
         }
     }
 
-    /// The messages are stored in the instance, so their wording is a replicated rule.
+    /// The error messages are stored in the replicated state, so changing their wording needs a new feature level.
     fn count_items(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) -> Result<u32, Arc<str>> {
         let Some(record) = self.state.graph(graph) else { return Ok(0) };
         let results = Metered::new(record);

@@ -1,4 +1,4 @@
-//! Forgets a forager that has been lost for long: its name, its tools, and its place in the registry order.
+//! Removes a long-lost forager from the registry, together with its name and tools.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,11 @@ use super::step::Step;
 use crate::event::Event;
 use crate::index::Timer;
 
-/// How long a lost forager is remembered, and how long it then is while an unfinished graph pins a node to it.
+/// How long a lost forager stays registered. The period repeats while an unfinished graph pins a node to it.
 const REMEMBERED: Span = Span::from_secs(7 * 24 * 3_600);
 
 impl Step<'_> {
-    /// A forager is lost: it is remembered for a while.
+    /// Schedules the removal of a lost forager.
     pub(super) fn remember_for_a_while(&mut self, forager: ForagerNo) {
         self.remember(forager);
         let until = self.elapsed().plus(REMEMBERED);
@@ -20,7 +20,7 @@ impl Step<'_> {
         self.state.index.timers.at_elapsed(until, Timer::Forget(forager));
     }
 
-    /// A forager is not to be forgotten, as far as is known today.
+    /// Cancels the scheduled removal of a forager, if any.
     pub(super) fn remember(&mut self, forager: ForagerNo) {
         let before = self.change_forager(forager, |record| record.forget_at.take());
         if let Some(Some(at)) = before {
@@ -28,7 +28,7 @@ impl Step<'_> {
         }
     }
 
-    /// The time to forget a forager has come, unless it came back or somebody waits for it. O(graphs).
+    /// Removes a forager whose retention has ended, unless it returned or a pinned node waits for it. O(graphs).
     pub(super) fn forget_forager(&mut self, forager: ForagerNo) {
         let now = self.elapsed();
         let due = |at: Option<Elapsed>| at.is_some_and(|at| at <= now);

@@ -1,4 +1,4 @@
-//! How graphs end: all at once when their fate is sealed, or when the last instance is final.
+//! Stops a graph early, or finishes it when its last instance is final.
 
 use antfarm_model::GraphNo;
 
@@ -11,8 +11,8 @@ use crate::instance::InstanceState;
 use crate::instances::InstanceId;
 
 impl Step<'_> {
-    /// Seals a graph's fate: nothing more of it starts, and what runs is cancelled. What never started is shown as
-    /// cancelled or skipped without being touched. O(log n) and what runs.
+    /// Sets a graph's final state, stops its assignments and cancels its open attempts. Unstarted instances are not
+    /// modified, only reported as cancelled or skipped. O(log n) plus the open attempts.
     pub(super) fn stop_graph(&mut self, graph: GraphNo, fate: GraphState, by: Option<InstanceId>) {
         let Some(record) = self.graph_mut(graph) else { return };
         if matches!(record.phase, GraphPhase::Stopped(_)) {
@@ -48,7 +48,7 @@ impl Step<'_> {
         self.drop_tasks(graph);
     }
 
-    /// Notes the end of a graph when nothing more happens to any of its instances.
+    /// Marks the graph as finished if none of its instances can change any more.
     pub(super) fn finish_graph(&mut self, graph: GraphNo) {
         let (wall, elapsed) = (self.wall(), self.elapsed());
         let Some(record) = self.state.graph(graph) else { return };

@@ -1,4 +1,4 @@
-//! `Reject` and `Return`: a forager hands back attempts that it never started.
+//! `Reject` and `Return`: a forager gives back attempts that it never started.
 
 use antfarm_model::ForagerNo;
 

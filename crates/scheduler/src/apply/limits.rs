@@ -12,7 +12,7 @@ use crate::shape::Shape;
 use crate::state::State;
 
 impl Step<'_> {
-    /// Returns the former limits.
+    /// Replaces a tool's limits and returns the previous ones.
     pub(super) fn set_limits(&mut self, tool: ToolNo, limits: ToolLimits) -> ToolLimits {
         let State { core, index, .. } = &mut *self.state;
         let former = core.limiters.get(&tool).map(|limiter| limiter.limits).unwrap_or_default();
@@ -50,7 +50,7 @@ impl Step<'_> {
         });
     }
 
-    /// Attempts that were not known to have started now are, or never will.
+    /// Stops counting attempts as unstarted, because they started or were closed without a reported start.
     pub(super) fn meter_start(&mut self, shape: &Shape, instances: &Instances, may_have_run: bool) {
         let now = self.elapsed();
         self.meter(shape, instances, |limiter, usage| {
@@ -65,7 +65,7 @@ impl Step<'_> {
         self.meter(shape, instances, |_, usage| usage.open -= instances.len);
     }
 
-    /// Must follow every change of an instance that needs a decision, needed one before, or has had its end reported.
+    /// Must be called when an instance enters or leaves `needs_decision`, or its lost attempt's end is reported.
     pub(super) fn recount_unproven(&mut self, instances: &Instances) {
         let State { core, index, .. } = &mut *self.state;
         let Some(graph) = core.graphs.get(&instances.graph).filter(|_| core.counts_lingering()) else { return };

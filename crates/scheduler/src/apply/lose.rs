@@ -1,4 +1,4 @@
-//! `Lose`: a forager's lease is over, so its attempts are closed, each when its disconnect grace is over too.
+//! `Lose`: closes the attempts of a forager whose lease has expired, each after its disconnect grace.
 
 use antfarm_model::{FeatureLevel, ForagerNo, Incarnation, Span};
 use antfarm_planted::{Bug, planted};
@@ -43,8 +43,8 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    /// A lost process has returned, so these attempts did not kill it. An instance that makes every forager unresponsive
-    /// for a while must still fail in the end, so refunds stop once all its remembered attempts were lost.
+    /// Undoes the loss counts of these attempts: the lost process has returned, so they did not kill it. An instance
+    /// that stalls every forager must still fail eventually, so refunds stop once all its recorded attempts were lost.
     pub(super) fn refund_losses(&mut self, forager: ForagerNo, attempts: &[AttemptId]) {
         if self.state.feature_level() < FeatureLevel::V2 {
             return;
@@ -64,7 +64,7 @@ impl Step<'_> {
         }
     }
 
-    /// Closes an attempt from which no end of its own came, and decides by its effect class what follows.
+    /// Closes a lost or interrupted attempt. The effect class determines the instance's next state.
     pub(super) fn close_without_end(&mut self, id: AttemptId, forager: ForagerNo, ending: Ending) {
         let Some(attempt) = self.close(&id.into(), forager, |_| (ending, None)) else { return };
         if attempt.started_at.is_some()
@@ -84,7 +84,7 @@ impl Step<'_> {
         if let ([left], InstanceState::Assigned | InstanceState::Running) = (open.as_slice(), state)
             && self.forager(left.forager).is_ok_and(|record| record.suspect)
         {
-            self.requeue(id.instance); // the attempt that is left is no better
+            self.requeue(id.instance); // the remaining attempt is on a suspect forager
             return;
         }
         if state.is_final() || !open.is_empty() {

@@ -14,7 +14,7 @@ use crate::instances::{Attempts, InstanceId, Instances};
 use crate::shape::Shape;
 
 impl Step<'_> {
-    /// Instances that are alike have a result.
+    /// Marks equal instances as succeeded with `result`, and releases their successors.
     pub(super) fn succeed(&mut self, instances: &Instances, result: &Arc<str>, attempt: Option<(ForagerNo, Fence)>) {
         self.set_alike(instances, InstanceState::Succeeded, attempt, |instance| {
             instance.story_mut().text = Some(Arc::clone(result));
@@ -28,7 +28,7 @@ impl Step<'_> {
         self.finish_graph(instances.graph);
     }
 
-    /// An instance will have no result.
+    /// Fails an instance permanently.
     pub(super) fn fail(&mut self, id: InstanceId, why: Arc<str>) {
         self.fail_alike(&Instances::one(id), why);
     }
@@ -57,7 +57,7 @@ impl Step<'_> {
         let is_attempted = !instance.open.is_empty();
         self.cancel_open(instances, CancelReason::Deadline);
         if is_attempted && shape.is_irrevocable(id.node) {
-            return; // its own exit, or somebody's decision, says what became of it
+            return; // the program's exit or an operator's decision sets the final state
         }
         self.set_alike(instances, InstanceState::Expired, None, |_| {});
         match shape.graph().on_deadline {
@@ -81,7 +81,7 @@ impl Step<'_> {
         }
     }
 
-    /// An attempt failed by itself: another one after a back-off, or none.
+    /// Counts a failed attempt. The instance is retried after a backoff if it may be, and fails otherwise.
     pub(super) fn fail_attempt(&mut self, id: InstanceId, retryable: bool, why: Arc<str>) {
         let Some(shape) = self.shape(id.graph) else { return };
         let now = self.elapsed();
@@ -98,7 +98,7 @@ impl Step<'_> {
         }
     }
 
-    /// Nobody works at the instance any more, but somebody should: ready again, unless its time is over.
+    /// Makes an instance ready again, unless its graph has stopped or its deadline has passed.
     pub(super) fn requeue(&mut self, id: InstanceId) {
         if !self.is_over(id) {
             self.set(id, InstanceState::Ready, None);
@@ -108,7 +108,7 @@ impl Step<'_> {
         }
     }
 
-    /// Whether it is too late for another attempt; the instance is then brought to its end.
+    /// Whether it is too late for another attempt. If so, this cancels or expires the instance.
     pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline).filter(|_| !graph.holds_deadlines());
@@ -124,7 +124,7 @@ impl Step<'_> {
         }
     }
 
-    /// Nobody knows whether the instance took effect.
+    /// Moves an instance to `needs_decision`, because it is unknown whether its attempt took effect.
     pub(super) fn need_decision(&mut self, id: InstanceId, why: Arc<str>) {
         if let Some(instance) = self.instance_mut(id) {
             instance.story_mut().text = Some(why);
@@ -143,7 +143,7 @@ impl Step<'_> {
         self.state.index.timers.at_elapsed(until, Timer::Hold(id));
     }
 
-    /// Cancels what is open of instances that are alike.
+    /// Cancels the open attempts of equal instances.
     fn cancel_open(&mut self, instances: &Instances, reason: CancelReason) {
         let open = self.instance(instances.first()).map(|instance| instance.open.clone()).unwrap_or_default();
         for attempt in open {
@@ -153,7 +153,7 @@ impl Step<'_> {
         }
     }
 
-    /// What the closing of an attempt says when nothing came back from it.
+    /// The message for an attempt that was closed without a known outcome.
     pub(super) fn fate_of(ending: Ending) -> &'static str {
         match ending {
             Ending::Interrupted => "its forager's process or lease ended while it ran",

@@ -1,4 +1,4 @@
-//! `PauseGraph` and `ResumeGraph`: assign nothing more of a graph; go on.
+//! `PauseGraph` and `ResumeGraph`: suspend and resume assignments for a graph.
 
 use antfarm_model::GraphNo;
 

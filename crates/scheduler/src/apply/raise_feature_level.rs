@@ -22,7 +22,7 @@ impl Step<'_> {
         Reply::Done
     }
 
-    /// Level 1 does not store checkpoints, so a replica that loaded a snapshot has other ones.
+    /// Level 1 does not store checkpoints, so they can differ on a replica that loaded a snapshot.
     fn reset_checkpoints(&mut self) {
         let timers = &mut self.state.index.timers;
         for graph in self.state.core.graphs.values_mut().filter(|graph| graph.checkpoint != Checkpoint::default()) {

@@ -1,4 +1,4 @@
-//! `Register`: a forager process announces itself, and takes over from the one before it only with its journal.
+//! `Register`: gives a forager process an incarnation. Taking over a live incarnation requires its journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ impl Step<'_> {
             Some(forager) => {
                 let record = self.forager(forager)?;
                 if record.is_process(registration.process) && !record.lost {
-                    return Ok(Reply::Registered { forager, incarnation: record.incarnation }); // its answer was lost
+                    return Ok(Reply::Registered { forager, incarnation: record.incarnation }); // a resend
                 }
                 let survived = record.is_process(registration.process);
                 self.take_over(forager, incarnation, registration)?;
@@ -94,9 +94,9 @@ impl Step<'_> {
         no
     }
 
-    /// With the journal of the incarnation that counts, its attempts go on; what a reboot may have hidden is closed as
-    /// of unknown fate. Without it, the name is free only when that incarnation's lease is over, and so nothing of it is
-    /// open: whether it had anything to do does not matter, or two processes could take the name from each other for ever.
+    /// With the current incarnation's journal, the process takes over its attempts. After a reboot, attempts missing
+    /// from the journal are closed as interrupted. Without the journal, the name is refused until the lease has
+    /// expired, even if no attempts are open. Otherwise two processes could take the name from each other forever.
     fn take_over(
         &mut self,
         forager: ForagerNo,

@@ -1,4 +1,4 @@
-//! `RemoveGraph`: forgets a graph that has ended; its id stays taken for a while.
+//! `RemoveGraph`: removes a finished graph and reserves its id for the dedupe window.
 
 use std::sync::Arc;
 

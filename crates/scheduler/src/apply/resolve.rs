@@ -21,7 +21,7 @@ impl Step<'_> {
         }
     }
 
-    /// Does nothing while the node waits for a dependency or for `not_before`. Each of those calls this again.
+    /// Does nothing while the node waits for a dependency or `not_before`. It is called again as each is satisfied.
     pub(super) fn resolve_node(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
         let active = self.state.graph(graph).filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
         let progress = active.and_then(|graph| graph.progress(node));
@@ -105,7 +105,7 @@ fn has_template(shape: &Shape, node: NodeNo) -> bool {
     shape.control(node).is_some_and(|control| control.for_each.is_some() || !control.placeholders.is_empty())
 }
 
-/// Results that count an upper bound of the bytes that lookups scan.
+/// A view of a graph's results that tracks an upper bound on the bytes that lookups scan.
 pub(super) struct Metered<'a> {
     record: &'a GraphRecord,
     scanned: Cell<usize>,
@@ -175,7 +175,7 @@ impl Results for Metered<'_> {
     }
 }
 
-/// The message is stored in the instance, so its wording is a replicated rule.
+/// The message is stored in the replicated state, so changing its wording needs a new feature level.
 pub(super) fn describe(shape: &Shape, error: RenderError, level: FeatureLevel) -> Arc<str> {
     let name = |node| shape.node(node).map_or("?", |node| node.id);
     let why = match error {

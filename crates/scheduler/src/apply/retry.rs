@@ -19,7 +19,7 @@ use crate::retry::{Retry, Scope};
 use crate::shape::Anchor;
 use crate::state::State;
 
-/// The irrevocable nodes that a refusal names.
+/// Maximum number of irrevocable nodes that a refusal lists.
 const MAX_NAMED: usize = 20;
 
 impl Step<'_> {
@@ -99,7 +99,7 @@ impl State {
     }
 }
 
-/// Makes the instances in scope wait again, with their attempts on record and all their retries. Returns their number.
+/// Resets the instances in `scope` to waiting, keeping their attempts and restoring their retries. Returns their count.
 fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 {
     if let Some(restored) = record.restored.as_mut().filter(|_| scope == Scope::All) {
         restored.unreleased.remove(&node);
@@ -132,7 +132,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
     reset
 }
 
-/// Counts what a node waits for. Its dependencies have been reset already.
+/// Recomputes a node's dependency counts. Its dependencies must have been reset already.
 fn reset_progress(record: &mut GraphRecord, node: NodeNo, reset: u32) {
     let unsettled = reset + record.unreleased_count(node);
     let (mut unresolved, mut closed_gates) = (0, 0);

@@ -24,7 +24,7 @@ impl State {
         }
     }
 
-    /// Deadlines and `not_before` times that lie ahead again must fire again.
+    /// Re-arms the deadlines and `not_before` times that are in the future again.
     fn rewind_schedules(&mut self) {
         let (wall, timers) = (self.core.wall, &mut self.index.timers);
         for graph in self.core.graphs.values_mut() {

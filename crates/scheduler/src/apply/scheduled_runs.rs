@@ -16,7 +16,7 @@ use crate::schedule::{
 };
 use crate::state::State;
 
-/// The longest cause of a failed run in the history, in bytes.
+/// Maximum length of a failed run's cause in the history, in bytes.
 const MAX_CAUSE_BYTES: usize = 512;
 
 impl Step<'_> {
@@ -214,7 +214,7 @@ impl Step<'_> {
         }
     }
 
-    /// Refuses to run a finished graph again beside another run of its schedule, unless the schedule allows that.
+    /// Refuses to retry a scheduled graph while another run of its schedule is active, unless overlap is allowed.
     pub(super) fn check_overlap(&self, no: GraphNo) -> Result<(), Refusal> {
         let is_checked = self.state.feature_level() >= FeatureLevel::V3 && !planted(Bug::RetryIgnoresOverlap);
         let Some(id) = self.state.schedule_of(no).filter(|_| is_checked) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! What reports of a forager say about itself: back-offs, quarantines, and their ends.
+//! Starts and ends a forager's backoffs and quarantines in response to its reports.
 
 use antfarm_model::{ForagerNo, ToolNo};
 
@@ -9,7 +9,7 @@ use crate::index::Timer;
 use crate::instances::{Attempts, InstanceId};
 
 impl Step<'_> {
-    /// Attempts of one assignment were rejected.
+    /// Records that a forager rejected attempts of one assignment, which may quarantine it.
     pub(super) fn judge_reject(&mut self, forager: ForagerNo, attempts: &Attempts, reason: RejectReason, tool: ToolNo) {
         let now = self.elapsed();
         let node = (attempts.instances.graph, attempts.instances.node);
@@ -24,7 +24,7 @@ impl Step<'_> {
         }
     }
 
-    /// An attempt ended by itself.
+    /// Records a reported end. Repeated quick failures may quarantine the tool on this forager.
     pub(super) fn judge_end(
         &mut self,
         instance: InstanceId,
@@ -58,7 +58,7 @@ impl Step<'_> {
         }
     }
 
-    /// Whether another forager takes work and has the tool, and nothing speaks against it there. O(foragers).
+    /// Whether another ready forager has the tool and no recent quick failure with it. O(foragers).
     fn may_go_well_elsewhere(&self, tool: ToolNo, forager: ForagerNo) -> bool {
         self.state.foragers().any(|other| {
             other.no != forager
@@ -76,7 +76,7 @@ impl Step<'_> {
         }
     }
 
-    /// Forgets what speaks against a forager, and the ends of its quarantines with it.
+    /// Clears a forager's backoffs, quarantines and failure counts, and their timers.
     pub(super) fn forgive(&mut self, forager: ForagerNo) {
         let Some(record) = self.state.forager(forager) else { return };
         let tools: Vec<ToolNo> = record.standing.tools().map(|(tool, _)| tool).collect();
@@ -89,7 +89,7 @@ impl Step<'_> {
         }
     }
 
-    /// Forgets what happened to a tool at a forager.
+    /// Clears a tool's failure count and quarantine on a forager.
     pub(super) fn forgive_tool(&mut self, forager: ForagerNo, tool: ToolNo) {
         if self.state.forager(forager).is_none_or(|record| record.standing.is_well_with(tool)) {
             return;

@@ -1,4 +1,4 @@
-//! `Started`: attempts run; their run time-out begins.
+//! `Started`: marks attempts as running and starts their timeouts.
 
 use antfarm_model::{Elapsed, ForagerNo};
 
@@ -27,7 +27,7 @@ impl Step<'_> {
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
-    /// Notes the start of attempts that are alike. Returns whether it is new.
+    /// Records the start of equal attempts. Returns `false` if it was already recorded.
     fn note_start(&mut self, attempts: &Attempts, forager: ForagerNo, timeout_at: Elapsed) -> bool {
         let (now, wall) = (self.elapsed(), self.wall());
         let Attempts { instances, fence } = attempts;

@@ -1,4 +1,4 @@
-//! One entry on its way through the state: access to records, and the moves that keep them and the indexes in step.
+//! The context for applying one entry: record accessors, and updates that keep records and indexes consistent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,11 +25,11 @@ pub(super) struct Step<'a> {
     pub(super) work: Work,
     /// The author of the command that is being applied.
     pub(super) author: Option<Name>,
-    /// The author of the command after it.
+    /// The author of the next command.
     pub(super) next_author: Option<Name>,
     pub(super) guarded: Option<super::request::Guarded>,
     events: Vec<Event>,
-    /// Foragers whose indexes are brought up to date at the end.
+    /// Foragers whose index entries `finish` must refresh.
     changed: BTreeSet<ForagerNo>,
     /// The same for tools and graphs whose attempts count against a limit or a fair share.
     pub(super) metered_tools: BTreeSet<ToolNo>,
@@ -66,7 +66,7 @@ impl<'a> Step<'a> {
         answer
     }
 
-    /// Brings the indexes up to date that only decisions and dispatch look at.
+    /// Refreshes the indexes that only decisions and dispatch read, and returns the entry's events.
     pub(super) fn finish(mut self) -> Vec<Event> {
         self.store_deferred();
         let State { core, index, garbage, last_work, .. } = self.state;
@@ -93,7 +93,7 @@ impl<'a> Step<'a> {
         self.state.fence(self.state.core.applied.index)
     }
 
-    /// Adds an event, joined to the last one where that says the same of the instances before.
+    /// Emits an event. It is merged into the previous one if both report the same transition of adjacent instances.
     pub(super) fn tell(&mut self, event: Event) {
         if let (
             Some(Event::Instances { instances: last, from: last_from, state: last_state, attempt: last_attempt }),
@@ -120,12 +120,12 @@ impl<'a> Step<'a> {
         self.state.core.graphs.get_mut(&graph).map(Arc::make_mut)
     }
 
-    /// The immutable part of a graph, to be looked at while the rest changes.
+    /// The immutable part of a graph, as a handle that stays usable while the graph is modified.
     pub(super) fn shape(&self, graph: GraphNo) -> Option<Arc<Shape>> {
         self.state.core.graphs.get(&graph).map(|graph| Arc::clone(&graph.shape))
     }
 
-    /// The shape of the graph that has these instances.
+    /// The shape of the graph, after checking that these instances exist.
     pub(super) fn shape_with(&self, instances: &Instances) -> Result<Arc<Shape>, Refusal> {
         let graph = self.graph(instances.graph)?;
         if graph.contains(instances) { Ok(Arc::clone(&graph.shape)) } else { Err(Refusal::UnknownInstance) }
@@ -139,8 +139,8 @@ impl<'a> Step<'a> {
         self.graph_mut(id.graph)?.instance_mut(id)
     }
 
-    /// How many of these attempts, from the first one on, are alike, as their instances are: at least 1, and no more if the
-    /// first is not open at the forager. It looks at no more than it counts, and one.
+    /// Counts the leading attempts that are equal and belong to equal instances. Returns 1 if the first is not open on
+    /// the forager. It examines at most one more attempt than it counts.
     pub(super) fn alike(&self, attempts: &Attempts, forager: ForagerNo) -> u32 {
         if attempts.instances.len == 1 {
             return 1;
@@ -158,8 +158,8 @@ impl<'a> Step<'a> {
         self.set_alike(&Instances::one(id), next, attempt, |_| {});
     }
 
-    /// Moves instances that are alike to another state, unless they are in it: records, to which `change` does what else
-    /// is to be done, counts, ready queue and event.
+    /// Moves equal instances to `next`, applies `change` to them, updates the counts and the ready queue, and emits an
+    /// event. Does nothing if they are already in that state.
     pub(super) fn set_alike(
         &mut self,
         instances: &Instances,
@@ -198,8 +198,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Moves waiting instances to another state at once, if nothing has happened to any of them; tells whether it did.
-    /// O(chunks).
+    /// Moves waiting instances to `next` in bulk if none of them has a history. Returns whether it did. O(chunks).
     pub(super) fn set_untouched(&mut self, instances: Instances, next: InstanceState) -> bool {
         let State { core, index, .. } = &mut *self.state;
         let Some(graph) = core.graphs.get_mut(&instances.graph).map(Arc::make_mut) else { return false };
@@ -223,13 +222,13 @@ impl<'a> Step<'a> {
         self.state.forager(forager).ok_or(Refusal::UnknownForager)
     }
 
-    /// The forager, if this incarnation is the one that counts.
+    /// The forager, if `incarnation` is its current one.
     pub(super) fn incarnation(&self, forager: ForagerNo, incarnation: Incarnation) -> Result<&Forager, Refusal> {
         let record = self.forager(forager)?;
         if record.incarnation == incarnation { Ok(record) } else { Err(Refusal::StaleIncarnation) }
     }
 
-    /// Changes a forager.
+    /// Modifies a forager, queues its index refresh, and emits an event if its state changes.
     pub(super) fn change_forager<T>(
         &mut self,
         forager: ForagerNo,
@@ -248,7 +247,7 @@ impl<'a> Step<'a> {
 
     // Attempts.
 
-    /// Opens attempts at instances that are alike, whose conditions have been checked.
+    /// Opens attempts for equal instances. The caller has checked the assignment.
     pub(super) fn open(&mut self, attempts: &Attempts, forager: ForagerNo, shape: &Shape) {
         let Attempts { instances, fence } = attempts;
         let class = shape.tool(instances.node).class.index();
@@ -270,7 +269,7 @@ impl<'a> Step<'a> {
         });
     }
 
-    /// Closes attempts that are alike, if they are open at that forager, and remembers how. Tells what they all were.
+    /// Closes equal attempts that are open on `forager`, and records their ending. Returns their common record.
     pub(super) fn close(
         &mut self,
         attempts: &Attempts,
@@ -318,7 +317,7 @@ impl<'a> Step<'a> {
         Some(attempt)
     }
 
-    /// Marks an open attempt as to be cancelled; the first reason stays.
+    /// Marks an open attempt for cancellation. An earlier reason is kept.
     pub(super) fn cancel_attempt(&mut self, id: AttemptId, forager: ForagerNo, reason: CancelReason) {
         self.change_forager(forager, |record| {
             if let Some(attempt) = record.attempt_mut(&id) {

@@ -1,4 +1,4 @@
-//! `Submit`: a graph appears, whole.
+//! `Submit`: adds a graph atomically.
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Step<'_> {
         kept.whole(parts).ok_or(Refusal::UploadIncomplete)
     }
 
-    /// Links a graph that was read. If its roots exceed the budget, a task makes them ready.
+    /// Inserts a decoded graph. If its roots exceed the budget, a task makes them ready.
     fn insert_graph(&mut self, mut content: Content) -> Result<GraphNo, Refusal> {
         let units =
             (content.ready.len() + content.later.len()) * cost::EVENT + content.roots.bucket_count() * cost::MOVE;
@@ -132,12 +132,12 @@ impl Step<'_> {
 }
 
 impl State {
-    /// Whether a new graph cannot have that id, because one has it or had it not long ago.
+    /// Whether the id belongs to an existing graph or is still reserved by a removed one.
     pub(crate) fn is_taken(&self, id: &Name) -> bool {
         self.index.graphs.contains_key(id) || self.core.tombstones.contains_key(id)
     }
 
-    /// How a graph uses a tool, if it has a manifest.
+    /// The settings that a new graph copies from a tool's manifest; `None` without a manifest.
     pub(crate) fn tool_use(&self, name: &str) -> Option<ToolUse> {
         Some(ToolUse::new(*self.index.tools.get(name)?, self.manifest(name)?))
     }

@@ -1,4 +1,4 @@
-//! `Suspect` and `Trust`: a forager is not heard, so what may run twice is reissued; it is heard again.
+//! `Suspect` and `Trust`: requeue a silent forager's attempts where overlap is safe, and undo that if it returns.
 
 use antfarm_model::{ForagerNo, Incarnation};
 
@@ -41,7 +41,7 @@ impl Step<'_> {
         for (id, started) in open {
             let waits = |instance: &Instance| instance.state == InstanceState::Ready && instance.open.len() == 1;
             if self.instance(id.instance).is_some_and(waits) {
-                // Nobody else has begun: the attempt that is there is enough.
+                // No second attempt was assigned, so the existing one continues.
                 self.set(id.instance, InstanceState::Assigned, Some((forager, id.fence)));
                 if started {
                     self.set(id.instance, InstanceState::Running, Some((forager, id.fence)));

@@ -1,4 +1,4 @@
-//! What happens by itself when its time has come.
+//! Fires due timers: deadlines, backoffs, timeouts, quarantines and cleanup.
 
 use antfarm_model::GraphNo;
 

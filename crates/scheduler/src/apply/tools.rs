@@ -1,4 +1,4 @@
-//! The names of tools: known while they have a manifest, a graph uses them, or a forager has them.
+//! Tool names and numbers. A tool is kept while it has a manifest, a graph uses it or a forager offers it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::step::Step;
 use crate::state::ToolRecord;
 
 impl Step<'_> {
-    /// The number of a tool's name; a new one for a new name.
+    /// Returns a tool's number, allocating one if the name is new.
     pub(super) fn tool_no(&mut self, name: &Name) -> ToolNo {
         if let Some(no) = self.state.index.tools.get(name) {
             return *no;
@@ -22,7 +22,7 @@ impl Step<'_> {
         no
     }
 
-    /// Sets the tools that a forager has, and forgets those that nobody knows any more.
+    /// Replaces the tools that a forager offers, and drops tools that become unused.
     pub(super) fn set_tools(&mut self, forager: ForagerNo, tools: BTreeSet<ToolNo>) {
         let Some(before) = self.state.forager(forager).map(|record| Arc::clone(&record.tools)) else { return };
         for tool in tools.difference(&before) {
@@ -44,7 +44,7 @@ impl Step<'_> {
         }
     }
 
-    /// Forgets the name of a tool without a manifest that no graph uses and no forager has.
+    /// Removes a tool if it has no manifest, no graph uses it and no forager offers it.
     pub(super) fn drop_tool_without_reason(&mut self, tool: ToolNo) {
         let Some(record) = self.state.core.tools.get(&tool) else { return };
         let reason = record.manifest.is_some() || record.users > 0 || self.state.index.holders.contains_key(&tool);

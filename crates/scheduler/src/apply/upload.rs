@@ -1,4 +1,4 @@
-//! `Upload`: keeps a part of a graph that is too large for one entry.
+//! `Upload`: stores one part of a graph that is too large for one entry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::index::Timer;
 use crate::outcome::{Refusal, Reply};
 use crate::state::{State, Upload};
 
-/// Uploads that may be unfinished at the same time.
+/// Maximum number of unfinished uploads.
 const MAX_UPLOADS: usize = 16;
 
 /// An upload is dropped this long after its latest part. At feature level 1 the time counts from its first part.

@@ -27,10 +27,10 @@ pub(super) mod cost {
     pub(in crate::apply) const BULK: usize = 8;
 }
 
-/// A graph gets this fraction of the budget before others have their turn.
+/// A graph gets `1 / SLICES` of the budget before the next graph's turn.
 const SLICES: u32 = 8;
 
-/// The most edges or instances that one iteration handles.
+/// Maximum number of edges or instances that one iteration handles.
 const MAX_BATCH: u32 = 256;
 
 #[derive(Default)]
@@ -41,7 +41,7 @@ pub(super) struct Work {
     /// The tasks of the graph that is being worked on.
     tasks: VecDeque<Task>,
     running: bool,
-    /// Tasks for the end of their graphs' backlogs.
+    /// Tasks to append to their graphs' backlogs.
     deferred: Vec<(GraphNo, Task)>,
 }
 

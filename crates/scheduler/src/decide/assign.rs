@@ -1,10 +1,10 @@
-//! Who runs what: round robin between the cost classes, and within one the configured order and placement.
+//! Assigns ready instances: round robin between cost classes, and the configured order and placement within each.
 //!
-//! Free slots come first. Only when none is left for what waits, foragers that prefetch get some of it to keep, and only
-//! as long as nothing that they would not prefetch waits for a slot, since it would starve.
+//! Free slots are filled first. Foragers prefetch only work for which no slot is free, and only while no work that
+//! cannot be prefetched waits for a slot, because that work would starve.
 //!
-//! With k classes that could use an assignment, each gets at least every k-th: the class that was served longest ago is
-//! tried first, after every single instance, and neighbours are joined into ranges only afterwards.
+//! Of k classes that could use an assignment, each gets at least every k-th: after each instance, the least recently
+//! served class is tried first. Adjacent instances are merged into ranges only afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,7 +56,7 @@ fn give_all<'a>(mut queues: [impl ClassQueue<'a>; CLASSES], mut placer: Placer<'
     runs
 }
 
-/// Places what waits, in order, until nothing has a place.
+/// Places ready instances in order, until none can be placed or the budget is spent.
 fn fill<'a>(
     runs: &mut Runs,
     budget: usize,
@@ -78,13 +78,13 @@ fn fill<'a>(
     }
 }
 
-/// Assignments, with neighbours joined.
+/// Assignments, with adjacent instances merged into runs.
 #[derive(Default)]
 pub(super) struct Runs {
     instances: usize,
-    /// By forager and node the run that can grow: its place in `all`.
+    /// For each forager and node, the position in `all` of the run that can still grow.
     open: BTreeMap<(ForagerNo, GraphNo, NodeNo), usize>,
-    /// The runs, with the number of their last instance.
+    /// The runs, each with the sequence number of its last instance.
     all: Vec<(usize, ForagerNo, Instances)>,
 }
 
@@ -108,7 +108,7 @@ impl Runs {
         self.all.push((self.instances, forager, Instances::one(id)));
     }
 
-    /// The commands; the one with the newest instance last, so that the turn goes on where it stopped.
+    /// Returns the commands ordered by their last instance, so that `apply` ends the round robin at the same class.
     pub(super) fn into_commands(mut self, state: &State) -> Vec<Command> {
         self.all.sort_unstable_by_key(|(last, _, _)| *last);
         let incarnation = |forager| state.forager(forager).map_or(Incarnation(0), |forager| forager.incarnation);

@@ -7,7 +7,7 @@ use crate::graph_record::GraphPhase;
 use crate::in_flight::InFlight;
 use crate::state::State;
 
-/// The most graphs that one decision examines.
+/// Maximum number of graphs that one decision examines.
 const MAX_GRAPHS: usize = 256;
 
 pub(super) fn clean_up(state: &State, in_flight: &InFlight, now: Now) -> Vec<Command> {

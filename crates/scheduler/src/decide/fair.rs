@@ -1,7 +1,7 @@
 //! The fair order: the next instance of a class comes from the graph with the lowest [`Rank`].
 //!
-//! A decision looks once at each lane that waits for no limit, and at a graph only when it is first in a lane that has a
-//! place. Graphs that wait for a busy or missing tool therefore cost nothing.
+//! A decision visits each unthrottled lane once, and a graph only when it is first in a lane that a forager can serve.
+//! Graphs that wait for a busy or missing tool therefore cost nothing.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -22,13 +22,13 @@ type Graphs<'a> = Peekable<Box<dyn Iterator<Item = &'a Rank> + 'a>>;
 pub(super) struct FairQueue<'a> {
     shares: &'a Shares,
     class: CostClass,
-    /// The graphs of each lane that have not been looked at.
+    /// The unvisited graphs of each lane.
     lanes: Vec<(&'a Lane, Graphs<'a>)>,
-    /// The first of those in each lane that may have a place.
+    /// The first unvisited graph of each lane that a forager may be able to serve.
     fronts: BinaryHeap<Reverse<(Rank, usize)>>,
-    /// The graphs that have been looked at.
+    /// The visited graphs.
     queues: BTreeMap<GraphNo, (Rank, Queue<'a>)>,
-    /// Those of them that may have something to place.
+    /// The visited graphs that may still have an instance to place.
     active: BTreeSet<Rank>,
     next_turn: u64,
     gives_room: bool,

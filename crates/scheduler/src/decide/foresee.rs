@@ -1,7 +1,7 @@
-//! What an entry will make ready is assigned in the same entry, so that a node on an idle cluster waits for one entry less.
+//! Speculatively assigns nodes in the entry that makes them ready, which saves one commit on an idle cluster.
 //!
-//! A guess on which nothing relies: apply refuses what does not hold, and the next decision sees what is left. It takes only
-//! free slots, and only for lanes in which nothing else waits, so that nobody is overtaken.
+//! A wrong guess is harmless: `apply` refuses it, and the next decision assigns what is left. Speculation uses only
+//! free slots, and only lanes in which nothing else waits, so it overtakes no other instance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,24 +19,24 @@ use crate::instances::{InstanceId, Instances};
 use crate::shape::Shape;
 use crate::state::State;
 
-/// Larger graphs wait for the entry after theirs: to read them takes longer than to wait.
+/// Larger graphs are assigned in the next entry, because decoding them takes longer than waiting for it.
 const MAX_GRAPH_BYTES: usize = 4_096;
 
-/// Instances that one entry's guesses may assign.
+/// Maximum number of instances assigned speculatively per entry.
 const MAX_INSTANCES: usize = 256;
 
-/// Edges that one entry's guesses may follow.
+/// Maximum number of edges followed per entry.
 const MAX_EDGES: usize = 4_096;
 
-/// Ready instances of a lane that are looked at for one that nobody has assigned yet.
+/// How many of a lane's ready instances are searched for one without an assignment in flight.
 const MAX_ASSIGNED: usize = 64;
 
-/// Assignments of what is not ready yet.
+/// Speculative assignments of instances that are not ready yet.
 #[derive(Debug, Default)]
 pub struct Foreseen {
-    /// The commands, to be applied behind those that they were foreseen from.
+    /// The assignments. They must be applied after the commands that they were derived from.
     pub commands: Vec<Command>,
-    /// The classes of the nodes that they are about; the state may not know their graphs yet.
+    /// The cost class of each assigned node, whose graph may not be in the state yet.
     pub(crate) classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
 }
 
@@ -47,7 +47,7 @@ struct Becoming {
     node: NodeNo,
 }
 
-/// What can be assigned of what `commands` make ready. They are those of an entry of the number `proposal`, noted in
+/// Assigns the nodes that `commands` will make ready. The commands belong to proposal number `proposal` and must be in
 /// `in_flight` already. O(bytes of small graphs + ends + `MAX_EDGES`), with O(log n) for each.
 pub fn foresee(
     state: &State,
@@ -72,7 +72,7 @@ pub fn foresee(
     Foreseen { commands: runs.into_commands(state), classes }
 }
 
-/// The first nodes of small new graphs, which are numbered in the order of their submissions.
+/// The roots of small new graphs. Graph numbers are predicted from the order of the submissions.
 fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
     let mut becoming = Vec::new();
     let mut graph = state.core.next_graph;
@@ -99,7 +99,7 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
     becoming
 }
 
-/// What waits only for instances that succeed in this entry.
+/// The nodes that wait only for instances that succeed in this entry.
 fn released(state: &State, commands: &[&Command]) -> Vec<Becoming> {
     let mut becoming = Vec::new();
     let mut settled: BTreeMap<(GraphNo, NodeNo), u32> = BTreeMap::new();
@@ -126,7 +126,7 @@ fn released(state: &State, commands: &[&Command]) -> Vec<Becoming> {
     becoming
 }
 
-/// The instances whose success apply will take and for which others wait, with their graphs.
+/// The instances that have successors and whose success `apply` will accept, with their graphs.
 fn succeeded<'a>(state: &'a State, commands: &'a [&Command]) -> impl Iterator<Item = (&'a GraphRecord, InstanceId)> {
     let ends = commands.iter().filter_map(|command| {
         let Command::End { forager, attempts, outcome } = command else { return None };
@@ -173,7 +173,7 @@ impl Guess<'_> {
         }
     }
 
-    /// Whether something of a lane is ready and not on its way to a forager.
+    /// Whether the lane has a ready instance without an assignment in flight.
     fn others_wait(&self, class: CostClass, lane: &Lane) -> bool {
         let mut heads = self.state.index.ready.walk(class, lane);
         let is_assigned = |head: Head| self.in_flight.is_assigned(&head.instance);

@@ -1,4 +1,4 @@
-//! Who is not heard: suspect at once, lost when its lease is certainly over.
+//! Failure detection: a silent forager first becomes suspect, and is lost once its lease has certainly expired.
 
 use antfarm_model::{Elapsed, FeatureLevel, Span};
 
@@ -9,7 +9,7 @@ use crate::in_flight::InFlight;
 use crate::lease::{LeaseCommand, LeaseTerms};
 use crate::state::State;
 
-/// Heartbeats that may be missing before a forager is suspect whose connection did not break.
+/// A forager becomes suspect after this many missed heartbeats, even if its connection is intact.
 const MISSED_HEARTBEATS: u64 = 3;
 
 pub(super) fn judge(
@@ -53,7 +53,7 @@ fn is_missing(contact: Option<&Contact>, heard_at: Elapsed, now: Elapsed, policy
         || now.since(heard_at).0 > policy.heartbeat.0.saturating_mul(MISSED_HEARTBEATS)
 }
 
-/// The longest grace that is over among a lost forager's attempts; zero if reports have closed them all.
+/// The longest expired grace among a lost forager's attempts; zero if reports have closed them all.
 fn expired_grace(state: &State, forager: &Forager, now: Elapsed, policy: &Policy) -> Option<Span> {
     let lost_at = state.in_grace_since(forager.no)?;
     let graces = forager.attempts().filter_map(|(id, _)| state.disconnect_grace(id.instance));

@@ -14,7 +14,7 @@ pub(super) struct Permits<'a> {
     /// The attempts that the proposals in flight open and close.
     opened: Tally,
     closed: Tally,
-    /// The permits that are left, for the limited tools and graphs that have been looked at.
+    /// The remaining permits of each limited tool and graph, computed on first use.
     of_tools: BTreeMap<ToolNo, u32>,
     of_graphs: BTreeMap<GraphNo, u32>,
 }
@@ -31,7 +31,7 @@ impl<'a> Permits<'a> {
             && lane.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
     }
 
-    /// Uses up what [`allow`](Self::allow) found.
+    /// Consumes the permits that [`allow`](Self::allow) found.
     pub(super) fn take(&mut self, lane: &Lane) {
         let of_graph = lane.capped.and_then(|graph| self.of_graphs.get_mut(&graph));
         self.of_tools.get_mut(&lane.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);

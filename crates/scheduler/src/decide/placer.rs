@@ -1,7 +1,7 @@
 //! Chooses the forager for an instance.
 //!
 //! `registry_order` and `spread` take O(log n) for each assignment. `least_loaded` also sorts the foragers that have room,
-//! once per decision. A lane with `requires` compares labels with each forager that has its tool and a place.
+//! once per decision. A lane with `requires` compares labels with each forager that has its tool and capacity.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,33 +22,33 @@ const NOBODY: ForagerNo = ForagerNo(u32::MAX);
 
 pub(super) enum Place {
     At(ForagerNo),
-    /// Others of its lane may have a place.
+    /// This instance cannot be placed, but others in its lane may be.
     NotThisOne,
-    /// Other nodes of its lane may have a place: every forager with a free slot would not run this one not long ago.
+    /// This node cannot be placed, for example because all free foragers rejected it. Other nodes in its lane may be.
     NotThisNode,
-    /// No instance of its lane has a place.
+    /// No instance in this lane can be placed.
     Full,
 }
 
 /// A class, and optionally a tool and required labels.
 type Demand = (CostClass, Option<ToolNo>, Option<Arc<Labels>>);
 
-/// The slots, or the room, that are left while a decision is being made.
+/// Tracks the remaining slots and prefetch room during one decision.
 pub(super) struct Placer<'a> {
     pub(super) state: &'a State,
     pub(super) in_flight: &'a InFlight,
     pub(super) now: Now,
     pub(super) permits: Permits<'a>,
     liveness: &'a Liveness,
-    /// Foragers on which the same decision judges.
+    /// Foragers that this decision suspects, trusts or loses. They get no work.
     judged: &'a BTreeSet<ForagerNo>,
-    /// Open attempts whose ends are on their way: when what is assigned now is applied, they are closed.
+    /// Open attempts with an `End` in flight. They will be closed before the new assignments are applied.
     freed: BTreeMap<ForagerNo, [u32; CLASSES]>,
-    /// What is being given away.
+    /// Whether slots or prefetch room are being allocated.
     wanted: Wanted,
-    /// How many more attempts a forager will have than it has, or fewer.
+    /// The pending change in each forager's number of open attempts, per class.
     more: BTreeMap<ForagerNo, [i64; CLASSES]>,
-    /// The first forager that may still have what is wanted for a demand. It only moves on.
+    /// For each demand, the first forager that may still have capacity. It only moves forward.
     first: BTreeMap<Demand, ForagerNo>,
     policy: Placement,
     /// For `spread`: the forager that got the last instance.
@@ -58,7 +58,7 @@ pub(super) struct Placer<'a> {
 }
 
 impl<'a> Placer<'a> {
-    /// Gives slots away first.
+    /// Creates a placer that allocates free slots.
     pub(super) fn new(
         state: &'a State,
         in_flight: &'a InFlight,
@@ -83,13 +83,13 @@ impl<'a> Placer<'a> {
         }
     }
 
-    /// From now on this is given away.
+    /// Switches between allocating slots and allocating prefetch room.
     pub(super) fn want(&mut self, wanted: Wanted) {
         self.wanted = wanted;
         self.first.clear();
     }
 
-    /// Whether anybody has any left of what is being given away, whatever the tool.
+    /// Whether any forager has the wanted capacity left in this class, for any tool.
     pub(super) fn has_left(&mut self, class: CostClass) -> bool {
         self.first_for((class, None, None)).is_some()
     }
@@ -101,7 +101,7 @@ impl<'a> Placer<'a> {
             .any(|class| self.candidates(Wanted::Room, class, None, ForagerNo(0)).next().is_some())
     }
 
-    /// Whether any forager may have a place for a lane, now or while this decision is made.
+    /// Whether any forager may have a slot or room for the lane at any point in this decision.
     pub(super) fn could_place(&self, class: CostClass, lane: &Lane) -> bool {
         let meets = |no| self.state.meets(no, lane.requires.as_ref());
         match &lane.pin {
@@ -110,7 +110,7 @@ impl<'a> Placer<'a> {
         }
     }
 
-    /// Whether the lane has a permit, and a forager that could run it has what is being given away.
+    /// Whether the lane has a permit, and a forager that could run it has the wanted capacity.
     pub(super) fn has_place(&mut self, class: CostClass, lane: &Lane) -> bool {
         self.first_place(class, lane).is_some()
     }
@@ -163,7 +163,7 @@ impl<'a> Placer<'a> {
         place
     }
 
-    /// The first forager in registry order that has a place for the lane, if the limits allow one.
+    /// The first forager in registry order with capacity for the lane, if the limits allow another attempt.
     fn first_place(&mut self, class: CostClass, lane: &Lane) -> Option<ForagerNo> {
         match &lane.pin {
             _ if !self.permits.allow(lane) => None,
@@ -190,7 +190,7 @@ impl<'a> Placer<'a> {
         found
     }
 
-    /// Chooses among foragers with the lane's tool, in their order. `first` is known to have a place.
+    /// Chooses among foragers with the lane's tool, in their order. `first` is known to have capacity.
     fn choose(
         &self,
         class: CostClass,
@@ -233,7 +233,7 @@ impl<'a> Placer<'a> {
         })
     }
 
-    /// Who may have what is wanted, in registry order: now, or when what is on its way has been applied.
+    /// The foragers that may have the wanted capacity, now or after the proposals in flight, in registry order.
     fn candidates(
         &self,
         wanted: Wanted,
@@ -255,7 +255,7 @@ impl<'a> Placer<'a> {
         })
     }
 
-    /// Whether a forager has what is being given away, for that tool if one is named.
+    /// Whether a forager has the wanted capacity, for `tool` if one is given.
     fn takes(&self, class: CostClass, tool: Option<ToolNo>, no: ForagerNo) -> bool {
         let is_covered = self.wanted == Wanted::Slot || tool.is_none_or(|tool| self.state.prefetch_covers(no, tool));
         is_covered && self.has(self.wanted, class, no)
@@ -309,7 +309,7 @@ fn with_fewest_failures(foragers: impl Iterator<Item = ForagerNo>, closed: &[Clo
     best.map(|(_, no)| no)
 }
 
-/// How many more attempts a forager will have when everything on its way has been applied, or fewer.
+/// The change in a forager's number of open attempts once all proposals in flight are applied.
 fn more_than_open(in_flight: &InFlight, freed: &BTreeMap<ForagerNo, [u32; CLASSES]>, no: ForagerNo) -> [i64; CLASSES] {
     let (taken, freed) = (in_flight.taken(no), freed.get(&no).copied().unwrap_or_default());
     std::array::from_fn(|class| i64::from(taken[class]) - i64::from(freed[class]))

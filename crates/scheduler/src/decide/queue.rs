@@ -1,7 +1,7 @@
 //! Ready instances in order of deadline, then submission.
 //!
-//! A decision costs O(log n) for each assignment; it looks at a lane only when the lane's first instance has its turn, and
-//! at none when nothing is left to give. Before it gives room, it looks once at all lanes that wait for no limit.
+//! A decision costs O(log n) per assignment. It visits a lane only when the lane's first instance is next and capacity
+//! remains. Before prefetching, it visits all unthrottled lanes once.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -18,14 +18,14 @@ pub(super) trait ClassQueue<'a> {
     /// The next instance that can be placed, and where. A lane whose foragers are all full leaves the queue.
     fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)>;
 
-    /// Prepares to give room: lanes that left the queue for want of a slot come back.
+    /// Prepares for prefetching: re-adds the lanes that left the queue because no slot was free.
     fn enter_again(&mut self, placer: &mut Placer<'a>);
 
-    /// Whether something would be next that cannot be prefetched, and waits for a slot.
+    /// Whether the next instance of some lane cannot be prefetched and waits for a slot.
     fn holds_up_prefetching(&self) -> bool;
 }
 
-/// What waits in one lane.
+/// The ready instances of one lane.
 type Waiting<'a> = Peekable<Box<dyn Iterator<Item = Head> + 'a>>;
 
 /// The lanes of a class, with the first instance of each.
@@ -35,11 +35,11 @@ type Fronts<'a> = Peekable<Box<dyn Iterator<Item = (&'a Head, &'a Lane)> + 'a>>;
 pub(super) struct Queue<'a> {
     class: CostClass,
     only: Option<GraphNo>,
-    /// Lanes that had no turn yet: nothing of them is before the first instance.
+    /// Lanes that have not joined the merge yet, ordered by their first instance.
     behind: Fronts<'a>,
     lanes: Vec<(&'a Lane, Waiting<'a>)>,
     heads: BinaryHeap<Reverse<(Head, usize)>>,
-    /// Once room is given away: the lanes whose next instance waits only for a slot.
+    /// During prefetching: the lanes whose next instance waits only for a slot.
     need_slots: Option<BTreeSet<usize>>,
 }
 
@@ -67,7 +67,7 @@ impl<'a> Queue<'a> {
         queue
     }
 
-    /// Lets in the lanes of which something may come before everything that is in, as long as there is something to give.
+    /// Adds to the merge each lane whose first instance precedes all current heads, while capacity remains.
     fn let_in(&mut self, placer: &mut Placer<'a>) {
         while let Some(&(front, lane)) = self.behind.peek() {
             let is_next = self.heads.peek().is_none_or(|Reverse((head, _))| front < head);
@@ -88,7 +88,7 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// What of a lane is not on its way already, from a place in its order on.
+    /// The lane's instances from the given position on, except those with an assignment in flight.
     fn waiting(
         &self,
         placer: &Placer<'a>,

@@ -1,4 +1,4 @@
-//! What foragers keep for later while others have nothing to do.
+//! Recalls prefetched attempts that an idle forager could start.
 
 use antfarm_model::{CostClass, ForagerNo};
 
@@ -10,13 +10,13 @@ use crate::state::State;
 
 const CLASSES: usize = CostClass::ALL.len();
 
-/// The attempts that foragers prefetched, have not begun as far as is known, and that somebody else could begin now: they
-/// are to be handed back. Only foragers can tell whether they have begun; what has goes on.
+/// The prefetched attempts without a reported start that another forager could start now. Their holders should return
+/// them. Only the holder knows whether an attempt has started, and it keeps those that have.
 ///
-/// O(foragers), and the open attempts of those that have more than slots.
+/// O(foragers), plus the open attempts of foragers that have more attempts than slots.
 pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)> {
     let keeps = |forager: &&Forager| {
-        // A forager that prefetches automatically returns by itself what it cannot start soon.
+        // A forager with automatic prefetch returns attempts that it cannot start soon without being asked.
         let is_configured = forager.prefetch > 0 && !state.prefetches_automatically(forager.no);
         is_configured && forager.open_count() > forager.slots && is_heard(forager, liveness)
     };

@@ -1,15 +1,15 @@
-//! Finished graphs that have been kept long enough.
+//! Removes finished graphs whose retention has ended.
 
 use super::{Now, Policy};
 use crate::command::Command;
 use crate::in_flight::InFlight;
 use crate::state::State;
 
-/// Graphs that are removed by one decision.
+/// Maximum number of graphs that one decision removes.
 const MAX_REMOVALS: usize = 256;
 
-/// Removes the oldest graphs that are due: at a sweep, and between sweeps whenever there are enough to fill a decision. So a
-/// few cost no more entries than there are ticks, and the tick sets no limit to how many go in a second.
+/// Removes the oldest due graphs at a sweep, and between sweeps whenever a full batch is due. A few removals thus cost
+/// at most one entry per tick, and the tick interval does not limit the removal rate.
 pub(super) fn retire(state: &State, in_flight: &InFlight, now: Now, policy: &Policy, sweep: bool) -> Vec<Command> {
     let due = state.index.finished.iter().take_while(|(finished, _)| finished.plus(policy.retention) <= now.elapsed);
     if !sweep && due.clone().nth(MAX_REMOVALS - 1).is_none() {

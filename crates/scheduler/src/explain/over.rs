@@ -1,4 +1,4 @@
-//! What brought an instance to its end.
+//! Explains instances in a final state.
 
 use antfarm_model::{NodeNo, OnDeadline, When};
 
@@ -8,7 +8,7 @@ use crate::graph_record::{GraphPhase, GraphState};
 use crate::instance::InstanceState;
 use crate::instances::InstanceId;
 
-/// Skipped nodes that are followed back to the one that was not skipped.
+/// Maximum length of a chain of skipped nodes that is followed back to its cause.
 const MAX_STEPS: usize = 1_000;
 
 impl View<'_> {
@@ -48,7 +48,7 @@ impl View<'_> {
         }
     }
 
-    /// The node for whose sake an instance was skipped: the end of the chain of skipped ones.
+    /// Finds why an instance was skipped, by following the chain of skipped nodes back to its start.
     fn skipped(&self) -> Cause {
         if self.instance.state != InstanceState::Skipped {
             return self.end_of_graph(); // the graph ended before it began
@@ -69,7 +69,7 @@ impl View<'_> {
         Cause::Unknown
     }
 
-    /// The first instance that a node needs and that failed or expired; or else the first that was skipped.
+    /// The node's first dependency that failed or expired, or else the first that was skipped.
     fn without_result(&self, node: NodeNo) -> Option<(InstanceId, InstanceState)> {
         let shape = self.graph.shape();
         let continues = shape.graph().on_deadline == OnDeadline::Continue;

@@ -7,7 +7,7 @@ use crate::forager::{Forager, ForagerState};
 use crate::instances::InstanceId;
 use crate::state::State;
 
-/// How far the place in the queue is counted.
+/// Maximum number of instances counted ahead of an instance in its queue.
 const MAX_PLACE: usize = 10_000;
 
 impl State {
@@ -128,7 +128,7 @@ impl View<'_> {
         obstacle.map_or(Reason::AboutToBeAssigned, |obstacle| Reason::PinNotMet { forager: pin.clone(), obstacle })
     }
 
-    /// What keeps a forager that has the tool from taking the instance.
+    /// Why a forager that has the tool cannot accept the instance; `None` if it can.
     fn obstacle(&self, forager: &Forager, tool: ToolNo) -> Option<Obstacle> {
         let now = self.now.elapsed;
         let standing = &forager.standing;

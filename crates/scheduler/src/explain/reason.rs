@@ -1,4 +1,4 @@
-//! The reasons that there are.
+//! The reasons that an explanation can give.
 
 use antfarm_model::{CostClass, EffectClass, Fence, Labels, Name, Rate, Span, WallTime, When};
 
@@ -7,149 +7,149 @@ use crate::command::RejectReason;
 use crate::forager::CancelReason;
 use crate::instance::InstanceState;
 
-/// Why an instance is where it is.
+/// Why an instance is in its current state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
-    /// Nodes that it waits for have not succeeded: the first of them, and how many there are.
+    /// Some of its dependencies have not succeeded yet.
     WaitsFor {
-        /// The first.
+        /// The names of the first few.
         first: Vec<String>,
-        /// All.
+        /// Their total number.
         count: usize,
     },
-    /// Its time has not come.
+    /// Its `not_before` time is in the future.
     NotBefore(WallTime),
-    /// A back-off after a failure.
+    /// It is in a retry backoff after a failure.
     HeldBack {
-        /// How long it lasts.
+        /// Time until the backoff ends.
         left: Span,
-        /// Attempts that failed by themselves.
+        /// The number of failed attempts.
         failures: u32,
-        /// Attempts that may be made.
+        /// The number of allowed attempts.
         tries: u32,
     },
     /// The cluster was restored, and the leases of the previous cluster have not ended.
     PreviousCluster {
-        /// Until they have.
+        /// Time until those leases end.
         left: Span,
     },
     /// Its graph is paused.
     Paused,
     /// Its graph is paused since a restore, and a deadline has passed meanwhile.
     DeadlineHeld,
-    /// Its deadline has passed, and is about to be noted.
+    /// Its deadline has passed, and it is about to expire.
     DeadlinePassed,
     /// No forager has the tool.
     NoForagerWithTool {
         /// The tool.
         tool: Name,
-        /// The first foragers that had it and are lost.
+        /// The first few lost foragers that had the tool.
         lost: Vec<Name>,
     },
     /// The forager that it is pinned to cannot take it.
     PinNotMet {
         /// The forager.
         forager: Name,
-        /// What stands in the way.
+        /// Why the forager cannot take it.
         obstacle: Obstacle,
     },
-    /// None of the foragers with the tool takes it, and none of them only because it is full.
+    /// No forager with the tool can take it, and none is merely full.
     NoForagerAvailable {
         /// The tool.
         tool: Name,
-        /// What stands in the way at the first of them.
+        /// The obstacles of the first few such foragers.
         obstacles: Vec<(Name, Obstacle)>,
-        /// How many have the tool.
+        /// The number of foragers with the tool.
         count: usize,
     },
-    /// It is the next of its class, and every forager that would take it is full.
+    /// It is next in its class, and every eligible forager is full.
     NoFreeSlot {
         /// The tool.
         tool: Name,
-        /// How many would take it.
+        /// The number of eligible foragers.
         full: usize,
-        /// What stands in the way at the first of the others that have the tool.
+        /// The obstacles of the first few other foragers with the tool.
         others: Vec<(Name, Obstacle)>,
     },
-    /// Others of its class stand before it, and every forager that would take it is full.
+    /// Other instances of its class are ahead of it, and every eligible forager is full.
     InQueue {
         /// The class.
         class: CostClass,
-        /// How many stand before it, counted up to a bound.
+        /// The number of instances ahead of it, counted up to a bound.
         before: usize,
-        /// How many foragers would take it.
+        /// The number of eligible foragers.
         full: usize,
     },
     /// It is about to be assigned.
     AboutToBeAssigned,
-    /// A forager was told to run it, and has not said that it does.
+    /// It is assigned to a forager that has not reported its start.
     Assigned {
         /// The forager.
         forager: Name,
-        /// The attempt.
+        /// The attempt's fence.
         fence: Fence,
-        /// How long ago.
+        /// Time since the assignment.
         ago: Span,
     },
-    /// A forager runs it.
+    /// It is running on a forager.
     Runs {
         /// The forager.
         forager: Name,
-        /// The attempt.
+        /// The attempt's fence.
         fence: Fence,
-        /// For how long already.
+        /// Time since the start.
         ran_for: Span,
-        /// For how long it may at most.
+        /// Time until the timeout.
         left: Span,
     },
-    /// A forager was told to end it, and has not said that it has.
+    /// Its attempt is cancelled, and the forager has not reported the end.
     BeingCancelled {
         /// The forager.
         forager: Name,
-        /// The attempt.
+        /// The attempt's fence.
         fence: Fence,
-        /// Why.
+        /// The reason for the cancellation.
         why: CancelReason,
     },
-    /// Its forager is not heard.
+    /// Its forager is not connected to the leader.
     ForagerSilent {
         /// The forager.
         forager: Name,
-        /// How long its lease may last.
+        /// Maximum time until the forager's lease expires.
         lease_left: Span,
-        /// What the loss of the forager would mean.
+        /// The tool's effect class, which determines what happens if the forager is lost.
         effects: EffectClass,
     },
-    /// Nobody knows whether it took effect; somebody must decide.
+    /// It is unknown whether the attempt took effect, so an operator must decide.
     NeedsDecision {
-        /// What is known.
+        /// Why the outcome is unknown.
         why: String,
-        /// The attempt.
+        /// The attempt's fence.
         fence: Fence,
-        /// Who ran it, if that one is remembered.
+        /// The attempt's forager, if it is still registered.
         forager: Option<Name>,
-        /// Whether it is certain that the attempt runs no more.
+        /// Whether the attempt has certainly stopped.
         proven: bool,
     },
     /// It has a result.
     Succeeded {
-        /// Who brought it, if that one is remembered.
+        /// The last attempt's forager, if it is still registered.
         forager: Option<Name>,
-        /// Who decided that it succeeded, if somebody did.
+        /// The operator who marked it as succeeded, if any.
         decided_by: Option<String>,
     },
-    /// It will have none.
+    /// It failed and will not be retried.
     Failed {
-        /// Why.
+        /// The error message.
         why: String,
-        /// Attempts that were made.
+        /// The number of attempts.
         attempts: u32,
     },
     /// Its deadline passed.
     Expired {
         /// The deadline.
         deadline: Option<WallTime>,
-        /// Attempts that were made.
+        /// The number of attempts.
         attempts: u32,
     },
     /// It was cancelled, or will not start.
@@ -167,11 +167,11 @@ pub enum Reason {
     },
     /// It is conditional, and nodes before it have not ended.
     WaitsForEnd {
-        /// Its first dependencies that have not ended, or before which something has not.
+        /// The first few dependencies that have not ended or have an unfinished upstream node.
         first: Vec<String>,
         /// The number of those dependencies.
         count: usize,
-        /// Its condition.
+        /// The node's `when` condition.
         when: When,
     },
     /// Its tool has as many open attempts as `max_concurrent` allows.
@@ -195,20 +195,20 @@ pub enum Reason {
         /// The graph's `max_parallel`.
         limit: u32,
     },
-    /// Like `ToolAtLimit`, where programs count that may or may not still run.
+    /// Like `ToolAtLimit`, but the count includes programs that may or may not still be running.
     ToolBlocked {
         /// The tool.
         tool: Name,
         /// Its `max_concurrent`.
         limit: u32,
-        /// The first of those programs.
+        /// The first few of those programs.
         blockers: Vec<Blocker>,
     },
-    /// Like `GraphAtLimit`, where programs count that may or may not still run.
+    /// Like `GraphAtLimit`, but the count includes programs that may or may not still be running.
     GraphBlocked {
         /// The graph's `max_parallel`.
         limit: u32,
-        /// The first of those programs.
+        /// The first few of those programs.
         blockers: Vec<Blocker>,
     },
     /// Foragers have the tool, but none of them has the required labels.
@@ -218,70 +218,70 @@ pub enum Reason {
         /// The node's `requires`.
         requires: Labels,
     },
-    /// Under the fair order, other graphs wait in its class too, and every forager that would take it is full.
+    /// Under the fair order, other graphs wait in its class too, and every eligible forager is full.
     FairShare {
         /// The class.
         class: CostClass,
         /// The open attempts of its graph in the class.
         open: u32,
-        /// The other graphs that wait in the class.
+        /// The number of other graphs that wait in the class.
         others: usize,
     },
 }
 
-/// What made an instance end without its own doing.
+/// Why an instance was cancelled or skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause {
-    /// Somebody cancelled its graph.
+    /// A client cancelled its graph.
     GraphCancelled,
     /// An instance of its graph failed, expired or was skipped.
     Node {
-        /// What people call it.
+        /// That instance's display name.
         name: String,
-        /// What became of it.
+        /// That instance's state.
         state: InstanceState,
         /// Whether that ended the whole graph.
         ended_graph: bool,
     },
-    /// It is not remembered.
+    /// The cause could not be determined.
     Unknown,
     /// The node with this name has `when: failure`, and nothing before it failed.
     NoFailure(String),
 }
 
-/// What keeps a forager from taking an instance.
+/// Why a forager cannot accept an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Obstacle {
     /// No forager of that name has registered.
     Unknown,
     /// It does not have the tool.
     LacksTool,
-    /// Its lease is over.
+    /// Its lease has expired.
     Lost,
-    /// It is not heard, and its lease is not over.
+    /// It has missed heartbeats, but its lease has not expired.
     Suspect,
-    /// It does not talk to this leader.
+    /// It is not connected to this leader.
     NotConnected,
-    /// It finishes what it has.
+    /// It is draining.
     Draining,
-    /// It rejected too much in a row.
+    /// It is quarantined after too many consecutive rejections.
     Quarantined {
-        /// How long it gets nothing.
+        /// Time until the quarantine ends.
         left: Span,
-        /// Why it rejected last.
+        /// The reason for its last rejection.
         reason: Option<RejectReason>,
     },
-    /// Everything of the tool failed there quickly.
+    /// The tool is quarantined on it after too many consecutive quick failures.
     ToolQuarantined {
-        /// How long it gets nothing of the tool.
+        /// Time until the quarantine ends.
         left: Span,
     },
-    /// It would not run the node not long ago.
+    /// It recently rejected this node.
     BacksOff {
-        /// How long it is not asked again.
+        /// Time until the backoff ends.
         left: Span,
     },
-    /// An attempt at the same instance is open there.
+    /// It already has an open attempt of this instance.
     HasAttempt,
     /// All its slots for the class are taken.
     Full,
@@ -294,7 +294,7 @@ pub enum Obstacle {
 }
 
 impl Reason {
-    /// The name in documents.
+    /// The stable code used in JSON output.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::WaitsFor { .. } => "waits_for",
@@ -329,7 +329,7 @@ impl Reason {
         }
     }
 
-    /// The foragers in question, with what stands in the way at each; the first of them.
+    /// The foragers that this reason lists, each with its obstacle.
     pub fn obstacles(&self) -> Vec<(&Name, Obstacle)> {
         match self {
             Self::PinNotMet { forager, obstacle } => vec![(forager, *obstacle)],
@@ -370,7 +370,7 @@ impl Reason {
 }
 
 impl Obstacle {
-    /// The name in documents.
+    /// The stable code used in JSON output.
     pub const fn code(self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
@@ -390,7 +390,7 @@ impl Obstacle {
         }
     }
 
-    /// How long it lasts at most, if that is known.
+    /// Maximum time until the obstacle ends, if known.
     pub const fn left(self) -> Option<Span> {
         match self {
             Self::Quarantined { left, .. } | Self::ToolQuarantined { left } | Self::BacksOff { left } => Some(left),

@@ -1,4 +1,4 @@
-//! Explanations as people read them: why it is so, and what would change it.
+//! Renders explanations as text: the reason, and what would change it.
 
 use std::fmt;
 
@@ -122,7 +122,7 @@ fn no_free_slot(f: &mut fmt::Formatter<'_>, tool: &Name, full: usize, others: &[
 }
 
 impl Explanation {
-    /// What would change it; nothing where nothing can.
+    /// Describes what would change the instance's state; `None` if there is nothing to change.
     pub fn change(&self) -> Option<String> {
         let graph = self.path.split('/').next().unwrap_or_default();
         Some(match &self.reason {
@@ -192,7 +192,7 @@ fn blocked(f: &mut fmt::Formatter<'_>, limit: &Reason, blockers: &[Blocker]) -> 
     blockers.iter().try_for_each(|blocker| write!(f, "; {blocker}"))
 }
 
-/// What makes a blocker stop counting.
+/// Describes what would stop a blocker from counting against the limit.
 fn release(blocker: &Blocker) -> String {
     if let BlockerState::Undecided(fence) = blocker.state {
         format!("its forager reports the end, or {}", decide_command(&blocker.path(), fence, false))
@@ -201,7 +201,7 @@ fn release(blocker: &Blocker) -> String {
     }
 }
 
-/// What becomes of an attempt whose forager is not heard.
+/// Describes what will happen to an attempt whose forager is silent.
 fn silent(effects: EffectClass, lease_left: Span) -> String {
     let lease = Rough(lease_left);
     match effects {
@@ -286,7 +286,7 @@ impl fmt::Display for Obstacle {
 }
 
 impl Obstacle {
-    /// What would remove it.
+    /// Describes how to remove the obstacle.
     fn way_out(self, forager: &Name) -> String {
         match self {
             Self::Unknown => format!("start a forager named {forager}"),

@@ -1,10 +1,10 @@
-//! Lengths of time and numbers of things as people say them.
+//! Formats durations and counts for messages.
 
 use std::fmt;
 
 use antfarm_model::Span;
 
-/// A length of time, rounded to what matters of it.
+/// A duration, rounded up to the largest unit that fits into it at least twice.
 pub(super) struct Rough(pub(super) Span);
 
 impl fmt::Display for Rough {
@@ -18,7 +18,7 @@ impl fmt::Display for Rough {
     }
 }
 
-/// A number of things: `1 forager`, `2 foragers`.
+/// A count with its noun: `1 forager`, `2 foragers`.
 pub(super) struct Many(pub(super) usize, pub(super) &'static str);
 
 impl fmt::Display for Many {

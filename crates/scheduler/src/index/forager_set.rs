@@ -1,16 +1,16 @@
-//! A set of foragers in blocks of 64 by their numbers, so that two sets are compared 64 foragers at a time.
+//! A sparse bit set of forager numbers, so that an intersection handles 64 foragers at a time.
 
 use std::collections::BTreeMap;
 
 use antfarm_model::ForagerNo;
 
-/// Foragers of a block.
+/// Foragers per block.
 const BLOCK: u32 = u64::BITS;
 
 /// A set of foragers.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct ForagerSet(
-    /// By the number of the block: a bit for each forager, at least one.
+    /// One bit per forager, by block number. Empty blocks are not stored.
     BTreeMap<u32, u64>,
 );
 
@@ -31,13 +31,12 @@ impl ForagerSet {
         self.0.is_empty()
     }
 
-    /// Those from `first` on, in registry order.
+    /// The members from `first` on, in registry order.
     pub(super) fn from(&self, first: ForagerNo) -> impl Iterator<Item = ForagerNo> + use<'_> {
         self.blocks_from(first).flat_map(members)
     }
 
-    /// Those from `first` on that are in the other set, too, in registry order. O(log n) for each block of the set that has
-    /// fewer of them.
+    /// The intersection with `other` from `first` on, in registry order. O(log n) per block of the smaller set.
     pub(super) fn common<'a>(&'a self, other: &'a Self, first: ForagerNo) -> impl Iterator<Item = ForagerNo> + use<'a> {
         let (few, many) = if self.0.len() < other.0.len() { (self, other) } else { (other, self) };
         let both = |(block, bits)| many.0.get(&block).map(|others| (block, bits & others));

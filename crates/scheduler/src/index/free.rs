@@ -1,4 +1,4 @@
-//! Who has a free slot, or room to keep something until a slot is free, for which tool, in registry order.
+//! Finds the foragers that have a tool and a free slot or prefetch room, in registry order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,19 +12,19 @@ use crate::standing::ToolStanding;
 
 const CLASSES: usize = CostClass::ALL.len();
 
-/// What is asked of a forager.
+/// The kind of capacity that an assignment needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wanted {
     /// A slot that is free now.
     Slot,
-    /// A slot, or room to keep an attempt until one is free.
+    /// A free slot, or room to prefetch an attempt.
     Room,
 }
 
 impl Wanted {
     const ALL: [Self; 2] = [Self::Slot, Self::Room];
 
-    /// How much of it there is at a forager, where so many more attempts than it has are counted as open, or fewer.
+    /// A forager's capacity of this kind, after adding `more` (which may be negative) to its open attempts.
     pub(crate) fn at(self, forager: &Forager, class: CostClass, more: &[i64; CLASSES]) -> u32 {
         match self {
             Self::Slot => forager.free(class, more),
@@ -33,23 +33,23 @@ impl Wanted {
     }
 }
 
-/// Who has what is wanted, and who runs which tool. That a forager has become full, or free, changes what is said of it
-/// and not of its tools, of which it may have a thousand.
+/// Separate sets of foragers by capacity and by tool. When a forager becomes full or free, only the capacity sets
+/// change, even if it has a thousand tools.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct FreeSlots {
-    /// For everything that can be wanted and every class: the foragers that take work and have that.
+    /// For each kind of capacity and each class, the ready foragers that have it.
     with: [[ForagerSet; CLASSES]; Wanted::ALL.len()],
-    /// The foragers that have each tool and are not kept from it, whether they take work or not.
+    /// For each tool, the foragers that offer it and are not quarantined for it, whether or not they are ready.
     running: BTreeMap<ToolNo, ForagerSet>,
-    /// What is said of a forager, so that only changes cost.
+    /// The last indexed values of each forager, so that a refresh updates only the differences.
     entered: BTreeMap<ForagerNo, Entered>,
 }
 
-/// A forager as it was entered.
+/// The indexed values of one forager.
 #[derive(Debug, Default, PartialEq)]
 struct Entered {
     tools: Arc<BTreeSet<ToolNo>>,
-    /// Tools that are quarantined there, so that they were not entered.
+    /// The tools that are quarantined on this forager, and so are left out of `running`.
     quarantined: Vec<ToolNo>,
     free: [[bool; CLASSES]; Wanted::ALL.len()],
 }
@@ -76,17 +76,17 @@ impl Entered {
 }
 
 impl FreeSlots {
-    /// The bytes that it takes, but for the bits of the sets.
+    /// Memory use in bytes, excluding the bit sets.
     pub(crate) fn bytes(&self) -> usize {
         of_map(&self.running) + of_map(&self.entered)
     }
 
-    /// Brings what is said of a forager up to date. O(log n) unless its tools changed.
+    /// Updates a forager's entries. O(log n) unless its tools changed.
     pub(crate) fn refresh(&mut self, forager: &Forager) {
         self.enter(forager.no, Entered::new(forager));
     }
 
-    /// Forgets a forager.
+    /// Removes a forager's entries.
     pub(crate) fn remove(&mut self, forager: ForagerNo) {
         self.enter(forager, Entered::default());
         self.entered.remove(&forager);
@@ -109,8 +109,8 @@ impl FreeSlots {
         *before = entered;
     }
 
-    /// The foragers from `first` on that have what is wanted for `class`, and run `tool` if one is named, in registry order.
-    /// O(foragers / 64) at most to find the next.
+    /// The foragers from `first` on that have the wanted capacity in `class` and can run `tool`, if one is given, in
+    /// registry order. Finding the next one costs at most O(foragers / 64).
     pub(crate) fn with(
         &self,
         wanted: Wanted,

@@ -7,7 +7,7 @@ use antfarm_model::{CostClass, ForagerNo, GraphNo};
 
 use crate::memory;
 
-/// How many open attempts of a graph a forager has, where it has any. Which those are, the forager's record says.
+/// The number of open attempts per graph and forager; zeros are omitted. The forager's record lists the attempts.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Holding {
     of: BTreeMap<(GraphNo, ForagerNo), usize>,
@@ -16,14 +16,14 @@ pub(crate) struct Holding {
 }
 
 impl Holding {
-    /// So many attempts were opened.
+    /// Counts `number` attempts as opened.
     pub(crate) fn open(&mut self, graph: GraphNo, class: usize, forager: ForagerNo, number: u32) {
         self.by_class.entry(graph).or_default()[class] += number;
         *self.of.entry((graph, forager)).or_default() += number as usize;
         self.total += number as usize;
     }
 
-    /// So many attempts were closed.
+    /// Counts `number` attempts as closed.
     pub(crate) fn close(&mut self, graph: GraphNo, class: usize, forager: ForagerNo, number: u32) {
         if let Entry::Occupied(mut counts) = self.by_class.entry(graph) {
             counts.get_mut()[class] -= number;
@@ -54,7 +54,7 @@ impl Holding {
         self.open_in(graph).iter().sum()
     }
 
-    /// The memory that it takes, nearly.
+    /// Approximate memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         memory::of_map(&self.of) + memory::of_map(&self.by_class)
     }

@@ -1,4 +1,4 @@
-//! The lanes of one cost class, and the order in which what stands first in each of them comes.
+//! The lanes of one cost class, ordered by their first ready instance.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,44 +37,44 @@ impl Lane {
     }
 }
 
-/// The place of an instance in the order of its class.
+/// An instance's sort key within its class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Head {
     pub(crate) deadline: WallTime,
     pub(crate) instance: InstanceId,
 }
 
-/// By deadline and graph. None is empty.
+/// A lane's buckets, by deadline and graph. No bucket is empty.
 pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
 
-/// The lanes of a class that hold something.
+/// The non-empty lanes of a class.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Lanes {
     all: BTreeMap<Lane, Waiting>,
-    /// The first instance of each lane, as of the last time that everything was brought up to date.
+    /// The first instance of each lane, as of the last `settle`.
     fronts: BTreeMap<Head, Lane>,
     /// The same for lanes that wait for a limit, which are not in `fronts`.
     held: BTreeMap<Head, Lane>,
-    /// Lanes that were changed since.
+    /// Lanes that have changed since the last `settle`.
     changed: Vec<Lane>,
 }
 
-/// What waits in a lane.
+/// The ready instances of a lane.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Waiting {
     buckets: Buckets,
-    /// Where the lane stands in the order.
+    /// The lane's key in `fronts` or `held`.
     front: Option<Head>,
     is_held: bool,
 }
 
 impl Lanes {
-    /// What waits in a lane.
+    /// A lane's buckets.
     pub(super) fn buckets(&self, lane: &Lane) -> Option<&Buckets> {
         self.all.get(lane).map(|waiting| &waiting.buckets)
     }
 
-    /// What waits in a lane, to be changed.
+    /// Mutable access to a lane's buckets. Marks the lane as changed.
     pub(super) fn change(&mut self, lane: &Lane) -> &mut Buckets {
         if self.changed.last() != Some(lane) {
             self.changed.push(lane.clone());
@@ -82,7 +82,7 @@ impl Lanes {
         &mut self.all.entry(lane.clone()).or_default().buckets
     }
 
-    /// Brings the order up to date, in which a lane moves at most once for an entry. O(log n) for each change.
+    /// Reorders the changed lanes, so that a lane moves at most once per entry. O(log n) for each change.
     pub(super) fn settle(&mut self, throttle: &Throttle) {
         let Self { all, fronts, held, changed } = self;
         for lane in changed.drain(..) {
@@ -115,7 +115,7 @@ impl Lanes {
         self.held.iter()
     }
 
-    /// The lanes that wait for no limit, with their first instances, in the order of these.
+    /// The unthrottled lanes with their first instances, ordered by those instances.
     pub(super) fn fronts(&self) -> impl Iterator<Item = (&Head, &Lane)> {
         self.fronts.iter()
     }

@@ -35,16 +35,16 @@ pub(super) struct Bucket {
     pub(super) size: u64,
 }
 
-/// Before all others of a graph.
+/// Sorts before all other bucket keys of a graph.
 const FIRST_KEY: BucketKey = (0, Lane::first_of(ToolNo(0)), WallTime(0));
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ReadyQueues {
     classes: [Lanes; CLASSES],
     counts: [u64; CLASSES],
-    /// Where what is ready of each graph is. One set for all of them: most graphs have one place in it, or few.
+    /// The keys of each graph's buckets in the lanes. All graphs share one set, because most have very few buckets.
     of_graph: BTreeSet<(GraphNo, BucketKey)>,
-    /// Buckets that are in no lane, for each graph that is paused or has not finished moving since.
+    /// Buckets detached from their lanes, for each graph that is paused or still being moved after a pause.
     parked: BTreeMap<GraphNo, BTreeMap<BucketKey, Bucket>>,
     moves: BTreeMap<GraphNo, Move>,
     /// Graphs for which `of_graph` has changed in the current entry.
@@ -57,7 +57,7 @@ fn key_of(shape: &Shape, graph: GraphNo, node: NodeNo) -> BucketKey {
 }
 
 impl Bucket {
-    /// Its instances, from a node on.
+    /// The bucket's instances, starting at node `from`.
     fn heads(&self, (deadline, graph): (WallTime, GraphNo), from: NodeNo) -> impl Iterator<Item = Head> {
         self.runs.range((from, 0)..).flat_map(move |((node, start), len)| {
             (*start..start + len)
@@ -104,7 +104,7 @@ impl ReadyQueues {
         }
     }
 
-    /// Takes out instances, if they are there: those of a stopped graph are not.
+    /// Removes instances if they are queued. Those of a stopped graph are not.
     pub(crate) fn take(&mut self, shape: &Shape, instances: &Instances) {
         let (graph, key) = (instances.graph, key_of(shape, instances.graph, instances.node));
         if let Some(buckets) = self.parking_for(graph, &key) {
@@ -141,7 +141,7 @@ impl ReadyQueues {
         self.changed.push(graph);
     }
 
-    /// Adds what is ready of a graph, when the index is made anew.
+    /// Adds a graph's ready instances during a rebuild of the index.
     pub(crate) fn add_graph(&mut self, graph: &GraphRecord) {
         match graph.phase {
             GraphPhase::Stopped(_) => return,
@@ -155,20 +155,20 @@ impl ReadyQueues {
         }
     }
 
-    /// Brings the order of the lanes up to date, which only decisions look at.
+    /// Updates the order of the lanes, which only decisions read.
     pub(crate) fn settle(&mut self, throttle: &Throttle) {
         self.classes.iter_mut().for_each(|lanes| lanes.settle(throttle));
         self.changed.clear();
     }
 
-    /// A tool has reached or left its limit.
+    /// Marks a tool's lanes as changed after it has reached or left its limit.
     pub(super) fn touch_tool(&mut self, tool: ToolNo) {
         for lanes in &mut self.classes {
             lanes.touch(lanes.of_tool(tool).cloned().collect());
         }
     }
 
-    /// A graph has reached or left its limit.
+    /// Marks a graph's lanes as changed after it has reached or left its limit.
     pub(super) fn touch_graph(&mut self, graph: GraphNo) {
         for class in CostClass::ALL {
             let lanes = self.lanes_of_graph(class, graph).cloned().collect();
@@ -197,7 +197,7 @@ impl ReadyQueues {
         self.lanes(class).chain(self.classes[class.index()].held())
     }
 
-    /// The lanes of a class that hold something and wait for no limit, in the order of their first instances.
+    /// The non-empty, unthrottled lanes of a class, ordered by their first instances.
     pub(crate) fn lanes(&self, class: CostClass) -> impl Iterator<Item = (&Head, &Lane)> {
         self.classes[class.index()].fronts()
     }
@@ -207,7 +207,7 @@ impl ReadyQueues {
         self.walk_from(class, lane, WallTime(0), GraphNo(0), NodeNo(0))
     }
 
-    /// The instances of a lane, in order, from a place in that order on. O(log n) to begin.
+    /// The instances of a lane in order, from the given position on. The seek costs O(log n).
     pub(crate) fn walk_from<'a>(
         &'a self,
         class: CostClass,
@@ -248,7 +248,7 @@ impl ReadyQueues {
         Some(InstanceId { graph: *graph, node: *node, index: start + len - 1 })
     }
 
-    /// How many instances of its class stand before this one, counted up to `bound`.
+    /// The number of instances ahead of this one in its class, counted up to `bound`.
     pub(crate) fn place(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
         let (class, _, deadline) = key_of(shape, id.graph, id.node);
         let head = Head { deadline, instance: id };
@@ -260,7 +260,7 @@ impl ReadyQueues {
         before
     }
 
-    /// The bytes of the runs. O(buckets).
+    /// Memory use of the runs in bytes. O(buckets).
     pub(crate) fn bytes(&self) -> usize {
         let buckets = self.classes.iter().flat_map(Lanes::all_buckets);
         let runs: usize =
@@ -269,7 +269,7 @@ impl ReadyQueues {
     }
 }
 
-/// Adds a run, joined to its neighbours, so that equal sets are equal buckets.
+/// Inserts a run and merges it with adjacent runs, so that equal sets of instances give equal buckets.
 fn insert_run(bucket: &mut Runs, (node, start): (NodeNo, u32), len: u32) {
     let (mut start, mut len) = (start, len);
     if let Some(after) = bucket.remove(&(node, start + len)) {
@@ -285,7 +285,7 @@ fn insert_run(bucket: &mut Runs, (node, start): (NodeNo, u32), len: u32) {
     bucket.insert((node, start), len);
 }
 
-/// Takes instances out of the run that they are part of; tells whether there is one.
+/// Removes instances from the run that contains them. Returns `false` if no run does.
 fn take_run(bucket: &mut Runs, instances: &Instances) -> bool {
     let Range { start: from, end: to } = instances.range();
     // Assignments usually take the first run.

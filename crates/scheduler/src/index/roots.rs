@@ -1,4 +1,4 @@
-//! What of a new graph is ready at once, put in order before it is known which numbers graph and tools get.
+//! Sorts a new graph's roots into buckets before the numbers of the graph and its tools are known.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::lanes::Lane;
 use super::ready::{Bucket, NEVER, ReadyQueues};
 use crate::shape::{Outline, QueueKey, Shape};
 
-/// Nodes that are ready as soon as their graph is there, by the queue in which they wait.
+/// The nodes that are ready on submission, by queue.
 #[derive(Debug, Default)]
 pub(crate) struct Roots(BTreeMap<QueueKey, Bucket>);
 
@@ -17,7 +17,7 @@ impl Roots {
         self.0.len()
     }
 
-    /// All instances of these nodes, which rise. O(n log n).
+    /// Collects all instances of `nodes`, which must be in ascending order. O(n log n).
     pub(crate) fn of(outline: &Outline, nodes: &[NodeNo]) -> Self {
         let mut of_kinds: BTreeMap<u32, Vec<NodeNo>> = BTreeMap::new();
         for node in nodes {
@@ -38,7 +38,7 @@ impl Roots {
 }
 
 impl ReadyQueues {
-    /// Adds what is ready at once of a graph that is new. O(log n) for each queue.
+    /// Queues the roots of a new graph. O(log n) for each queue.
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
         for ((tool, pin, requires, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];

@@ -1,4 +1,4 @@
-//! For the fair order: the graphs that wait in each lane, by their claim to the next slot.
+//! The index of the fair order: the graphs that wait in each lane, ordered by rank.
 //!
 //! Turns are not stored. A replica that loads a snapshot starts with submission order, which `apply` never reads.
 
@@ -11,7 +11,7 @@ use super::lanes::Lane;
 use super::ready::ReadyQueues;
 use crate::memory::{of_map, of_set};
 
-/// A graph's claim in one cost class. The lowest is served first.
+/// A graph's priority in one cost class. The lowest rank is served first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
     /// Its open attempts in the class.
@@ -36,13 +36,13 @@ struct Class {
 }
 
 impl Shares {
-    /// Moves a graph behind its equals at its next refresh.
+    /// At its next refresh, moves a graph behind the others with as many open attempts.
     pub(crate) fn serve(&mut self, graph: GraphNo, class: CostClass) {
         self.classes[class.index()].served.insert(graph, self.next_turn);
         self.next_turn += 1;
     }
 
-    /// O(log n) for each lane of the graph.
+    /// Recomputes a graph's rank and lanes. O(log n) for each lane of the graph.
     pub(super) fn refresh(&mut self, graph: GraphNo, ready: &ReadyQueues, holding: &Holding) {
         for class in CostClass::ALL {
             let own = &mut self.classes[class.index()];

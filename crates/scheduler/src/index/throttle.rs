@@ -51,7 +51,7 @@ impl Throttle {
         if is_held { self.graphs.insert(graph) } else { self.graphs.remove(&graph) }
     }
 
-    /// The held tools whose time has come.
+    /// The throttled tools that have a permit again at `now`.
     pub(crate) fn due(&self, now: Elapsed) -> impl Iterator<Item = ToolNo> {
         self.by_time.iter().take_while(move |(at, _)| *at <= now).map(|(_, tool)| *tool)
     }

@@ -1,7 +1,7 @@
-//! What only time changes: everything that becomes due on one of the two clocks.
+//! Timers on the wall clock and on the elapsed clock.
 //!
-//! Wall timers follow exactly from the state. Any other timer
-//! may outlive its reason, or be made anew after it was fired; firing it then does nothing.
+//! Wall timers are derived exactly from the state. Any other timer may be stale, or be recreated by a rebuild after it
+//! has fired; firing it then does nothing.
 
 use std::collections::BTreeSet;
 
@@ -15,26 +15,26 @@ use crate::memory::of_set;
 use crate::shape::Scheduled;
 use crate::state::Core;
 
-/// What becomes due.
+/// The event that a timer triggers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
     /// The next item of a graph's schedule, which is a deadline.
     Deadline(GraphNo),
     /// The next item of a graph's schedule, which is a `not_before` time.
     NotBefore(GraphNo),
-    /// The end of a back-off.
+    /// The end of a retry backoff.
     Hold(InstanceId),
-    /// The longest run of an attempt.
+    /// The timeout of a running attempt.
     Timeout(AttemptId),
     /// The end of a forager's quarantine.
     Quarantine(ForagerNo),
     /// The end of a tool's quarantine at a forager.
     ToolQuarantine(ForagerNo, ToolNo),
-    /// The time to forget a lost forager.
+    /// The removal of a long-lost forager.
     Forget(ForagerNo),
     /// An upload that was not finished in time.
     Upload(u64),
-    /// The end of the time for which the id of a removed graph stays taken.
+    /// The end of the reservation of a removed graph's id.
     Tombstone(Name),
 }
 
@@ -66,24 +66,24 @@ impl Timers {
         if matches!(timer, Timer::Hold(_)) { &mut self.holds } else { &mut self.elapsed }
     }
 
-    /// Takes out a timer that is not needed any more.
+    /// Cancels a timer on the elapsed clock.
     pub(crate) fn forget_elapsed(&mut self, moment: Elapsed, timer: Timer) {
         self.set_of(&timer).remove(&(moment, timer));
     }
 
-    /// The bytes that they take.
+    /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         of_set(&self.wall) + of_set(&self.elapsed) + of_set(&self.holds)
     }
 
-    /// Whether something is due.
+    /// Whether any timer is due.
     pub(crate) fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
         self.wall.first().is_some_and(|(moment, _)| *moment <= wall)
             || self.holds.first().is_some_and(|(moment, _)| *moment <= elapsed)
             || self.elapsed.first().is_some_and(|(moment, _)| *moment <= elapsed)
     }
 
-    /// Takes out the first timer that is due. Schedules and backoffs count only `within_budget`.
+    /// Removes and returns the first due timer. Schedules and backoffs are considered only if `within_budget`.
     pub(crate) fn take_due(&mut self, wall: WallTime, elapsed: Elapsed, within_budget: bool) -> Option<Timer> {
         if within_budget && self.wall.first().is_some_and(|(moment, _)| *moment <= wall) {
             return self.wall.pop_first().map(|(_, timer)| timer);
@@ -101,15 +101,15 @@ impl Timers {
             && needed.elapsed.iter().all(|timer| timer.0 <= elapsed || self.elapsed.contains(timer))
     }
 
-    /// What is not due yet about foragers: there is nothing of that without a reason, or replicas would tell of it in
-    /// another order.
+    /// The future timers that concern foragers. None of them may be stale, or replicas would emit forager events in
+    /// different orders.
     pub(crate) fn of_foragers(&self, elapsed: Elapsed) -> impl Iterator<Item = &(Elapsed, Timer)> {
         let of_forager =
             |timer: &Timer| matches!(timer, Timer::Quarantine(_) | Timer::ToolQuarantine(..) | Timer::Forget(_));
         self.elapsed.iter().filter(move |(moment, timer)| *moment > elapsed && of_forager(timer))
     }
 
-    /// Adds what a graph waits for.
+    /// Adds the timers of a graph's schedule and retry backoffs.
     pub(crate) fn add_graph(&mut self, graph: &GraphRecord) {
         if matches!(graph.phase, GraphPhase::Stopped(_)) {
             return;
@@ -122,7 +122,7 @@ impl Timers {
         }
     }
 
-    /// Adds what a forager and its attempts wait for.
+    /// Adds the timers of a forager and its attempts.
     pub(crate) fn add_forager(&mut self, core: &Core, forager: &Forager) {
         if let Some(until) = forager.standing.quarantined_until {
             self.at_elapsed(until, Timer::Quarantine(forager.no));

@@ -20,7 +20,7 @@ pub(crate) struct Unproven {
 }
 
 impl Unproven {
-    /// O(graphs), plus the irrevocable instances of those that need a decision.
+    /// Recomputes the index. O(graphs), plus the irrevocable instances of graphs that need a decision.
     pub(crate) fn rebuild(core: &Core) -> Self {
         let mut unproven = Self::default();
         let needs_decision = |graph: &GraphRecord| graph.counts.of(InstanceState::NeedsDecision) > 0;

@@ -13,7 +13,7 @@ pub enum LeaseCommand {
     PutToolWithGrace {
         /// The rest of the manifest.
         manifest: Manifest,
-        /// By how much they may outlive it.
+        /// How long they may outlive the lease.
         grace: Span,
     },
     /// Records the protocol level of a registration, which starts at 1.
@@ -31,16 +31,16 @@ pub enum LeaseCommand {
         forager: ForagerNo,
         /// The incarnation that is silent.
         incarnation: Incarnation,
-        /// No lease counts from a later time.
+        /// The start of the silence. No lease of the forager began later.
         since: Elapsed,
     },
-    /// Closes the attempts of a lost forager whose disconnect grace is over.
+    /// Closes those attempts of a lost forager whose disconnect grace has expired.
     ExpireGrace {
         /// The forager.
         forager: ForagerNo,
         /// The incarnation that was lost.
         incarnation: Incarnation,
-        /// The longest grace that is over.
+        /// The longest grace that has expired.
         up_to: Span,
     },
     /// Closes an attempt that its forager stopped because the lease expired. It does not count as poison.
@@ -52,11 +52,11 @@ pub enum LeaseCommand {
     },
     /// A forager has stopped cleanly: it runs nothing and gives up its lease.
     Leave {
-        /// Its name.
+        /// The forager's name.
         name: Name,
-        /// The number of the process that stopped.
+        /// The random number that the stopped process picked at startup.
         process: u64,
-        /// Attempts whose results it has not seen confirmed.
+        /// Attempts whose results were not acknowledged to the forager.
         unconfirmed: Vec<AttemptId>,
     },
     /// Records the labels of a registration, which starts with none.
@@ -65,7 +65,7 @@ pub enum LeaseCommand {
         forager: ForagerNo,
         /// The registration.
         incarnation: Incarnation,
-        /// Its labels.
+        /// The forager's labels.
         labels: Labels,
     },
     /// Replaces the prefetch of a registration with one that applies to some tools only.
@@ -74,9 +74,9 @@ pub enum LeaseCommand {
         forager: ForagerNo,
         /// The registration.
         incarnation: Incarnation,
-        /// How many attempts it takes beyond its slots.
+        /// How many attempts it queues beyond its slots.
         depth: u32,
-        /// The tools whose attempts it takes beyond its slots.
+        /// The tools that it prefetches.
         tools: Vec<Name>,
     },
 }

@@ -11,7 +11,7 @@ use crate::memory::{allocated, of_map};
 use crate::shape::Shape;
 use crate::state::State;
 
-/// Default values are left out of all maps.
+/// Lease state per tool, graph and forager. Default values are left out of all maps.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Leases {
     /// The disconnect grace in each manifest.
@@ -53,7 +53,7 @@ pub(crate) enum LeaseRecord {
 }
 
 impl Leases {
-    /// Fixes the graces of a new graph.
+    /// Copies the current disconnect graces of a new graph's tools.
     pub(crate) fn add_graph(&mut self, graph: GraphNo, shape: &Shape) {
         for used in shape.tools() {
             if let Some(grace) = self.tool_graces.get(&used.tool) {
@@ -173,7 +173,7 @@ impl State {
         if let Absence::InGrace { lost_at } = self.core.leases.absences.get(&forager)? { Some(*lost_at) } else { None }
     }
 
-    /// Whether a wait is running that the next leader would continue. O(foragers).
+    /// Whether a silence mark or disconnect grace is pending, whose wait the next leader would continue. O(foragers).
     pub fn awaits_lease_end(&self) -> bool {
         self.core.leases.absences.values().any(|absence| *absence != Absence::Stopped)
     }

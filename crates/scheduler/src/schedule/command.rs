@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::history::{Run, SkipReason, Times};
 use crate::command::Command;
 
-/// A change of one schedule. Clients may resend each of their commands.
+/// A change to one schedule. The commands that clients send are safe to resend.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ScheduleCommand {
     /// Creates a schedule or replaces its definition; the leader then computes its next time. An equal definition

@@ -19,11 +19,11 @@ pub struct Run {
 /// What requested a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunKind {
-    /// Its time came.
+    /// The schedule's timing.
     Scheduled,
     /// A backfill. The graph has the id that the scheduled run would have had.
     Backfill,
-    /// A trigger.
+    /// A manual trigger.
     Manual,
 }
 
@@ -47,11 +47,11 @@ pub struct RunRecord {
     pub times: Times,
     /// What requested them.
     pub kind: RunKind,
-    /// What became of them.
+    /// The outcome that they share.
     pub outcome: RunOutcome,
 }
 
-/// What became of a run.
+/// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunOutcome {
     /// Its graph was submitted.
@@ -141,7 +141,7 @@ impl Run {
 }
 
 impl RunKind {
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Scheduled => "scheduled",
@@ -155,7 +155,7 @@ impl SkipReason {
     /// All reasons.
     pub const ALL: [Self; 5] = [Self::Overlap, Self::QueueFull, Self::Missed, Self::Paused, Self::Restored];
 
-    /// The name in documents.
+    /// The name used in JSON and text output.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Overlap => "overlap",

@@ -13,10 +13,10 @@ use super::record::{Next, ScheduleRecord};
 /// A longer range of skipped times is not counted one by one.
 const MAX_COUNTED: usize = 1_000;
 
-/// The most runs of one schedule that one plan starts.
+/// Maximum number of runs of one schedule that one plan starts.
 const MAX_STARTS: usize = 16;
 
-/// A copy of a schedule that needs the leader, so that it can plan without holding the state.
+/// A copy of a due or startable schedule, so that the leader can plan without holding the state lock.
 #[derive(Debug, Clone)]
 pub struct PendingSchedule {
     pub(super) record: Arc<ScheduleRecord>,
@@ -68,9 +68,9 @@ struct Timeline<'a> {
     next_after: &'a dyn Fn(&Schedule, WallTime) -> Option<WallTime>,
 }
 
-/// The times up to some instant.
+/// The scheduled times up to some instant.
 struct Passed {
-    /// All but `latest`.
+    /// The times before those in `latest`.
     earlier: Option<Times>,
     latest: Vec<WallTime>,
     /// The first time after that instant.

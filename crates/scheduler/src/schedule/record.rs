@@ -54,7 +54,7 @@ pub(crate) enum Next {
     Never,
 }
 
-/// A run that waits for its graph.
+/// A queued run, whose graph is not submitted yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Queued {
     pub(crate) run: Run,
@@ -66,16 +66,16 @@ impl ScheduleRecord {
     /// With `catch_up: none`, a time still runs if the leader notices it within this delay and no later time is due.
     pub const GRACE: Span = Span::from_secs(60);
 
-    /// The most scheduled runs in the queue, and the most that `catch_up: all` runs after an outage.
+    /// Maximum number of queued scheduled runs. `catch_up: all` runs at most this many after an outage.
     pub const MAX_QUEUED: usize = 100;
 
-    /// The most backfilled runs in the queue, and so in one backfill.
+    /// Maximum number of queued backfill runs, and so of times in one backfill.
     pub const MAX_BACKFILL: usize = 1_000;
 
-    /// The most manual runs in the queue. As many trigger requests are remembered.
+    /// Maximum number of queued manual runs, and of remembered trigger requests.
     pub const MAX_TRIGGERS: usize = 100;
 
-    /// The most entries in the history.
+    /// Maximum number of history entries.
     pub const MAX_HISTORY: usize = 50;
 
     pub(crate) const MAX_COVERED: usize = 64;
@@ -209,7 +209,7 @@ impl ScheduleRecord {
             let run = Run { time, kind: RunKind::Scheduled };
             let after = std::mem::replace(&mut self.cursor, time);
             if self.has_run_for(time) {
-                continue; // a backfill was first
+                continue; // a backfill already covers this time
             }
             if overlaps {
                 skipped.push(run.with(RunOutcome::Skipped(SkipReason::Overlap)));

@@ -67,7 +67,7 @@ impl Schedules {
         }
     }
 
-    /// The memory that they take. O(schedules).
+    /// Memory use in bytes. O(schedules).
     pub(crate) fn bytes(&self) -> usize {
         let records: usize = self.records.iter().map(|(_, record)| record.bytes()).sum();
         records + self.records.bytes() + self.owners.bytes()
@@ -126,7 +126,7 @@ impl ScheduleIndex {
         }
     }
 
-    /// The caller must index the schedule again.
+    /// Records whether a schedule's graph is active. The caller must then index the schedule again.
     pub(crate) fn update(&mut self, core: &Core, id: &Name, graph: GraphNo, has_attempts: bool) {
         let is_unfinished = core.graphs.get(&graph).is_some_and(|graph| graph.finished_at.is_none());
         if is_unfinished || (has_attempts && core.counts_lingering()) {

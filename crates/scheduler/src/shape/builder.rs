@@ -19,13 +19,13 @@ pub(super) struct Builder {
     tool_names: Distinct<Name>,
     kinds: Distinct<Kind>,
     pointers: Distinct<Arc<str>>,
-    /// Who waits for which node.
+    /// Each edge, as the dependency and its successor.
     edges: Vec<(NodeNo, Successor)>,
     instances: u32,
 }
 
 impl Builder {
-    /// A graph that is to have so many nodes.
+    /// Creates a builder with capacity for `nodes` nodes.
     pub(super) fn new(
         graph: GraphSpec,
         nodes: usize,
@@ -58,7 +58,7 @@ impl Builder {
         Self { shape, tool_names, kinds, pointers, edges: Vec::new(), instances: 0 }
     }
 
-    /// Adds a node behind the others.
+    /// Appends a node.
     pub(super) fn add(&mut self, node: &Node, requires: Option<Arc<Labels>>) {
         let shape = &mut self.shape;
         let no = NodeNo(u32::try_from(shape.names.len()).expect("a sound graph has at most 2²⁸ instances"));
@@ -87,7 +87,7 @@ impl Builder {
         self.edges.extend(wanted.into_iter().map(waits));
     }
 
-    /// The shape of all nodes that were added; how it uses its tools is still to be said.
+    /// Builds the shape. The caller must still fill in its tool settings.
     pub(super) fn finish(self) -> Shape {
         let Self { mut shape, tool_names, kinds, pointers, mut edges, instances } = self;
         shape.first_instance.push(instances);

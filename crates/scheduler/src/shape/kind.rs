@@ -1,14 +1,14 @@
-//! What many nodes have in common, kept once.
+//! Node properties that many nodes share, stored once per distinct combination.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{Control, Labels, Name, Node, Span, WallTime, When};
 
-/// What a node has beside its name, its arguments and its dependencies.
+/// A node's properties other than its name, arguments and dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Kind {
-    /// The position of its tool among those of the graph.
+    /// The index of its tool in the graph's tool list.
     pub(super) tool: u32,
     pub(super) deadline: Option<WallTime>,
     pub(super) not_before: Option<WallTime>,
@@ -65,7 +65,7 @@ impl Kind {
     }
 }
 
-/// The different ones among many values, each with the number of its first place among them.
+/// An interner: numbers distinct values in the order of their first occurrence.
 #[derive(Debug)]
 pub(super) struct Distinct<T> {
     numbers: BTreeMap<T, u32>,
@@ -77,7 +77,7 @@ impl<T: Ord + Clone> Distinct<T> {
         Self { numbers: BTreeMap::new(), values: Vec::new() }
     }
 
-    /// The number of a value, which is new or was there before.
+    /// Returns the value's number, allocating one if the value is new.
     pub(super) fn number(&mut self, value: T) -> u32 {
         if let Some(number) = self.numbers.get(&value) {
             return *number;
@@ -88,7 +88,7 @@ impl<T: Ord + Clone> Distinct<T> {
         number
     }
 
-    /// The values by their numbers.
+    /// The values, indexed by their numbers.
     pub(super) fn into_values(self) -> Vec<T> {
         self.values
     }

@@ -7,7 +7,7 @@ use antfarm_model::{Control, Name, NodeNo, WallTime, When};
 use super::packed::Successor;
 use super::{Anchor, Shape};
 
-/// Something that happens to a graph at a fixed wall time.
+/// A deadline or `not_before` time in a graph's schedule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scheduled {
     /// The nodes of this kind expire.

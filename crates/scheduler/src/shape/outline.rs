@@ -1,4 +1,4 @@
-//! A shape before it is known how its tools are to be used: everything that a graph says by itself.
+//! The part of a shape that depends only on the submitted graph, not on tool manifests.
 
 use std::sync::Arc;
 
@@ -7,16 +7,15 @@ use antfarm_model::{Constraints, Graph, Labels, Name, NodeNo, WallTime, Workflow
 use super::builder::Builder;
 use super::{GraphSpec, Shape, ToolUse};
 
-/// A [`Shape`] without the uses of its tools, which depend on the state when the graph is submitted.
+/// A [`Shape`] without its tool settings, which are copied from the state at submission.
 #[derive(Debug)]
 pub(crate) struct Outline(Shape);
 
-/// What decides in which queue a node waits: the position of its tool among those of the graph, its pin, its
-/// required labels and its deadline.
+/// Identifies a node's queue: the index of its tool in the graph, its pin, its required labels and its deadline.
 pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, Option<WallTime>);
 
 impl Outline {
-    /// Compiles a sound graph. O(n log n) in nodes and dependencies.
+    /// Compiles a validated graph. O(n log n) in nodes and dependencies.
     pub(crate) fn new(Workflow { graph, controls, constraints }: Workflow) -> Self {
         let Constraints { max_parallel, mut requires } = constraints;
         let Graph { id, on_failure, on_deadline, nodes } = graph;
@@ -27,26 +26,26 @@ impl Outline {
         Self(builder.finish())
     }
 
-    /// All of it that has nothing to do with tools.
+    /// The shape, whose tool settings are still empty.
     pub(crate) fn shape(&self) -> &Shape {
         &self.0
     }
 
-    /// What nodes have in common is kept once; the number under which a node has it.
+    /// The number of a node's `Kind`.
     pub(crate) fn kind_of(&self, node: NodeNo) -> u32 {
         self.0.kind_of[node.0 as usize]
     }
 
-    /// Where the nodes of a kind wait.
+    /// The queue in which the nodes of a kind wait.
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
         let kind = &self.0.kinds[kind as usize];
         (kind.tool, kind.pin.clone(), kind.requires.clone(), kind.deadline)
     }
 
-    /// The whole shape; `tool` tells how it uses each tool by name. O(tools).
+    /// Completes the shape. `tool` looks up each tool's settings by name. O(tools).
     ///
     /// # Errors
-    /// The names of the tools for which `tool` has no answer, in order.
+    /// The sorted names of the tools for which `tool` returns `None`.
     pub(crate) fn using(self, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Shape, Vec<Name>> {
         let Self(mut shape) = self;
         let (mut uses, mut unknown) = (Vec::with_capacity(shape.tool_names.len()), Vec::new());

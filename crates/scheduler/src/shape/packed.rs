@@ -1,4 +1,4 @@
-//! Dependencies and references in few bytes, since a graph may have millions.
+//! Compact forms of dependencies and references, since a graph may have millions.
 
 use std::num::NonZeroU32;
 
@@ -9,17 +9,17 @@ use antfarm_model::{Dependency, NodeNo};
 pub(crate) struct Which(Option<NonZeroU32>);
 
 impl Which {
-    /// All instances; it stands before every single one.
+    /// All instances. Sorts before every single instance.
     pub(super) const ALL: Self = Self(None);
 
-    /// The index; none, if it is all of them.
+    /// The instance's index; `None` for all instances.
     pub(super) fn index(self) -> Option<u32> {
         self.0.map(|above| above.get() - 1)
     }
 }
 
 impl From<Option<u32>> for Which {
-    /// A graph has at most 2²⁸ instances, so that there is a number above each index.
+    /// Stores the index plus one. That cannot overflow, because a graph has at most 2²⁸ instances.
     fn from(index: Option<u32>) -> Self {
         Self(index.map(|index| NonZeroU32::MIN.saturating_add(index)))
     }
@@ -44,7 +44,7 @@ impl From<PackedDependency> for Dependency {
     }
 }
 
-/// A [`Reference`](antfarm_model::Reference) in sixteen bytes; its pointer stands in a table.
+/// A [`Reference`](antfarm_model::Reference) in sixteen bytes. Its JSON pointer is stored in a separate table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PackedReference {
     pub(super) at: u32,
@@ -56,7 +56,7 @@ pub(super) struct PackedReference {
 /// A node that waits for another one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Successor {
-    /// What it waits for.
+    /// The instances that it waits for.
     pub(super) which: Which,
     /// The node that waits.
     pub(crate) node: NodeNo,

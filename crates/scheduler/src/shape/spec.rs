@@ -1,4 +1,4 @@
-//! One node of a graph, as it was submitted, read out of the compact form.
+//! A view of one node in a graph's columnar shape.
 
 use std::collections::BTreeMap;
 
@@ -20,9 +20,9 @@ pub struct NodeSpec<'a> {
     pub deadline: Option<WallTime>,
     /// Before this moment the node is not ready.
     pub not_before: Option<WallTime>,
-    /// The longest run of an attempt; the manifest's, if none.
+    /// The attempt timeout; `None` uses the manifest's.
     pub timeout: Option<Span>,
-    /// Further tries after the first; the manifest's, if none.
+    /// The number of retries; `None` uses the manifest's.
     pub retries: Option<u32>,
     /// The only forager that may run it.
     pub pin: Option<&'a Name>,
@@ -47,7 +47,7 @@ impl<'a> NodeSpec<'a> {
         }
     }
 
-    /// The name by itself. Allocates.
+    /// The node's id as an owned `Name`. Allocates.
     pub fn name(&self) -> Name {
         Name::new(self.id).expect("it was a name when the graph was submitted")
     }
@@ -57,12 +57,12 @@ impl<'a> NodeSpec<'a> {
         self.array.unwrap_or(1)
     }
 
-    /// The arguments as JSON text. Where a reference stands, there is `null`.
+    /// The arguments as JSON text, with `null` in place of each reference.
     pub fn json(&self) -> &'a str {
         self.shape.args.get(self.no.0 as usize)
     }
 
-    /// The references in the arguments, by rising position.
+    /// The references in the arguments, in order of position.
     pub fn references(&self) -> impl ExactSizeIterator<Item = Reference> + use<'a> {
         let spec = *self;
         self.shape.references.get(self.no.0 as usize).iter().map(move |packed| spec.unpack(packed))
@@ -77,7 +77,7 @@ impl<'a> NodeSpec<'a> {
         Reference { at: packed.at, of: packed.of.into(), pointer }
     }
 
-    /// Nodes that must have succeeded before and whose results are not used.
+    /// The dependencies that must succeed first but whose results are not used.
     pub fn after(&self) -> impl ExactSizeIterator<Item = Dependency> + use<'a> {
         self.shape.after.get(self.no.0 as usize).iter().copied().map(Dependency::from)
     }
@@ -87,13 +87,13 @@ impl<'a> NodeSpec<'a> {
         self.dependencies().into_keys()
     }
 
-    /// The different dependencies, and whether their results are needed.
+    /// The distinct dependencies, each with whether its result is needed.
     pub(crate) fn dependencies(&self) -> BTreeMap<Dependency, bool> {
         let list = self.shape.control(self.no).and_then(Control::list_source);
         dependencies_of(self.after(), self.references().map(|reference| reference.of).chain(list))
     }
 
-    /// The node by itself, in the form in which it was submitted.
+    /// Rebuilds the node in its submitted form.
     pub(crate) fn to_node(self) -> Node {
         let kind = self.shape.kind(self.no);
         Node {
@@ -111,7 +111,7 @@ impl<'a> NodeSpec<'a> {
     }
 }
 
-/// What a node depends on, each once, and whether its result is needed.
+/// Merges `after` and the references into distinct dependencies, each with whether its result is needed.
 pub(super) fn dependencies_of(
     after: impl Iterator<Item = Dependency>,
     references: impl Iterator<Item = Dependency>,

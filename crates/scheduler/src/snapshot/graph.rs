@@ -21,7 +21,7 @@ use crate::shape::{Anchor, Shape, ToolUse};
 use crate::shared_map::SharedMap;
 use crate::state::Core;
 
-/// A record is closed when it has about so many bytes; one element may have more.
+/// The approximate size limit of a record. A single element may exceed it.
 const RECORD_BYTES: usize = 1 << 20;
 
 #[derive(Debug)]
@@ -107,7 +107,7 @@ impl GraphHead {
     }
 }
 
-/// Gathers elements in pieces of about [`RECORD_BYTES`], each of at least one element.
+/// Groups elements into non-empty batches of about [`RECORD_BYTES`].
 fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
     let mut all = all.peekable();
     std::iter::from_fn(move || {
@@ -122,12 +122,12 @@ fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterat
     })
 }
 
-/// About how many bytes a node takes in a record.
+/// The approximate size of a node in a record, in bytes.
 fn size_of_node(node: &Node) -> usize {
     512 + node.args.json.len() + 32 * (node.args.references.len() + node.after.len())
 }
 
-/// About how many bytes an instance takes in a record.
+/// The approximate size of an instance in a record, in bytes.
 fn size_of_instance(instance: &Instance) -> usize {
     16 + instance.story_bytes()
 }

@@ -1,4 +1,4 @@
-//! What a snapshot shares with the state, and what it takes in memory.
+//! Tests of snapshot sharing and memory accounting.
 
 use antfarm_model::{LogIndex, NodeNo, document};
 

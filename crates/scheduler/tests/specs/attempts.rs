@@ -1,4 +1,4 @@
-//! An attempt is `(graph, node, index, fence)`, and only what is open counts.
+//! An attempt is identified by `(graph, node, index, fence)`, and only reports about open attempts are accepted.
 
 use antfarm_model::{CostClass, EffectClass, Epoch, Fence, ForagerNo, GraphNo, LogIndex, NodeNo, Span};
 use antfarm_scheduler::{

@@ -1,4 +1,4 @@
-//! A node that a forager would not run is not given to that forager again for a while; others may have it at once.
+//! A forager that rejects a node does not get it again during a backoff. Other foragers can get it at once.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{Command, Instances, Refusal, RejectReason};

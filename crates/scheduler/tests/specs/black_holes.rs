@@ -1,11 +1,11 @@
-//! Where everything of a tool fails at once, nothing more of it is sent for a while, as long as somebody else may run it well.
+//! A tool that keeps failing quickly on a forager is quarantined there, if another forager may run it successfully.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, GraphState, Instances, Refusal};
 
 use crate::farm::Farm;
 
-/// Quick failures in a row after which a tool is quarantined.
+/// The number of consecutive quick failures after which a tool is quarantined.
 const FAILURES: usize = 16;
 
 fn farm() -> (Farm, ForagerNo, ForagerNo) {
@@ -17,7 +17,7 @@ fn farm() -> (Farm, ForagerNo, ForagerNo) {
     (farm, hole, good)
 }
 
-/// `hole` fails, and `good` takes its time, until nothing more is assigned; tells what `hole` got.
+/// Fails every attempt on `hole` until it gets no more, and returns those attempts. `good` never finishes its own.
 fn swallow(farm: &mut Farm, hole: ForagerNo) -> Vec<AttemptId> {
     let mut swallowed = Vec::new();
     loop {

@@ -1,4 +1,4 @@
-//! What somebody decides about an attempt of unknown fate counts once, and who decided what, and why, is kept.
+//! An operator's decision on an unknown outcome takes effect once, and is stored with its author and reason.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{
@@ -21,10 +21,10 @@ fn succeed(result: &str) -> Verdict {
     Verdict::Succeed { result: result.into() }
 }
 
-/// What happens to an attempt.
+/// A way to end an attempt.
 type Happening = fn(&mut Farm, ForagerNo, AttemptId);
 
-/// A payment that has started.
+/// A farm with a started attempt of the irrevocable tool `pay`. `node` holds further fields of its node.
 fn farm(node: &str) -> (Farm, ForagerNo, AttemptId) {
     let mut farm = Farm::new();
     farm.now.wall = antfarm_model::WallTime(1_893_455_999_000);
@@ -39,7 +39,7 @@ fn farm(node: &str) -> (Farm, ForagerNo, AttemptId) {
     (farm, forager, attempt)
 }
 
-/// One whose forager was lost.
+/// A farm whose `pay` attempt needs a decision because its forager was lost.
 fn undecided() -> (Farm, AttemptId) {
     let (mut farm, forager, attempt) = farm("");
     let lose = Command::Lose { forager, incarnation: farm.incarnation(forager) };

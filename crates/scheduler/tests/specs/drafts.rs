@@ -1,4 +1,4 @@
-//! A graph that was read before its submission is applied comes to the same as one that was not.
+//! A submission has the same outcome whether or not its graph was decoded in advance.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use antfarm_scheduler::{Command, Draft, Drafts, Entry, GraphSource, LoadError, O
 
 use crate::farm::Farm;
 
-/// Roots of every kind, among them one whose moment has come and one whose moment has not.
+/// Graphs with every kind of root, including one with a past `not_before` time and one with a future one.
 const GRAPHS: &[&str] = &[
     "{id: plain, nodes: {a: {tool: work}, b: {tool: work, after: [a]}}}",
     "{id: fan, nodes: {n: {tool: work, array: {count: 1000}}, m: {tool: more, array: {count: 700}, after: [n]}}}",

@@ -1,4 +1,4 @@
-//! A drained forager finishes what it has and gets nothing more, until it is undrained.
+//! A drained forager finishes its attempts and gets no new ones until it is undrained.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo};
 use antfarm_scheduler::{Command, Forager, ForagerState, Refusal, Reply};

@@ -1,4 +1,4 @@
-//! The effect class decides what becomes of an attempt whose fate is unknown.
+//! The effect class determines what happens to an attempt whose outcome is unknown.
 
 use antfarm_model::{CostClass, EffectClass, Fence, ForagerNo, GraphNo, NodeNo, Span};
 use antfarm_scheduler::{
@@ -19,7 +19,7 @@ fn farm(effects: EffectClass) -> (Farm, ForagerNo, ForagerNo) {
     (farm, one, two)
 }
 
-/// Only `two` is heard for that long.
+/// Advances time by `span` with heartbeats only from `two`, then applies the leader's decisions.
 fn silence(farm: &mut Farm, two: ForagerNo, span: Span) -> Vec<String> {
     farm.pass(span);
     farm.hear(two);

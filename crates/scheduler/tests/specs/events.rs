@@ -1,4 +1,4 @@
-//! Everything that changes is told, in order, and neighbours that change alike are told as one.
+//! Every change emits an event, in order. Equal changes to adjacent instances share one event.
 
 use antfarm_model::{CostClass, EffectClass, Elapsed, LogIndex, Span, WallTime};
 use antfarm_scheduler::{AttemptOutcome, Attempts, Command, Entry, Event, Instances, Position, RejectReason};

@@ -1,4 +1,4 @@
-//! Every instance has one reason for being where it is, and something that would change it.
+//! `explain` gives one reason for each instance's state, and describes what would change it.
 
 mod ended;
 mod open;

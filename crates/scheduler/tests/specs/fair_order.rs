@@ -1,4 +1,4 @@
-//! `order = "fair"`.
+//! With `order = "fair"`, graphs share the slots of a cost class evenly.
 
 use antfarm_model::{ForagerNo, Order, Placement};
 use expect_test::expect;

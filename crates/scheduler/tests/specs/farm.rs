@@ -1,4 +1,4 @@
-//! A state machine with a leader beside it, both under the test's control.
+//! The test fixture: a state machine and a simulated leader.
 
 use std::fmt::Write as _;
 
@@ -25,7 +25,7 @@ pub(crate) fn submission(text: &str) -> Command {
     Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))
 }
 
-/// A state, the log index and the clocks.
+/// A state with a leader's clocks, liveness records and policy.
 pub(crate) struct Farm {
     pub(crate) state: State,
     pub(crate) now: Now,
@@ -56,19 +56,19 @@ impl Farm {
         self.apply(vec![command]).remove(0)
     }
 
-    /// Lets time pass, and what has become due happen.
+    /// Advances both clocks and applies an empty entry, which fires the due timers.
     pub(crate) fn pass(&mut self, span: Span) {
         self.now = Now { wall: self.now.wall.plus(span), elapsed: self.now.elapsed.plus(span) };
         self.apply(Vec::new());
     }
 
-    /// A new leader, in a higher term, that has heard nobody yet.
+    /// Starts a new leadership in a higher term, without any forager contacts.
     pub(crate) fn elect(&mut self) {
         self.term += 1;
         self.liveness = Liveness { since: self.now.elapsed, ..Liveness::default() };
     }
 
-    /// Lets time pass and decides.
+    /// Advances time, then applies the leader's decisions.
     pub(crate) fn pass_and_work(&mut self, span: Span) -> Vec<String> {
         self.pass(span);
         self.work()
@@ -93,12 +93,12 @@ impl Farm {
         }
     }
 
-    /// Registers a forager and hears it.
+    /// Registers a forager and records a heartbeat from it.
     pub(crate) fn forager(&mut self, forager: &str, slots: u32, tools: &[&str]) -> ForagerNo {
         self.register(Self::registration(forager, slots, tools)).expect("the name is free")
     }
 
-    /// A forager registers again, with its journal.
+    /// Registers a forager again, as a process that holds its journal.
     pub(crate) fn forager_again(&mut self, forager: &str, slots: u32, tools: &[&str]) {
         let former = self.state.forager_named(forager).map(|record| record.incarnation);
         self.register(Registration { former, ..Self::registration(forager, slots, tools) }).expect("it has the proof");
@@ -122,7 +122,7 @@ impl Farm {
         }
     }
 
-    /// The leader hears a forager now.
+    /// Records a heartbeat from a forager at the current time.
     pub(crate) fn hear(&mut self, forager: ForagerNo) {
         let contact = Contact {
             incarnation: self.incarnation(forager),
@@ -148,12 +148,12 @@ impl Farm {
         self.one(submission(text))
     }
 
-    /// What the leader decides now, without applying it.
+    /// The leader's current decisions, without applying them.
     pub(crate) fn decisions(&self, in_flight: &InFlight) -> Vec<Command> {
         decide(&self.state, in_flight, self.now, &self.liveness, &self.policy, Budget::default())
     }
 
-    /// Decides and applies until nothing is left to decide; every assignment as text, in order.
+    /// Applies the leader's decisions until there are none. Returns each command as text, in order.
     pub(crate) fn work(&mut self) -> Vec<String> {
         let mut all = Vec::new();
         loop {
@@ -206,7 +206,7 @@ impl Farm {
         self.one(Command::Reject { forager, attempts: attempt.into(), reason }).expect("the attempt is open");
     }
 
-    /// A decision of Ada's about an attempt.
+    /// Applies a decision by the operator `ada`.
     pub(crate) fn decide(&mut self, attempt: AttemptId, verdict: Verdict) -> Result<Reply, Refusal> {
         self.decide_as(attempt, verdict, "ada", "looked at the ledger")
     }
@@ -232,7 +232,7 @@ impl Farm {
         InstanceId { graph: graph.no, node: graph.shape().node_named(node).expect("it has the node"), index: 0 }
     }
 
-    /// Why the first instance of a node is where it is, and what would change it.
+    /// The explanation of a node's first instance, as text.
     pub(crate) fn explain(&self, graph: &str, node: &str) -> String {
         let id = self.id(graph, node);
         let explained = explain(&self.state, &self.liveness, &self.policy, self.now, id).expect("it is there");
@@ -248,7 +248,7 @@ impl Farm {
         self.end(forager, attempt, AttemptOutcome::Failed { kind: FailureKind::Exit, message: "exit code 1".into() })
     }
 
-    /// Runs everything to its end with this result; foragers answer at once.
+    /// Assigns work and completes each attempt with `result`, until no attempt is open.
     pub(crate) fn run_all(&mut self, result: &str) {
         loop {
             self.hear_all();

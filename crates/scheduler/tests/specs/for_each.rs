@@ -1,4 +1,4 @@
-//! A `for_each` node has an instance for each item, and its result is the list of theirs.
+//! A `for_each` node has one instance per item, and its result is the list of their results.
 
 use antfarm_model::{FeatureLevel, Limits, NodeNo};
 use antfarm_scheduler::{Command, Refusal, Settings};

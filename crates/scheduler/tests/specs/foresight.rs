@@ -1,4 +1,4 @@
-//! What an entry makes ready is assigned in the same entry, if nothing else waits.
+//! Nodes that an entry makes ready are assigned speculatively in the same entry, if nothing else waits.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Limits, Span, document};
 use antfarm_scheduler::{
@@ -22,7 +22,7 @@ fn submission(text: &str) -> Command {
     Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into()))
 }
 
-/// What is foreseen of commands, behind what is decided beside them.
+/// The speculative assignments for `commands`, computed after the leader's ordinary decisions.
 fn foreseen(farm: &Farm, commands: &[Command]) -> Vec<Command> {
     let mut in_flight = InFlight::default();
     in_flight.add(PROPOSAL, &farm.state, commands);
@@ -32,7 +32,7 @@ fn foreseen(farm: &Farm, commands: &[Command]) -> Vec<Command> {
     foresee(&farm.state, &in_flight, PROPOSAL, farm.now, &farm.liveness, &all).commands
 }
 
-/// Applies commands with what is foreseen of them; tells the answers to the latter.
+/// Applies `commands` with their speculative assignments, and returns the answers to those assignments.
 fn apply_with_foresight(farm: &mut Farm, mut commands: Vec<Command>) -> Vec<Result<Reply, Refusal>> {
     let more = foreseen(farm, &commands);
     let given = commands.len();
@@ -40,7 +40,7 @@ fn apply_with_foresight(farm: &mut Farm, mut commands: Vec<Command>) -> Vec<Resu
     farm.apply(commands).split_off(given)
 }
 
-/// What is open at a forager ends well, one command for each attempt.
+/// One successful `End` command for each open attempt of a forager.
 fn successes(farm: &Farm, forager: ForagerNo) -> Vec<Command> {
     let end = |attempt| {
         let outcome = AttemptOutcome::Succeeded { result: "1".into() };

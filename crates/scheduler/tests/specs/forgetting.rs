@@ -1,4 +1,4 @@
-//! Names of foragers and tools are not kept for ever.
+//! Long-lost foragers and unused tool names are removed from the state.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{Command, ForagerState, GraphState};
@@ -75,7 +75,7 @@ fn a_leader_from_the_end_of_time_does_not_stop_the_clock_of_the_others() {
     let (mut farm, forager) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
     lose(&mut farm, forager);
-    // Remembered for another week, it would be due at once for ever, if there were nothing after this moment.
+    // If the clock could reach its maximum, the timer for another week would be due at once and fire forever.
     farm.pass(Span(u64::MAX));
     assert!(farm.state.forager_named("f").is_some());
     assert_eq!(farm.state.elapsed(), antfarm_model::Elapsed::LAST);

@@ -1,4 +1,4 @@
-//! Hostile bytes for what the log and snapshots hold: what is read can be applied, and leaves a sound state.
+//! Fuzzes the decoders of log entries and snapshots. Whatever decodes must apply and leave a valid state.
 
 use std::sync::Arc;
 
@@ -11,20 +11,20 @@ use crate::golden;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// Peak memory factor of a growing list: the old buffer, plus a new one of twice its size.
 const GROWTH: usize = 3;
 
-/// Larger graphs take more time than a fuzzer has: each instance is a record.
+/// Larger graphs are too slow to fuzz, because each instance has a record.
 const MOST_INSTANCES: u64 = 10_000;
 
-/// Bytes before the graph in what [`GraphSource::encode`] gives.
+/// The length of the header that [`GraphSource::encode`] writes before the graph.
 const HEADER_BYTES: usize = 3;
 
 fn entry(commands: Vec<Command>) -> Entry {
     Entry { epoch: Epoch(1), wall: WallTime(2_000_000), elapsed: Elapsed(3_000), commands }
 }
 
-/// Commands that mean something to the state of [`golden::farm`].
+/// Commands that refer to records in the state of [`golden::farm`].
 fn commands() -> Vec<Command> {
     let mut commands: Vec<Command> = golden::commands().into_iter().map(|(_, command)| command).collect();
     let graph = document::graph(GRAPH.as_bytes(), &Limits::default()).expect("a good graph");
@@ -43,7 +43,7 @@ fn commands() -> Vec<Command> {
 
 const GRAPH: &str = "{id: k, nodes: {a: {tool: t, args: [1], retries: 3, not_before: 2026-01-01T00:00:00Z}, b: {tool: t, array: {count: 3}, args: {x: {$ref: 'a#/y'}}, pin: f, deadline: 2030-01-01T00:00:00Z}, c: {tool: t, after: ['b[2]']}}}";
 
-/// The records of a snapshot, each with its length before it.
+/// The records of a snapshot, each prefixed with its length.
 fn framed(state: &State) -> Vec<u8> {
     let framed = |record: Vec<u8>| [&u32::try_from(record.len()).expect("short").to_le_bytes()[..], &record].concat();
     state.snapshot().records().flat_map(framed).collect()
@@ -69,7 +69,7 @@ fn apply(state: &mut State, mut entry: Entry) {
     state.apply(position, &entry);
 }
 
-/// A state is sound, as it is and after everything that may come next, and survives a snapshot.
+/// Checks the invariants before and after applying all sample commands, then checks a snapshot round trip.
 fn is_sound(mut state: State) {
     state.check();
     for command in commands() {
@@ -144,8 +144,8 @@ fn records_of_snapshots() {
         .sample(framed(&State::new(1)))
         .takes(100)
         .run(load, |_, state| {
-            // Bytes that no replica wrote may make a state that is not sound. Of that nothing is promised but that reading
-            // it harms nobody; the files of snapshots have checksums.
+            // Bytes that no replica wrote may load as a state that violates invariants. The only guarantee for them
+            // is that loading is safe; snapshot files have checksums.
             if std::panic::catch_unwind(|| state.check()).is_ok() {
                 is_sound(state);
             }

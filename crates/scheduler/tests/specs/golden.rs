@@ -1,7 +1,7 @@
-//! What is stored keeps its bytes: one command of each kind, an entry, and the records of a small state.
+//! Golden bytes of the stored formats: one command of each kind, an entry, and the records of a small state.
 //!
-//! A line that changes means that logs and snapshots of an earlier version are read differently: append variants and
-//! records instead. Variants are never reordered.
+//! A changed line means that logs and snapshots of earlier versions would be read differently. Append variants and
+//! records instead, and never reorder variants.
 
 use std::sync::Arc;
 
@@ -102,7 +102,7 @@ fn every_command_keeps_its_bytes() {
     .assert_eq(&lines);
 }
 
-/// A state with one of everything: tools, foragers, an upload, a tombstone, a graph with attempts of all sorts.
+/// A state with every kind of record: tools, foragers, an upload, a tombstone, and attempts in various states.
 pub(crate) fn farm() -> Farm {
     let mut farm = Farm::new();
     farm.tool("t", CostClass::Io, EffectClass::Irrevocable);

@@ -194,7 +194,7 @@ fn check_open_attempts(pipeline: &Pipeline) {
     }
 }
 
-/// Ends attempts as `choices` say, and with a success once they are used up, until the graph is idle.
+/// Ends attempts as `choices` dictates, then with successes, until the graph is idle.
 fn finish(pipeline: &mut Pipeline, choices: &mut impl Iterator<Item = u8>) {
     loop {
         let is_busy = pipeline.step();

@@ -1,5 +1,5 @@
-//! Thousands of random histories: every invariant after every apply, replicas equal, snapshots as good as the log, ranges
-//! the same as their instances one after the other.
+//! Random histories check that invariants hold after every entry, that replicas agree, that a snapshot is equivalent to
+//! the log, and that a command on a range equals the same command on each instance.
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo, Incarnation, LogIndex, NodeNo, Span};
 use antfarm_scheduler::{
@@ -17,7 +17,7 @@ const TOOLS: [(&str, CostClass, EffectClass); 4] = [
     ("pay", CostClass::Model, EffectClass::Irrevocable),
 ];
 
-/// Something that happens. The numbers choose among what is there.
+/// A random step in a history. Its numbers select among the existing foragers, attempts or graphs.
 #[derive(Debug, Clone)]
 enum Happening {
     Submit(u8, u8),
@@ -26,11 +26,11 @@ enum Happening {
     Start(u8),
     End(u8, u8),
     HandBack(u8, u8),
-    /// A whole range is started, ended or handed back, more of it than is open.
+    /// Starts, ends, returns or rejects a range of attempts, not all of which need be open.
     Range(u8, u8),
-    /// A forager fails everything that it gets, at once.
+    /// A forager immediately fails every attempt that it gets.
     Swallow(u8),
-    /// So long a time that lost foragers are forgotten.
+    /// Enough time passes for lost foragers to be removed.
     Forget,
     Duplicate(u8),
     Judge(u8, u8),
@@ -75,8 +75,8 @@ fn happening() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// The farm, a second replica that follows the log, a third one that is told everything instance by instance, and what was
-/// said before.
+/// The farm, a second replica that follows its log, a third that gets each range as single instances, and all commands
+/// so far.
 struct History {
     farm: Farm,
     replica: State,
@@ -210,7 +210,7 @@ impl History {
         }
     }
 
-    /// All faults end, every forager is there and does its work, and somebody decides what is undecided: every graph ends.
+    /// Registers healthy foragers, resolves all pending decisions, and checks that every graph then finishes.
     fn heal(&mut self) {
         for who in 0..4 {
             self.register(12 + who, true, false); // with all tools
@@ -349,7 +349,7 @@ impl History {
         self.explain_all();
     }
 
-    /// Whatever has happened, everything can be explained.
+    /// Checks that every instance has an explanation.
     fn explain_all(&self) {
         let Farm { state, liveness, policy, now, .. } = &self.farm;
         for graph in state.graphs_from(GraphNo(0)) {
@@ -373,7 +373,7 @@ impl History {
     }
 }
 
-/// A command about a range, for each of its instances.
+/// Splits a command on a range into one command per instance.
 fn instance_by_instance(command: &Command) -> Vec<Command> {
     let Some(range) = range_of(&mut command.clone()).copied() else { return vec![command.clone()] };
     let about = |id| {
@@ -410,7 +410,7 @@ fn outcome(how: u8) -> AttemptOutcome {
     }
 }
 
-/// How many histories: `PROPTEST_CASES`, or enough to run before every change.
+/// The number of histories: `PROPTEST_CASES`, or a default that is quick enough to run before every change.
 pub(crate) fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(400)
 }

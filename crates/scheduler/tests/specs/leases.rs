@@ -1,4 +1,4 @@
-//! No lease outlives what the leader had from a quorum, and nobody is lost who could still hold one.
+//! A lease ends at most `ttl` after the leader's last quorum contact, and no forager is lost while it may hold one.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const fn micros(micros: u64) -> Duration {
     Duration::from_micros(micros)
 }
 
-/// A farm with a forager that runs something guarded, and was heard just now.
+/// A farm whose forager has a guarded attempt and has just sent a heartbeat.
 fn farm() -> (Farm, ForagerNo) {
     let mut farm = Farm::new();
     farm.pass(Span::from_secs(3_600));
@@ -146,7 +146,7 @@ fn from_the_proposal_of_a_new_incarnation_on_there_is_no_work_for_the_old_one() 
     assert!(!in_flight.touches_forager(forager));
 }
 
-/// A clock that began at any time and runs fast, by so many parts in a million.
+/// A clock with an arbitrary offset that runs fast by `fast_ppm` parts per million.
 #[derive(Debug, Clone, Copy)]
 struct Crooked {
     began: u64,
@@ -154,7 +154,7 @@ struct Crooked {
 }
 
 impl Crooked {
-    /// What it shows at a true moment. All in microseconds.
+    /// The clock's reading at the real time `truth`. Both are in microseconds.
     fn at(self, truth: u64) -> u64 {
         let passed = u128::from(truth) * u128::from(1_000_000 + self.fast_ppm) / 1_000_000;
         self.began + u64::try_from(passed).expect("histories are short")
@@ -165,7 +165,7 @@ impl Crooked {
     }
 }
 
-/// The first true moment of which something holds that holds of all later ones.
+/// The earliest real time that satisfies the monotonic predicate `is`, found by bisection.
 fn first(is: impl Fn(u64) -> bool) -> u64 {
     let (mut low, mut high) = (0, 1 << 40);
     while low < high {
@@ -175,7 +175,7 @@ fn first(is: impl Fn(u64) -> bool) -> u64 {
     low
 }
 
-/// Three clocks and the true moments of a grant.
+/// A lease grant: the clocks of two leaders and a forager, and the real time of each step.
 #[derive(Debug, Clone)]
 struct Grant {
     terms: LeaseTerms,
@@ -189,24 +189,24 @@ struct Grant {
     next_began: u64,
 }
 
-/// What the readings of the clocks above lose by rounding, in all.
+/// The total rounding error of the clock readings, in microseconds.
 const ROUNDING: u64 = 3;
 
 impl Grant {
-    /// When the forager takes its lease for over; nothing if there is none.
+    /// The real time at which the forager considers its lease expired; `None` if no lease is granted.
     fn end(&self) -> Option<u64> {
         let Self { granting, foragers, .. } = *self;
         let lease = self.terms.grant(micros(granting.at(self.granted)), micros(granting.at(self.quorum_asked)))?;
         Some(first(|truth| foragers.at(truth) >= foragers.at(self.heartbeat_sent) + lease.0 * 1_000))
     }
 
-    /// When a leader with that clock takes it for over that last heard of the forager, or began, at this moment.
+    /// The real time at which a leader with `clock` considers the lease expired, counting from `since`.
     fn lost(&self, clock: Crooked, since: u64) -> u64 {
         first(|truth| self.terms.is_over(clock.elapsed(since), clock.elapsed(truth)))
     }
 }
 
-/// Moments in any order that can be, and clocks whose speeds differ by at most the drift that is allowed for.
+/// Generates grants with times in any possible order, and clock rates that differ by at most the allowed drift.
 fn grant() -> impl Strategy<Value = Grant> {
     let terms =
         (300_u64..20_000, 0_u32..=50).prop_map(|(ttl, drift_percent)| LeaseTerms { ttl: Span(ttl), drift_percent });

@@ -43,7 +43,7 @@ impl History {
         assert!(self.farm.state.tool_usage("pay").is_some_and(|usage| usage.open <= MOST));
     }
 
-    /// Moves one attempt on: it starts, or it ends.
+    /// Advances one attempt: starts it, or ends it if it has started.
     fn advance(&mut self, pick: usize) {
         let state = &self.farm.state;
         let all = state.foragers().flat_map(|forager| forager.attempts().map(|(id, _)| (forager.no, *id)));

@@ -1,4 +1,4 @@
-//! The state takes as much memory as it says, and gives it back as fast as it is filled.
+//! The reported memory use matches the allocator's, and the removal of finished graphs keeps up with submissions.
 
 use antfarm_model::{CostClass, EffectClass, GraphNo, Span};
 use antfarm_scheduler::{AttemptOutcome, Attempts, Budget, Command, InFlight, decide};
@@ -29,7 +29,7 @@ fn running(mut farm: Farm) -> Farm {
     farm
 }
 
-/// Every instance has a result of so many bytes; neighbours are reported together, as a leader does it.
+/// Completes every instance with a result of `result_bytes`. Adjacent reports are merged, as on a leader.
 fn succeeded(farm: Farm, result_bytes: usize) -> Farm {
     let mut farm = running(farm);
     let forager = farm.state.forager_named("f").expect("it has registered").no;
@@ -57,12 +57,12 @@ fn foragers() -> Farm {
     farm
 }
 
-/// What `antfarm_state_bytes` says.
+/// The value of the `antfarm_state_bytes` metric.
 fn counted(Farm { state, .. }: &Farm) -> u64 {
     (state.snapshot().bytes() + state.index_bytes()) as u64
 }
 
-/// The bytes that go back to the allocator with the state.
+/// The bytes that dropping the state returns to the allocator.
 fn held(Farm { state, .. }: Farm) -> u64 {
     allocation_counter::measure(|| drop(state)).bytes_current.unsigned_abs()
 }

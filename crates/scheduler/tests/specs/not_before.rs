@@ -1,4 +1,4 @@
-//! What must not start before its time is ready at that time, or when what it needs is there, whichever is later.
+//! A node becomes ready at its `not_before` time or when its dependencies have succeeded, whichever is later.
 
 use antfarm_model::{CostClass, EffectClass, Span, WallTime};
 use antfarm_scheduler::{AttemptOutcome, Command, FailureKind};

@@ -65,7 +65,7 @@ impl Farm {
             .expect("it is valid");
     }
 
-    /// Replaces the state by its snapshot, under a new leader.
+    /// Reloads the state from a snapshot and starts a new leadership.
     pub(crate) fn fail_over(&mut self) {
         self.state = State::load(self.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
         self.elect();

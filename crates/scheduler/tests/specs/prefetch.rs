@@ -1,12 +1,11 @@
-//! A forager that prefetches keeps some attempts beyond its slots: only what nobody could begin now, and only as long as
-//! nobody can.
+//! A forager prefetches attempts beyond its slots only if no forager could start them now, and returns them if one can.
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, Name};
 use antfarm_scheduler::{AttemptOutcome, Command, Instances, LeaseCommand, Refusal, Registration, recalls};
 
 use crate::farm::Farm;
 
-/// Two foragers, each with a slot and so much beyond it.
+/// Two foragers with one slot each, and the prefetch depths in `beyond`.
 fn farm(beyond: [u32; 2]) -> (Farm, [ForagerNo; 2]) {
     let mut farm = Farm::new();
     farm.tool("count", CostClass::Cpu, EffectClass::Guarded);

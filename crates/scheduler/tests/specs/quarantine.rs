@@ -1,4 +1,4 @@
-//! A forager that keeps rejecting gets nothing for a while, which grows until something goes well, and can be ended.
+//! A forager that keeps rejecting work is quarantined, for longer each time, until a success or `Undrain` resets it.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{Command, ForagerState, RejectReason};
@@ -13,7 +13,7 @@ fn farm() -> (Farm, ForagerNo) {
     (farm, forager)
 }
 
-/// Rejects whatever it gets until it is quarantined; tells of how many decisions.
+/// Rejects every attempt until the forager is quarantined. Returns the number of assignment rounds.
 fn reject_all(farm: &mut Farm, forager: ForagerNo) -> usize {
     for decisions in 0..100 {
         if farm.state.forager(forager).map(antfarm_scheduler::Forager::state) == Some(ForagerState::Quarantined) {

@@ -1,4 +1,4 @@
-//! A range abbreviates one attempt for each index: each is started, ended, cancelled and taken back by itself.
+//! A range stands for one attempt per index, and each can be started, ended, cancelled or returned separately.
 
 use antfarm_model::{CostClass, EffectClass, Fence, ForagerNo, GraphNo, NodeNo, Span};
 use antfarm_scheduler::{

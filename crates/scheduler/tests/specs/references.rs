@@ -1,4 +1,4 @@
-//! A node is ready when everything that it refers to has succeeded; a reference that leads nowhere fails it.
+//! A node is ready when all nodes that it refers to have succeeded. A reference that cannot be resolved fails it.
 
 use antfarm_model::{CostClass, EffectClass, Limits, NodeNo, document};
 use expect_test::expect;

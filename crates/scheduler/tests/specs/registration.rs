@@ -1,4 +1,4 @@
-//! A forager that comes back takes over from itself only with its journal; otherwise its name waits for the lease.
+//! A restarted forager takes over its attempts only with its journal. Without it, the name is held for the lease.
 
 use antfarm_model::{CostClass, EffectClass, Incarnation};
 use antfarm_scheduler::{AttemptId, Command, Refusal, Registration};
@@ -86,7 +86,7 @@ fn two_processes_with_one_name_never_take_it_from_each_other() {
     assert_eq!(farm.register(of(2, None)), Err(Refusal::NameHeld(name("f"))));
     farm.register(of(1, Some(first))).expect("it has the proof");
     let second = farm.incarnation(forager);
-    // The process that wrote the journal lives after all, such as with a copy of the folder: it comes too late.
+    // A third process presents the same journal, for example from a copied directory. It is too late.
     assert_eq!(farm.register(of(3, Some(first))), Err(Refusal::NameHeld(name("f"))));
     assert_eq!(farm.incarnation(forager), second);
     farm.one(Command::Lose { forager, incarnation: second }).expect("it is the one that counts");

@@ -1,4 +1,4 @@
-//! A failed attempt is repeated after a back-off, as often as it may be; a rejected one after a wait.
+//! A failed attempt is retried after a backoff, up to its retry limit. A rejected one is reassigned after a delay.
 
 use antfarm_model::{CostClass, EffectClass, Span};
 use antfarm_scheduler::{AttemptOutcome, CancelReason, Command, FailureKind, ForagerState, RejectReason};

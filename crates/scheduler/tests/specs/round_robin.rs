@@ -162,7 +162,7 @@ fn nothing_is_proposed_twice_while_it_is_on_its_way() {
     assert_eq!(farm.decisions(&in_flight), []);
 }
 
-/// The end of everything that a forager has, as it is on its way.
+/// A successful `End` command for each open attempt of a forager, not yet applied.
 fn ends(farm: &Farm, forager: ForagerNo) -> Vec<Command> {
     let outcome = AttemptOutcome::Succeeded { result: "1".into() };
     let end = |id: AttemptId| Command::End { forager, attempts: id.into(), outcome: outcome.clone() };
@@ -265,7 +265,7 @@ fn what_has_its_turn_first_is_given_first_whatever_its_tool() {
     for tool in &names {
         farm.tool(tool, CostClass::Io, EffectClass::Pure);
     }
-    // In the order of their deadlines, the nodes follow each other in steps of seven tools; every third tool is nobody's.
+    // In deadline order, each node's tool number is seven above the previous one's. No forager offers every third tool.
     let deadline = |node: usize| format!("2030-01-01T00:{:02}:{:02}Z", node / 60, node % 60);
     let node = |node: usize| format!("n{node}: {{tool: tool-{}, deadline: \"{}\"}}", node * 7 % 30, deadline(node));
     let nodes: Vec<String> = (0..90).rev().map(node).collect();

@@ -1,4 +1,4 @@
-//! A graph appears whole or not at all, and the same one twice is one.
+//! Submissions are atomic and idempotent.
 
 use std::sync::Arc;
 
@@ -147,7 +147,7 @@ fn a_snapshot_that_is_cut_or_out_of_order_is_refused() {
     }
 }
 
-/// Records 1 to 6 are the built-in tools: without one of them the others move, but nobody is the wiser.
+/// Records 1 to 6 are the built-in tools. A snapshot still loads without one of them, because nothing refers to it.
 fn is_tool_nobody_uses(record: usize) -> bool {
     (1..=6).contains(&record)
 }

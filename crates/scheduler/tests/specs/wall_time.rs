@@ -1,4 +1,4 @@
-//! Wall time goes back only on command, and takes nothing else with it.
+//! The wall clock goes back only with `RewindWall`, which leaves the elapsed clock unchanged.
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, Span, WallTime};
 use antfarm_scheduler::{Command, InstanceState, LoadError, State, Verdict};

@@ -27,7 +27,7 @@ impl ReadyQueues {
         self.moves.insert(graph, Move::Attach);
     }
 
-    /// Forgets the ready instances of a graph.
+    /// Starts discarding the ready instances of a graph.
     pub(crate) fn remove(&mut self, graph: GraphNo) {
         if self.parked.contains_key(&graph) || self.first_attached(graph).is_some() {
             self.moves.insert(graph, Move::Discard);

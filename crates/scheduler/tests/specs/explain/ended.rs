@@ -1,4 +1,4 @@
-//! What will not change any more, and what somebody must decide.
+//! Explanations of final instances, and of those that need a decision.
 
 use antfarm_model::Span;
 use antfarm_scheduler::{Command, Verdict};

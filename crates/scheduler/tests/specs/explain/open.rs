@@ -1,4 +1,4 @@
-//! What a forager has.
+//! Explanations of instances with an open attempt.
 
 use antfarm_model::Span;
 use antfarm_scheduler::Command;

@@ -1,4 +1,4 @@
-//! What could run and has no forager.
+//! Explanations of ready instances that have no forager.
 
 use antfarm_model::Span;
 use antfarm_scheduler::{Command, RejectReason};

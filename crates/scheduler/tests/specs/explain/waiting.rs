@@ -1,4 +1,4 @@
-//! What is not ready yet.
+//! Explanations of waiting instances.
 
 use antfarm_model::Span;
 use antfarm_scheduler::Command;

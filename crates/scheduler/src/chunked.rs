@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_neighbours_are_kept_once_and_part_when_one_changes() {
+    fn equal_chunks_are_shared_until_one_changes() {
         let mut numbers: Chunked<usize> = std::iter::repeat_n(7, 1_000).collect();
         let bytes = numbers.bytes(|_| 0);
         assert!(bytes < 2 * CHUNK * size_of::<usize>() + 512, "one chunk, and the rest of another: {bytes}");
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_neighbours_are_changed_at_once() {
+    fn a_run_of_equal_elements_is_changed_with_one_call() {
         let numbers: Chunked<usize> = (0..1_000).map(|at| usize::from(at >= 700)).collect();
         assert_eq!(
             [0..1_000, 100..300, 699..1_000, 700..1_000, 1_000..1_001].map(|range| numbers.equal(range).count()),
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn only_chunks_that_changed_are_asked_for_their_digest_and_their_bytes_again() {
+    fn only_changed_chunks_recompute_their_digest_and_size() {
         let mut numbers: Chunked<usize> = (0..1_000).collect();
         let (asked, counted) = (Cell::new(0), Cell::new(0));
         let ask = |numbers: &Chunked<usize>| -> Vec<[u8; 32]> {

@@ -320,7 +320,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_instance_has_a_story_from_the_first_change_on() {
+    fn an_instance_allocates_its_history_on_the_first_change() {
         let mut instance = Instance::default();
         assert_eq!((instance.story_bytes(), instance.attempts, &instance.text), (0, 0, &None));
         instance.story_mut().attempts = 1;

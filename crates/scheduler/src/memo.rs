@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_computed_once_until_it_is_forgotten_and_not_copied() {
+    fn a_value_is_cached_until_cleared_and_clones_start_empty() {
         let mut memo = Memo::default();
         assert_eq!((*memo.of(|| 1), *memo.of(|| 2)), (1, 1));
         let copy = memo.clone();

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_allocation_takes_no_less_than_was_asked_for() {
+    fn allocation_sizes_are_rounded_up_to_size_classes() {
         assert_eq!([0, 1, 17, 128, 129, 1_025, 100_000].map(allocated), [0, 16, 32, 128, 160, 1_280, 102_400]);
     }
 }

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_a_sorted_map() {
+    fn a_shared_map_behaves_like_a_btree_map() {
         let (mut shared, mut sorted) = (SharedMap::default(), BTreeMap::new());
         for key in shuffled() {
             shared.insert(key, key / 2);
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_are_neither_too_full_nor_kept_nearly_empty() {
+    fn full_blocks_split_and_sparse_blocks_merge() {
         let mut shared = SharedMap::default();
         shuffled().for_each(|key| shared.insert(key, ()));
         assert!(shared.blocks.iter().all(|block| block.len() <= BLOCK));

@@ -215,13 +215,13 @@ mod tests {
     const NOW: Elapsed = Elapsed(1_000_000);
 
     #[test]
-    fn waits_double_up_to_the_longest() {
+    fn backoffs_double_up_to_the_maximum() {
         let waits: Vec<u64> = [0, 1, 6, 7, 63, 64, 1_000].map(|times| doubled(Span(100), times, Span(10_000)).0).into();
         assert_eq!(waits, [100, 200, 6_400, 10_000, 10_000, 10_000, 10_000]);
     }
 
     #[test]
-    fn of_too_many_back_offs_the_one_that_ends_first_is_dropped() {
+    fn beyond_the_limit_the_backoff_that_ends_first_is_dropped() {
         let mut standing = Standing::default();
         for node in 0..100 {
             standing.note_reject(

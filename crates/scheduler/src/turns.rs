@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_served_goes_to_the_back() {
+    fn a_served_class_moves_to_the_back() {
         let mut turns = Turns::default();
         turns.serve(CostClass::Io);
         assert_eq!(turns.order(), [CostClass::Cpu, CostClass::Model, CostClass::Io]);

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_rounded_up_to_what_matters() {
+    fn durations_are_rounded_up_to_a_readable_unit() {
         let said =
             [0, 1_999, 2_000, 29_001, 120_000, 7_200_000, 172_800_001].map(|millis| Rough(Span(millis)).to_string());
         assert_eq!(said, ["0 ms", "1999 ms", "2 s", "30 s", "2 min", "2 h", "3 d"]);

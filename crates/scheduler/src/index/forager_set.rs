@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn foragers_come_in_registry_order_from_any_of_them_on() {
+    fn iteration_from_any_forager_is_in_registry_order() {
         let set = set([300, 63, 64, 0, 65, u32::MAX]);
         let from = |first| set.from(ForagerNo(first)).map(|no| no.0).collect::<Vec<_>>();
         assert_eq!(from(0), [0, 63, 64, 65, 300, u32::MAX]);
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_two_sets_have_in_common_is_the_same_from_either_side() {
+    fn intersection_is_symmetric() {
         let (twos, threes) = (set((0..1_000).step_by(2)), set((300..600).step_by(3)));
         let expected: Vec<_> = (330..600).step_by(6).map(ForagerNo).collect();
         assert!(twos.common(&threes, ForagerNo(325)).eq(expected.iter().copied()));
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_from_which_everybody_was_removed_equals_one_that_nobody_entered() {
+    fn an_emptied_set_equals_a_new_set() {
         let mut set = set([5, 70]);
         [70, 5, 6].map(ForagerNo).into_iter().for_each(|no| set.remove(no));
         assert!(set.is_empty());

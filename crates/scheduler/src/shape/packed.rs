@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_packed_is_small_and_comes_out_the_same() {
+    fn packed_dependencies_round_trip_and_keep_their_size() {
         for index in [None, Some(0), Some(7), Some(antfarm_model::Graph::MAX_INSTANCES - 1)] {
             let of = Dependency { node: NodeNo(3), index };
             assert_eq!(Dependency::from(PackedDependency::from(of)), of);

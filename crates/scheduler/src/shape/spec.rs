@@ -142,14 +142,14 @@ mod tests {
     }
 
     #[test]
-    fn nodes_come_out_of_their_columns_as_they_went_in() {
+    fn nodes_round_trip_through_a_shape() {
         let (graph, shape) = (graph(), shape());
         assert!(shape.nodes().map(|(_, spec)| spec.to_node()).eq(graph.nodes));
         assert!(shape.node(NodeNo(4)).is_none() && shape.instances(NodeNo(4)) == 0);
     }
 
     #[test]
-    fn nodes_are_found_by_name_by_who_needs_them_and_by_their_deadline() {
+    fn nodes_are_found_by_name_dependency_and_deadline() {
         let shape = shape();
         let found = ["fan", "b", "c", "a", "d"].map(|name| shape.node_named(name).map(|node| node.0));
         assert_eq!(found, [Some(0), Some(1), Some(2), Some(3), None]);
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_takes_what_its_texts_take_and_little_more() {
+    fn a_node_takes_its_text_plus_40_bytes() {
         let node = |number: u32| Node {
             id: Name::new(&format!("n{number:019}")).expect("a name"),
             args: Args { json: "x".repeat(100).into(), references: Vec::new() },

@@ -39,7 +39,7 @@ fn a_snapshot_shares_every_graph_and_a_change_then_copies_one_chunk() {
 }
 
 #[test]
-fn the_bytes_of_a_state_follow_what_it_holds() {
+fn the_reported_size_grows_and_shrinks_with_the_state() {
     let mut state = large();
     let bytes = |state: &State| state.snapshot().bytes();
     let (empty, full) = (bytes(&State::new(0)), bytes(&state));
@@ -58,7 +58,7 @@ fn the_bytes_of_a_state_follow_what_it_holds() {
 }
 
 #[test]
-fn what_a_removed_graph_took_is_for_the_caller_to_free_until_the_next_entry() {
+fn the_caller_can_take_a_removed_graph_until_the_next_entry() {
     let mut state = large();
     let graph = GraphNo(1);
     apply(&mut state, Command::CancelGraph { graph });

@@ -52,7 +52,7 @@ fn an_entry_of_another_epoch_is_refused_whole() {
 }
 
 #[test]
-fn what_is_not_ready_is_not_assigned_whatever_a_leader_says() {
+fn assigning_an_unready_or_unknown_instance_is_refused() {
     let mut farm = farm();
     let forager = farm.state.forager_named("f").expect("registered").no;
     let incarnation = farm.incarnation(forager);
@@ -71,7 +71,7 @@ fn what_is_not_ready_is_not_assigned_whatever_a_leader_says() {
 }
 
 #[test]
-fn generations_lead_epochs_and_fences() {
+fn a_later_generation_has_higher_epochs_and_fences() {
     let state = State::new(3);
     assert_eq!(state.epoch(5), Epoch((3 << 48) | 5));
     assert!(state.fence(LogIndex(1)) > State::new(2).fence(LogIndex(u64::from(u32::MAX))));
@@ -93,7 +93,7 @@ fn one_entry_opens_at_most_one_attempt_of_an_instance() {
 }
 
 #[test]
-fn an_attempt_is_remembered_with_who_ran_it_under_which_leader_from_when_until_when_and_how_it_ended() {
+fn a_closed_attempt_records_its_forager_epoch_times_and_ending() {
     let mut farm = farm();
     farm.elect();
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -114,7 +114,7 @@ fn an_attempt_is_remembered_with_who_ran_it_under_which_leader_from_when_until_w
 }
 
 #[test]
-fn of_many_attempts_the_newest_are_kept_and_the_others_are_counted_by_how_they_ended() {
+fn the_newest_attempts_are_kept_and_older_ones_are_counted_by_ending() {
     let mut farm = farm();
     let forager = farm.state.forager_named("f").expect("registered").no;
     for number in 0..Instance::MAX_CLOSED + 5 {
@@ -134,7 +134,7 @@ fn of_many_attempts_the_newest_are_kept_and_the_others_are_counted_by_how_they_e
 }
 
 #[test]
-fn reports_about_what_nobody_knows_are_refused_and_change_nothing() {
+fn reports_about_unknown_attempts_are_refused_and_change_nothing() {
     let mut farm = farm();
     farm.work();
     let (one, two) = (farm.open(ForagerNo(0))[0], farm.forager("two", 1, &["work"]));

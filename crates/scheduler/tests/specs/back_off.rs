@@ -14,7 +14,7 @@ fn farm() -> (Farm, ForagerNo, ForagerNo) {
 }
 
 #[test]
-fn what_one_forager_rejects_another_gets_at_once() {
+fn a_rejected_instance_goes_to_another_forager_at_once() {
     let (mut farm, one, two) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     assert_eq!(farm.work(), ["g/a to one"]);
@@ -50,7 +50,7 @@ fn each_rejection_in_a_row_doubles_the_back_off_until_the_node_starts() {
 }
 
 #[test]
-fn other_nodes_pass_the_one_that_waits_however_many_instances_it_has() {
+fn a_large_array_in_backoff_does_not_block_other_nodes() {
     let (mut farm, one, two) = farm();
     farm.one(Command::Drain { forager: two }).expect("it is there");
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100000}}, m: {tool: work}}}").expect("accepted");

@@ -131,7 +131,7 @@ fn nothing_is_assigned_while_the_queues_of_a_paused_or_cancelled_graph_move() {
 }
 
 #[test]
-fn replicas_agree_after_an_upgrade_whatever_they_had_fired_before() {
+fn replicas_agree_after_an_upgrade_even_if_one_loaded_a_snapshot() {
     let digest = |restarts| {
         let mut farm = farm(None);
         start(&mut farm, &graph("on_deadline: continue,", "", 9, |at| format!("deadline: {}", after(at + 1))));
@@ -162,7 +162,7 @@ fn the_size_check_agrees_with_rendering_to_the_byte() {
 }
 
 #[test]
-fn the_budget_keeps_its_bytes() {
+fn the_encoding_of_the_work_budget_is_stable() {
     let commands = vec![Command::SetWorkBudget { units: 9 }];
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
     assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 1, 4, 9]);

@@ -36,7 +36,7 @@ fn quarantine(farm: &Farm, forager: ForagerNo) -> Option<Span> {
 }
 
 #[test]
-fn a_forager_that_fails_everything_at_once_stops_attracting_work_and_the_graph_ends_elsewhere() {
+fn quick_failures_quarantine_a_tool_and_the_graph_finishes_on_another_forager() {
     let (mut farm, hole, good) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}}}").expect("accepted");
     assert_eq!(swallow(&mut farm, hole).len(), FAILURES);
@@ -53,7 +53,7 @@ fn a_forager_that_fails_everything_at_once_stops_attracting_work_and_the_graph_e
 }
 
 #[test]
-fn only_the_tool_that_fails_is_kept_away() {
+fn only_the_failing_tool_is_quarantined() {
     let (mut farm, hole, _) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}}}").expect("accepted");
     let last = *swallow(&mut farm, hole).last().expect("it got some");
@@ -65,7 +65,7 @@ fn only_the_tool_that_fails_is_kept_away() {
 }
 
 #[test]
-fn it_comes_back_after_a_time_that_grows_and_one_failure_is_enough_then() {
+fn one_failure_after_a_tool_quarantine_starts_a_longer_one() {
     let (mut farm, hole, _) = farm();
     farm.submit(
         "{id: g, on_failure: continue, defaults: {retries: 0}, nodes: {n: {tool: work, array: {count: 1000}}}}",
@@ -82,7 +82,7 @@ fn it_comes_back_after_a_time_that_grows_and_one_failure_is_enough_then() {
 }
 
 #[test]
-fn one_that_fails_everything_alone_goes_on_so_that_no_graph_hangs() {
+fn the_only_forager_with_a_tool_is_not_quarantined_for_it() {
     let (mut farm, hole, good) = farm();
     let lose = Command::Lose { forager: good, incarnation: farm.incarnation(good) };
     farm.one(lose).expect("it is the one that counts");
@@ -93,7 +93,7 @@ fn one_that_fails_everything_alone_goes_on_so_that_no_graph_hangs() {
 }
 
 #[test]
-fn a_tool_that_fails_everywhere_is_left_with_somebody() {
+fn a_tool_that_fails_everywhere_is_not_quarantined() {
     let (mut farm, hole, good) = farm();
     farm.submit("{id: g, on_failure: continue, defaults: {retries: 0}, nodes: {n: {tool: work, array: {count: 100}}}}")
         .expect("accepted");
@@ -111,7 +111,7 @@ fn a_tool_that_fails_everywhere_is_left_with_somebody() {
 }
 
 #[test]
-fn failures_count_only_if_they_are_quick_of_different_instances_and_in_a_row() {
+fn only_consecutive_quick_failures_of_different_instances_count() {
     let (mut farm, hole, _) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}, one: {tool: work, retries: 50, pin: hole}}}")
         .expect("accepted");
@@ -140,7 +140,7 @@ fn failures_count_only_if_they_are_quick_of_different_instances_and_in_a_row() {
 }
 
 #[test]
-fn one_instance_that_fails_again_and_again_says_nothing_about_its_forager() {
+fn repeated_failures_of_one_instance_cause_no_quarantine() {
     let (mut farm, hole, _) = farm();
     farm.submit("{id: g, nodes: {one: {tool: work, retries: 50, pin: hole}}}").expect("accepted");
     for _ in 0..30 {
@@ -154,7 +154,7 @@ fn one_instance_that_fails_again_and_again_says_nothing_about_its_forager() {
 }
 
 #[test]
-fn undrain_ends_it_at_once() {
+fn undrain_ends_a_tool_quarantine() {
     let (mut farm, hole, _) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}}}").expect("accepted");
     swallow(&mut farm, hole);
@@ -163,7 +163,7 @@ fn undrain_ends_it_at_once() {
 }
 
 #[test]
-fn a_result_that_comes_during_the_quarantine_ends_it() {
+fn a_success_ends_a_tool_quarantine() {
     let mut farm = Farm::new();
     farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
     let hole = farm.forager("hole", 2, &["work"]);

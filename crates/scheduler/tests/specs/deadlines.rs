@@ -53,7 +53,7 @@ fn a_deadline_fails_the_graph_by_default() {
 }
 
 #[test]
-fn skip_successors_lets_the_others_go_on() {
+fn skip_successors_lets_independent_nodes_run() {
     let mut farm = farm();
     let text = "{id: g, on_deadline: skip_successors, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z, pin: elsewhere}, b: {tool: work, after: [a]}, c: {tool: work}}}";
     farm.submit(text).expect("accepted");
@@ -69,7 +69,7 @@ fn skip_successors_lets_the_others_go_on() {
 }
 
 #[test]
-fn continue_lets_those_run_that_only_come_after() {
+fn continue_runs_successors_that_do_not_need_the_expired_result() {
     let mut farm = farm();
     let text = "{id: g, on_deadline: continue, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z, pin: elsewhere}, b: {tool: work, after: [a]}, c: {tool: work, args: {$ref: a}}}}";
     farm.submit(text).expect("accepted");
@@ -85,7 +85,7 @@ fn continue_lets_those_run_that_only_come_after() {
 }
 
 #[test]
-fn nothing_is_ready_before_its_time() {
+fn a_node_is_not_ready_before_its_not_before_time() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, not_before: 2030-01-01T00:00:00Z}}}").expect("accepted");
     farm.pass(Span(999));
@@ -153,7 +153,7 @@ fn every_node_that_was_never_assigned_expires_once_and_nothing_is_sent_or_reject
 }
 
 #[test]
-fn a_result_that_comes_after_the_deadline_is_not_taken_and_closes_its_attempt() {
+fn a_result_after_the_deadline_is_discarded_but_closes_its_attempt() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z}}}").expect("accepted");
     farm.work();

@@ -49,7 +49,7 @@ fn undecided() -> (Farm, AttemptId) {
 }
 
 #[test]
-fn every_end_that_is_no_exit_of_its_own_needs_a_decision() {
+fn an_irrevocable_attempt_that_ends_without_exiting_needs_a_decision() {
     let timed_out = |farm: &mut Farm, forager: ForagerNo, attempt: AttemptId| {
         farm.pass(Span::from_secs(5));
         farm.hear(forager);
@@ -96,7 +96,7 @@ fn every_end_that_is_no_exit_of_its_own_needs_a_decision() {
 }
 
 #[test]
-fn who_decided_what_and_why_is_kept_beside_what_the_attempt_said() {
+fn a_decision_is_stored_with_its_author_and_reason_and_keeps_the_ending() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide_as(attempt, succeed("17"), "ada", "seen in the bank statement"), NEW);
     let closed = &farm.instance(attempt.instance).closed[0];
@@ -110,7 +110,7 @@ fn who_decided_what_and_why_is_kept_beside_what_the_attempt_said() {
 }
 
 #[test]
-fn a_decision_to_fail_fails_the_graph_and_says_who_it_was() {
+fn a_decision_to_fail_fails_the_graph_and_names_the_operator() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide(attempt, Verdict::Fail), NEW);
     expect![[r"
@@ -122,7 +122,7 @@ fn a_decision_to_fail_fails_the_graph_and_says_who_it_was() {
 }
 
 #[test]
-fn the_same_decision_again_is_answered_alike_and_authorises_nothing_new() {
+fn a_repeated_decision_succeeds_without_starting_another_attempt() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide(attempt, retry(true)), NEW);
     assert_eq!(farm.decide(attempt, retry(true)), AGAIN);
@@ -151,7 +151,7 @@ fn another_decision_about_the_same_attempt_is_refused_and_names_the_first() {
 }
 
 #[test]
-fn a_retry_asks_for_the_proof_of_the_end_or_for_somebody_who_takes_it_for_granted() {
+fn a_retry_needs_a_proven_end_or_assume_ended() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide(attempt, retry(false)), Err(Refusal::EndNotProven));
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -168,7 +168,7 @@ fn a_decision_before_there_is_anything_to_decide_is_refused() {
 }
 
 #[test]
-fn a_late_result_after_a_decision_is_not_taken() {
+fn a_late_result_after_a_decision_is_refused() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide(attempt, Verdict::Fail), NEW);
     let forager = farm.state.forager_named("f").expect("registered").no;

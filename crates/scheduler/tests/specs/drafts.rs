@@ -56,7 +56,7 @@ fn assert_same(with: &Farm, without: &Farm) {
 }
 
 #[test]
-fn a_submission_with_a_draft_comes_to_what_it_comes_to_without() {
+fn a_submission_has_the_same_outcome_with_and_without_a_draft() {
     let (mut with, mut without) = (farm(), farm());
     for text in GRAPHS {
         let bytes: Arc<[u8]> = bytes(text).into();
@@ -97,7 +97,7 @@ fn an_upload_is_read_from_its_parts() {
 }
 
 #[test]
-fn a_draft_of_other_bytes_counts_for_nothing() {
+fn a_draft_of_other_bytes_is_ignored() {
     let mut farm = farm();
     let (other, bytes): (Arc<[u8]>, Arc<[u8]>) = (bytes(GRAPHS[1]).into(), bytes(GRAPHS[0]).into());
     let told = apply(&mut farm, Command::Submit(GraphSource::Inline(bytes)), &mut drafts(vec![other]));
@@ -109,7 +109,7 @@ fn a_draft_of_other_bytes_counts_for_nothing() {
 }
 
 #[test]
-fn a_digest_is_that_of_the_state_whatever_is_remembered_of_former_ones() {
+fn a_cached_digest_equals_a_freshly_computed_one() {
     let mut farm = farm();
     let mut digests = Vec::new();
     let mut nodes = String::new();

@@ -15,7 +15,7 @@ fn farm() -> (Farm, ForagerNo) {
 }
 
 #[test]
-fn what_runs_goes_on_and_nothing_more_comes() {
+fn a_drained_forager_keeps_its_attempts_and_gets_no_new_ones() {
     let (mut farm, forager) = farm();
     farm.one(Command::Drain { forager }).expect("it is there");
     let attempt = farm.open(forager)[0];
@@ -51,14 +51,14 @@ fn a_drain_outlives_a_new_registration() {
 }
 
 #[test]
-fn nobody_is_drained_whom_nobody_knows() {
+fn draining_an_unknown_forager_is_refused() {
     let (mut farm, _) = farm();
     assert_eq!(farm.one(Command::Drain { forager: ForagerNo(9) }), Err(Refusal::UnknownForager));
     assert_eq!(farm.one(Command::Undrain { forager: ForagerNo(9) }), Err(Refusal::UnknownForager));
 }
 
 #[test]
-fn a_forager_that_says_itself_that_it_stops_gets_nothing() {
+fn a_forager_that_announces_its_own_drain_gets_no_work() {
     let (mut farm, forager) = farm();
     let attempt = farm.open(forager)[0];
     farm.liveness.contacts.get_mut(&forager).expect("it is heard").draining = true;
@@ -67,7 +67,7 @@ fn a_forager_that_says_itself_that_it_stops_gets_nothing() {
 }
 
 #[test]
-fn a_drain_holds_nobody_up_who_needs_results_from_there() {
+fn results_from_a_drained_forager_release_their_successors() {
     let mut farm = Farm::new();
     farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
     let leaving = farm.forager("leaving", 2, &["work"]);

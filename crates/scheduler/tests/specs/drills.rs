@@ -64,7 +64,7 @@ fn a_drill_expires_unless_it_is_renewed_first() {
 }
 
 #[test]
-fn an_abandoned_drill_loses_its_canaries_and_users_lose_nothing() {
+fn cleanup_after_a_drill_removes_only_its_canaries() {
     let mut farm = running();
     let (tool, lookalike) = (format!("{A}.canary"), format!("{A}-mine"));
     farm.tool(&tool, CostClass::Io, EffectClass::Guarded);

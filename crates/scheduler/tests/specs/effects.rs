@@ -67,7 +67,7 @@ fn a_new_leader_waits_a_full_lease_from_its_own_start() {
 }
 
 #[test]
-fn a_forager_that_is_heard_again_is_trusted() {
+fn a_suspect_forager_is_trusted_after_its_next_heartbeat() {
     let (mut farm, one, two) = farm(EffectClass::Guarded);
     assert_eq!(silence(&mut farm, two, Span(3_001)), ["suspect"]);
     farm.hear(one);
@@ -106,7 +106,7 @@ fn an_irrevocable_attempt_of_a_lost_forager_needs_a_decision() {
 }
 
 #[test]
-fn a_late_end_of_an_irrevocable_attempt_is_taken() {
+fn a_late_result_of_a_lost_irrevocable_attempt_is_accepted() {
     let (mut farm, one, two) = farm(EffectClass::Irrevocable);
     let first = farm.open(one)[0];
     silence(&mut farm, two, Span(10_101));
@@ -157,7 +157,7 @@ fn a_decision_to_retry_after_the_deadline_ends_the_instance() {
 }
 
 #[test]
-fn an_irrevocable_program_that_something_killed_needs_a_decision() {
+fn an_irrevocable_program_killed_by_a_signal_needs_a_decision() {
     let (mut farm, one, _) = farm(EffectClass::Irrevocable);
     let attempt = farm.open(one)[0];
     let killed = AttemptOutcome::Failed { kind: FailureKind::Signal, message: "signal 9".into() };
@@ -170,7 +170,7 @@ fn an_irrevocable_program_that_something_killed_needs_a_decision() {
 }
 
 #[test]
-fn with_both_foragers_suspect_the_loss_of_one_brings_a_third_attempt() {
+fn losing_one_of_two_suspect_foragers_starts_a_third_attempt() {
     let (mut farm, one, two) = farm(EffectClass::Pure);
     let three = farm.forager("three", 1, &["work"]);
     farm.pass(Span(3_001));
@@ -188,7 +188,7 @@ fn with_both_foragers_suspect_the_loss_of_one_brings_a_third_attempt() {
 }
 
 #[test]
-fn a_forager_that_is_back_in_time_keeps_its_pure_attempt_to_itself() {
+fn a_pure_attempt_is_not_duplicated_if_its_forager_returns_in_time() {
     let (mut farm, one, two) = farm(EffectClass::Pure);
     farm.liveness.contacts.remove(&two);
     assert_eq!(farm.pass_and_work(Span(3_001)), ["suspect", "suspect"]);
@@ -200,7 +200,7 @@ fn a_forager_that_is_back_in_time_keeps_its_pure_attempt_to_itself() {
 }
 
 #[test]
-fn age_alone_brings_no_second_attempt() {
+fn a_long_running_attempt_is_never_duplicated() {
     for effects in [EffectClass::Pure, EffectClass::Idempotent, EffectClass::Guarded, EffectClass::Irrevocable] {
         let mut farm = Farm::new();
         farm.tool("work", CostClass::Cpu, effects);
@@ -246,7 +246,7 @@ fn a_pinned_attempt_gets_no_second_one_while_its_forager_is_away() {
 }
 
 #[test]
-fn a_tool_that_deduplicates_itself_is_treated_as_a_computation_is() {
+fn an_idempotent_attempt_is_reissued_like_a_pure_one() {
     let (mut farm, one, two) = farm(EffectClass::Idempotent);
     let first = farm.open(one)[0];
     assert_eq!(silence(&mut farm, two, Span(3_001)), ["suspect", "g/a to two"]);
@@ -259,7 +259,7 @@ fn a_tool_that_deduplicates_itself_is_treated_as_a_computation_is() {
 }
 
 #[test]
-fn slots_of_foragers_that_died_while_nobody_led_come_back_when_their_leases_are_over() {
+fn work_of_a_forager_that_died_during_an_election_is_reassigned_after_its_lease() {
     let mut farm = Farm::new();
     farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
     let dead = farm.forager("dead", 100, &["work"]);

@@ -54,7 +54,7 @@ fn say(event: &Event) -> String {
 const GRAPH: &str = "{id: g, nodes: {n: {tool: work, array: {count: 4}}, m: {tool: work, after: [n]}}}";
 
 #[test]
-fn a_graph_from_its_submission_to_its_removal() {
+fn a_graph_emits_events_from_submission_to_removal() {
     let mut farm = farm();
     let graph = antfarm_model::document::graph(GRAPH.as_bytes(), &antfarm_model::Limits::default()).expect("good");
     let source = antfarm_scheduler::GraphSource::Inline(antfarm_scheduler::GraphSource::encode(&graph).into());
@@ -115,7 +115,7 @@ fn a_graph_from_its_submission_to_its_removal() {
 }
 
 #[test]
-fn the_end_of_a_graph_is_told_after_what_brought_it() {
+fn the_event_for_the_end_of_a_graph_follows_that_of_its_cause() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 3}, deadline: 2030-01-01T00:00:00Z}, m: {tool: work, after: [n]}}}")
         .expect("accepted");
@@ -132,7 +132,7 @@ fn the_end_of_a_graph_is_told_after_what_brought_it() {
 }
 
 #[test]
-fn what_becomes_of_foragers_and_tools() {
+fn changes_to_foragers_and_tools_emit_one_event_each() {
     let mut farm = farm();
     let forager = farm.state.forager_named("f").expect("registered").no;
     let incarnation = farm.incarnation(forager);
@@ -171,7 +171,7 @@ fn what_becomes_of_foragers_and_tools() {
 }
 
 #[test]
-fn what_is_refused_is_not_told() {
+fn refused_commands_emit_no_events() {
     let mut farm = farm();
     farm.submit(GRAPH).expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;

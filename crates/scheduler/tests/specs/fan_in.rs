@@ -32,7 +32,7 @@ fn fan_in(count: u32, limit: Option<u32>) -> Farm {
 }
 
 #[test]
-fn the_setting_decides_and_the_failure_names_it() {
+fn arguments_over_args_bytes_fail_the_node_and_name_the_setting() {
     for (count, limit, named) in [(16, None, None), (17, None, Some(16 << 20)), (3, Some(2 << 20), Some(2 << 20))] {
         let farm = fan_in(count, limit);
         let all = farm.instance(farm.id("g", "all"));

@@ -54,7 +54,7 @@ fn a_value_that_is_not_a_list_fails_the_node() {
 }
 
 #[test]
-fn an_item_without_the_part_fails_only_its_own_instance() {
+fn an_item_without_the_referenced_field_fails_only_its_own_instance() {
     let mut pipeline = Pipeline::new(&format!("on_failure: continue, {MAP}"));
     pipeline.succeed("list", r#"{"dir": "d", "files": [{"name": "a"}, 5, {"name": "c"}]}"#);
     assert_eq!(pipeline.states(), "running: list=succeeded map=assigned,failed,assigned sum=skipped");

@@ -54,7 +54,7 @@ fn success(farm: &Farm, forager: ForagerNo) -> Command {
 }
 
 #[test]
-fn what_is_foreseen_of_nothing_is_not_in_flight() {
+fn an_empty_speculation_leaves_no_proposal_in_flight() {
     let (farm, _) = farm(3);
     let mut in_flight = InFlight::default();
     let foreseen = foresee(&farm.state, &in_flight, PROPOSAL, farm.now, &farm.liveness, &[]);
@@ -83,7 +83,7 @@ fn the_first_nodes_of_several_graphs_are_assigned_as_long_as_slots_are_free() {
 }
 
 #[test]
-fn a_graph_that_was_submitted_before_takes_no_number() {
+fn a_duplicate_submission_does_not_shift_the_predicted_graph_number() {
     let (mut farm, forager) = farm(2);
     farm.submit("{id: g, nodes: {a: {tool: echo}}}").expect("it is new");
     farm.work();
@@ -94,7 +94,7 @@ fn a_graph_that_was_submitted_before_takes_no_number() {
 }
 
 #[test]
-fn a_wrong_guess_is_refused_and_harms_nobody() {
+fn a_wrong_guess_is_refused_and_the_node_is_assigned_later() {
     let (mut farm, forager) = farm(2);
     let graph = submission("{id: g, nodes: {a: {tool: echo}}}");
     let guess = foreseen(&farm, std::slice::from_ref(&graph));
@@ -106,7 +106,7 @@ fn a_wrong_guess_is_refused_and_harms_nobody() {
 }
 
 #[test]
-fn nothing_is_foreseen_beside_another_submission_that_is_on_its_way() {
+fn roots_are_not_assigned_early_while_another_submission_is_in_flight() {
     let (farm, _) = farm(2);
     let [first, second] = ["g", "h"].map(|id| submission(&format!("{{id: {id}, nodes: {{a: {{tool: echo}}}}}}")));
     let mut in_flight = InFlight::default();
@@ -117,7 +117,7 @@ fn nothing_is_foreseen_beside_another_submission_that_is_on_its_way() {
 }
 
 #[test]
-fn what_waits_already_is_not_overtaken() {
+fn speculation_does_not_overtake_queued_instances() {
     let (mut farm, forager) = farm(1);
     farm.submit("{id: g, nodes: {a: {tool: echo, array: {count: 2}}}}").expect("it is new");
     farm.work();
@@ -126,7 +126,7 @@ fn what_waits_already_is_not_overtaken() {
 }
 
 #[test]
-fn what_must_not_run_yet_or_any_more_is_not_foreseen() {
+fn speculation_respects_not_before_and_deadlines() {
     let (farm, _) = farm(2);
     let later = "{id: g, nodes: {a: {tool: echo, not_before: '2100-01-01T00:00:00Z'}}}";
     let late = "{id: g, nodes: {a: {tool: echo, deadline: '1970-01-01T00:00:01Z'}}}";
@@ -170,7 +170,7 @@ fn the_end_of_a_whole_array_makes_its_successor_ready() {
 }
 
 #[test]
-fn the_end_of_an_attempt_that_is_over_makes_nothing_ready() {
+fn a_repeated_end_causes_no_speculative_assignment() {
     let (mut farm, forager) = farm(1);
     farm.submit("{id: g, nodes: {a: {tool: echo}, b: {tool: echo, after: [a]}}}").expect("it is new");
     farm.work();

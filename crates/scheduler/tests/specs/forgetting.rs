@@ -37,7 +37,7 @@ fn a_forager_that_was_lost_for_a_week_is_forgotten_with_the_tools_that_only_it_h
 }
 
 #[test]
-fn a_loss_that_is_told_again_does_not_prolong_the_memory() {
+fn a_repeated_loss_does_not_delay_the_removal_of_a_forager() {
     let (mut farm, forager) = farm();
     lose(&mut farm, forager);
     farm.pass(Span(1));
@@ -47,7 +47,7 @@ fn a_loss_that_is_told_again_does_not_prolong_the_memory() {
 }
 
 #[test]
-fn one_that_comes_back_in_time_is_not() {
+fn a_forager_that_returns_within_a_week_is_kept() {
     let (mut farm, forager) = farm();
     lose(&mut farm, forager);
     farm.pass(Span(WEEK.0 - 1));
@@ -57,7 +57,7 @@ fn one_that_comes_back_in_time_is_not() {
 }
 
 #[test]
-fn one_to_which_a_node_is_pinned_is_remembered_as_long_as_the_graph_runs() {
+fn a_lost_forager_is_kept_while_an_unfinished_graph_pins_a_node_to_it() {
     let (mut farm, forager) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
     lose(&mut farm, forager);
@@ -71,7 +71,7 @@ fn one_to_which_a_node_is_pinned_is_remembered_as_long_as_the_graph_runs() {
 }
 
 #[test]
-fn a_leader_from_the_end_of_time_does_not_stop_the_clock_of_the_others() {
+fn the_largest_timestamp_is_clamped_so_timers_do_not_fire_forever() {
     let (mut farm, forager) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
     lose(&mut farm, forager);
@@ -82,7 +82,7 @@ fn a_leader_from_the_end_of_time_does_not_stop_the_clock_of_the_others() {
 }
 
 #[test]
-fn the_name_of_a_tool_goes_with_its_last_reason() {
+fn a_tool_name_is_removed_when_no_manifest_or_forager_refers_to_it() {
     let (mut farm, forager) = farm();
     farm.forager("g", 1, &["rare"]);
     farm.forager_again("f", 1, &["work"]);

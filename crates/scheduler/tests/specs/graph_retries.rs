@@ -98,7 +98,7 @@ fn from_reruns_a_node_and_everything_after_it() {
 }
 
 #[test]
-fn handlers_run_again_if_something_before_them_does() {
+fn handlers_run_again_if_an_upstream_node_does() {
     let mut pipeline = Pipeline::new(
         "on_failure: continue, nodes: {a: {tool: work}, b: {tool: work}, alert: {tool: work, when: failure},
             clean_a: {tool: work, when: always, after: [a]}, clean_b: {tool: work, when: always, after: [b]},

@@ -419,7 +419,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), ..ProptestConfig::default() })]
 
     #[test]
-    fn no_history_breaks_an_invariant_or_parts_two_replicas(happenings in prop::collection::vec(happening(), 1..120)) {
+    fn invariants_hold_and_replicas_agree_in_any_history(happenings in prop::collection::vec(happening(), 1..120)) {
         let mut history = History::new();
         for happening in &happenings {
             history.happen(happening);

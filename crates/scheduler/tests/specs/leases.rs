@@ -27,7 +27,7 @@ fn farm() -> (Farm, ForagerNo) {
 }
 
 #[test]
-fn a_lease_ends_where_the_leaders_own_contact_with_a_quorum_does() {
+fn a_lease_ends_one_ttl_after_the_last_quorum_contact() {
     let asked = micros(50_000_000);
     let granted = |later: u64| TERMS.grant(asked + micros(later), asked);
     assert_eq!(granted(0), Some(Span(10_000)));
@@ -43,7 +43,7 @@ fn a_lease_ends_where_the_leaders_own_contact_with_a_quorum_does() {
 }
 
 #[test]
-fn a_leader_waits_for_the_whole_lease_and_for_the_difference_of_two_clocks() {
+fn a_leader_waits_for_the_whole_lease_plus_clock_drift() {
     assert_eq!(TERMS.patience(), Span(10_100));
     assert_eq!(LeaseTerms { ttl: Span(333), ..TERMS }.patience(), Span(337), "rounded up");
     assert_eq!(LeaseTerms { drift_percent: 0, ..TERMS }.patience(), Span(10_000));
@@ -63,7 +63,7 @@ fn a_forager_is_lost_one_millisecond_after_the_wait_and_not_before() {
 }
 
 #[test]
-fn a_new_leader_counts_from_its_own_start_whatever_the_former_one_heard() {
+fn a_new_leader_counts_silence_from_its_own_start() {
     let (mut farm, forager) = farm();
     farm.pass(Span(10_050));
     farm.elect();
@@ -74,7 +74,7 @@ fn a_new_leader_counts_from_its_own_start_whatever_the_former_one_heard() {
 }
 
 #[test]
-fn for_as_long_as_the_leader_stood_still_nobody_was_silent() {
+fn a_leader_stall_extends_heartbeat_deadlines() {
     let (mut farm, forager) = farm();
     let elapse = |farm: &mut Farm, span| farm.pass(Span(span));
     elapse(&mut farm, 4_000);
@@ -87,7 +87,7 @@ fn for_as_long_as_the_leader_stood_still_nobody_was_silent() {
 }
 
 #[test]
-fn a_stall_is_forgiven_to_a_leader_that_has_heard_nobody_too() {
+fn a_leader_stall_also_extends_deadlines_of_unconnected_foragers() {
     let (mut farm, _) = farm();
     farm.elect();
     farm.pass(Span(64_000));
@@ -97,7 +97,7 @@ fn a_stall_is_forgiven_to_a_leader_that_has_heard_nobody_too() {
 }
 
 #[test]
-fn nothing_is_forgiven_beyond_now() {
+fn a_stall_never_moves_a_heartbeat_into_the_future() {
     let (mut farm, forager) = farm();
     farm.pass(Span(10));
     farm.liveness.contacts.get_mut(&forager).expect("it is heard").broken_at = Some(farm.now.elapsed);
@@ -108,7 +108,7 @@ fn nothing_is_forgiven_beyond_now() {
 }
 
 #[test]
-fn a_turn_is_late_beyond_its_bound() {
+fn only_a_loop_gap_above_the_bound_is_a_stall() {
     let bound = micros(1_250_000);
     let gap = |gap: u64| stall(micros(5), micros(5 + gap), bound);
     assert_eq!(gap(1_249_999), None);
@@ -119,7 +119,7 @@ fn a_turn_is_late_beyond_its_bound() {
 }
 
 #[test]
-fn from_the_proposal_of_a_loss_on_there_is_no_work() {
+fn a_forager_gets_no_work_while_its_loss_is_in_flight() {
     let (mut farm, forager) = farm();
     farm.submit("{id: h, nodes: {a: {tool: work}}}").expect("accepted");
     let incarnation = farm.incarnation(forager);
@@ -132,7 +132,7 @@ fn from_the_proposal_of_a_loss_on_there_is_no_work() {
 }
 
 #[test]
-fn from_the_proposal_of_a_new_incarnation_on_there_is_no_work_for_the_old_one() {
+fn a_forager_gets_no_work_while_a_new_registration_is_in_flight() {
     let (mut farm, forager) = farm();
     farm.submit("{id: h, nodes: {a: {tool: work}}}").expect("accepted");
     let mut in_flight = InFlight::default();
@@ -239,7 +239,7 @@ fn grant() -> impl Strategy<Value = Grant> {
 
 proptest! {
     #[test]
-    fn no_leader_takes_a_lease_for_over_that_its_forager_may_still_use(grant in grant()) {
+    fn no_leader_expires_a_lease_before_its_forager_does(grant in grant()) {
         let Some(end) = grant.end() else { return Ok(()) };
         let by_the_same = grant.lost(grant.granting, grant.heartbeat_heard);
         prop_assert!(end <= by_the_same + ROUNDING, "it ends at {end}, and its own leader takes it for over at {by_the_same}");
@@ -249,7 +249,7 @@ proptest! {
 }
 
 #[test]
-fn clocks_that_differ_by_more_than_is_allowed_for_break_the_promise() {
+fn drift_beyond_the_allowance_expires_a_lease_too_early() {
     let clock = |fast_ppm| Crooked { began: 0, fast_ppm };
     let grant = |fast_ppm| Grant {
         terms: TERMS,
@@ -267,7 +267,7 @@ fn clocks_that_differ_by_more_than_is_allowed_for_break_the_promise() {
 }
 
 #[test]
-fn a_forager_that_a_new_leader_never_heard_is_suspect_after_three_heartbeats_and_one_that_went_after_one() {
+fn a_forager_is_suspect_after_three_missed_heartbeats_or_one_if_disconnected() {
     let (mut farm, forager) = farm();
     farm.elect();
     assert_eq!(farm.pass_and_work(Span(3_000)), Vec::<String>::new());

@@ -41,7 +41,7 @@ fn pace(farm: &mut Farm, span: Span) -> Vec<u64> {
 }
 
 #[test]
-fn a_tool_at_its_limit_holds_no_slot_and_blocks_nobody() {
+fn a_tool_at_its_limit_leaves_the_other_slots_to_other_tools() {
     let mut farm = farm(4, 0);
     farm.limit("call", concurrency(2));
     farm.array("g", "call", 9, "");
@@ -66,7 +66,7 @@ fn limits_count_prefetched_attempts_and_survive_a_failover() {
 }
 
 #[test]
-fn assignments_in_flight_count() {
+fn assignments_in_flight_count_against_limits() {
     let mut farm = farm(20, 0);
     farm.limit("call", concurrency(2));
     farm.limit("pay", per_second(5, 1));
@@ -115,7 +115,7 @@ fn a_rate_spaces_assignments_evenly() {
 }
 
 #[test]
-fn a_burst_goes_at_once_and_is_not_saved_up() {
+fn a_burst_is_assigned_at_once_and_does_not_grow_while_idle() {
     let mut farm = farm(9, 0);
     farm.limit("call", per_second(2, 3));
     farm.pass(Span(60_000));
@@ -172,7 +172,7 @@ fn an_interrupted_attempt_counts_as_a_start_for_one_period() {
 }
 
 #[test]
-fn paced_work_is_never_prefetched_and_holds_up_prefetching_only_with_a_permit() {
+fn rate_limited_work_is_never_prefetched_and_blocks_prefetching_only_with_a_permit() {
     for order in [Order::Deadline, Order::Fair] {
         let mut farm = farm(1, 2);
         farm.set_policies(order, Placement::RegistryOrder);

@@ -94,7 +94,7 @@ fn a_lost_irrevocable_program_counts_until_its_end_is_reported_or_decided() {
 }
 
 #[test]
-fn cancelling_its_graph_or_removing_its_forager_releases_nothing() {
+fn a_lost_program_still_counts_after_its_graph_is_cancelled_or_its_forager_removed() {
     let (mut farm, attempt) = lost("pay", FeatureLevel::V3);
     farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
     assert_eq!(farm.one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }), Err(Refusal::GraphActive));
@@ -105,7 +105,7 @@ fn cancelling_its_graph_or_removing_its_forager_releases_nothing() {
 }
 
 #[test]
-fn a_limit_that_is_set_or_raised_later_counts_it_too() {
+fn a_lost_program_counts_against_a_limit_that_is_set_later() {
     let (mut farm, _) = lost("pay", FeatureLevel::V3);
     farm.limit("pay", ToolLimits::default());
     farm.limit("pay", concurrency(1));
@@ -115,7 +115,7 @@ fn a_limit_that_is_set_or_raised_later_counts_it_too() {
 }
 
 #[test]
-fn it_counts_from_the_raise_to_level_3() {
+fn a_lost_program_counts_once_the_level_is_raised_to_3() {
     assert_eq!(lost("pay", FeatureLevel::V2).0.work(), ["h/a to spare"]);
     let (mut farm, _) = lost("pay", FeatureLevel::V2);
     farm.raise(FeatureLevel::V3);
@@ -123,7 +123,7 @@ fn it_counts_from_the_raise_to_level_3() {
 }
 
 #[test]
-fn it_counts_against_max_parallel() {
+fn a_lost_program_counts_against_max_parallel() {
     let mut farm = limited(FeatureLevel::V3);
     farm.submit("{id: g, max_parallel: 1, nodes: {a: {tool: pay}, b: {tool: work}}}").expect("it is valid");
     let attempt = farm.lose_first();
@@ -145,7 +145,7 @@ fn a_guarded_program_of_a_cancelled_graph_counts_until_its_grace_ends() {
 }
 
 #[test]
-fn explain_names_the_program() {
+fn explain_names_the_program_that_may_still_run() {
     expect![[r"
         tool_at_limit: the tool pay is at its max_concurrent of 1; g/a[0] may still run on forager f and needs a decision
           → its forager reports the end, or `antfarm node decide 'g/a[0]' retry|succeed|fail --fence 11 --why TEXT` (retry also needs --assume-ended)
@@ -185,7 +185,7 @@ fn a_cancelled_run_holds_back_the_next_until_its_programs_have_ended() {
 }
 
 #[test]
-fn a_time_waits_for_a_cancelled_backfill_instead_of_being_skipped() {
+fn a_scheduled_run_waits_for_a_cancelled_backfill_instead_of_being_skipped() {
     let mut farm = scheduled("work", Overlap::Skip, FeatureLevel::V3);
     farm.run_all("1");
     farm.one(farm.backfill([990])).expect("the time has passed");

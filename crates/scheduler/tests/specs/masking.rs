@@ -42,7 +42,7 @@ fn a_masked_result_is_passed_on_and_counted_until_a_retry_replaces_it() {
 }
 
 #[test]
-fn the_flag_is_part_of_the_digest() {
+fn the_masked_flag_is_part_of_the_digest() {
     let digests = [masked("1"), AttemptOutcome::Succeeded { result: "1".into() }].map(|outcome| {
         let mut pipeline = at_level_3("nodes: {a: {tool: work}}");
         pipeline.farm.end(FORAGER, pipeline.attempt("a"), outcome).expect("it is open");

@@ -6,7 +6,7 @@ use antfarm_model::{LogIndex, MemberId};
 use antfarm_scheduler::{LoadError, Position, State};
 
 #[test]
-fn a_removed_member_is_kept_in_mind_by_snapshots_and_their_digest() {
+fn removed_members_survive_a_snapshot() {
     let mut state = State::new(0);
     let at = |index| Position { index: LogIndex(index), term: 1 };
     state.skip_membership(at(1), []);

@@ -68,7 +68,7 @@ fn held(Farm { state, .. }: Farm) -> u64 {
 }
 
 #[test]
-fn what_is_counted_is_what_the_allocator_was_asked_for_and_what_it_adds() {
+fn the_reported_size_is_close_to_the_allocated_size() {
     let percent = |farm: Farm| counted(&farm) * 100 / held(farm);
     let percents = [
         ("listed nodes", percent(listed_nodes())),
@@ -93,7 +93,7 @@ fn a_result_is_held_once() {
 }
 
 #[test]
-fn many_graphs_that_are_due_wait_neither_for_a_tick_nor_for_one_that_still_runs() {
+fn full_batches_of_due_graphs_are_removed_between_ticks_past_a_busy_graph() {
     let mut farm = small_graphs();
     farm.policy.retention = Span(100);
     farm.forager("f", 1, &["work"]);

@@ -28,7 +28,7 @@ fn succeed_first(farm: &mut Farm) {
 }
 
 #[test]
-fn what_has_everything_waits_for_its_time() {
+fn a_node_with_finished_dependencies_waits_for_not_before() {
     let mut farm = farm();
     succeed_first(&mut farm);
     assert_eq!(farm.pass_and_work(Span(999)), Vec::<String>::new());
@@ -36,7 +36,7 @@ fn what_has_everything_waits_for_its_time() {
 }
 
 #[test]
-fn a_time_that_has_come_is_no_reason_to_start_without_what_is_needed() {
+fn a_node_past_not_before_still_waits_for_its_dependencies() {
     let mut farm = farm();
     assert_eq!(farm.pass_and_work(Span(2_000)), Vec::<String>::new());
     succeed_first(&mut farm);
@@ -44,7 +44,7 @@ fn a_time_that_has_come_is_no_reason_to_start_without_what_is_needed() {
 }
 
 #[test]
-fn a_graph_that_is_paused_when_the_time_comes_starts_it_when_it_is_resumed() {
+fn a_node_that_becomes_due_during_a_pause_starts_on_resume() {
     let mut farm = farm();
     succeed_first(&mut farm);
     let graph = farm.id("g", "b").graph;
@@ -55,7 +55,7 @@ fn a_graph_that_is_paused_when_the_time_comes_starts_it_when_it_is_resumed() {
 }
 
 #[test]
-fn a_back_off_after_it_is_not_cut_short_by_the_moment() {
+fn a_past_not_before_does_not_shorten_a_retry_backoff() {
     let mut farm = farm();
     succeed_first(&mut farm);
     farm.pass(Span(1_000));

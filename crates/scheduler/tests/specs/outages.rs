@@ -137,7 +137,7 @@ fn a_dead_forager_is_lost_within_two_leases_while_leaders_keep_changing() {
 }
 
 #[test]
-fn a_mark_ends_when_the_forager_returns() {
+fn a_silence_mark_is_cleared_when_the_forager_returns() {
     let (mut farm, forager) = farm_with("a: {tool: append}");
     run(&mut farm, forager);
     farm.elect();

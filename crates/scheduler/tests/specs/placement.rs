@@ -22,7 +22,7 @@ fn loads(farm: &Farm) -> Vec<u32> {
 }
 
 #[test]
-fn each_policy_divides_an_array_in_its_way() {
+fn each_placement_policy_distributes_an_array_differently() {
     let divided = ALL.map(|placement| {
         let mut farm = farm(placement, &[4, 16, 8]);
         farm.array("g", "work", 14, "");
@@ -59,7 +59,7 @@ fn every_policy_retries_elsewhere_and_only_where_the_tool_is() {
 }
 
 #[test]
-fn a_node_waits_for_all_its_labels_and_blocks_nobody() {
+fn a_node_waits_for_all_its_labels_without_blocking_others() {
     for placement in ALL {
         let mut farm = farm(placement, &[1, 1, 1]);
         let [x, y, z] = ["x", "y", "z"].map(|name| farm.state.forager_named(name).expect("it registered").no);

@@ -23,7 +23,7 @@ fn submit(farm: &mut Farm, id: &str, tool: &str, count: u32) {
 }
 
 #[test]
-fn slots_are_filled_before_anything_is_kept_beyond_them() {
+fn slots_are_filled_before_anything_is_prefetched() {
     let (mut farm, _) = farm([2, 0]);
     submit(&mut farm, "g", "count", 2);
     assert_eq!(farm.work(), ["g/n to one", "g/n[1..2] to two"]);
@@ -32,7 +32,7 @@ fn slots_are_filled_before_anything_is_kept_beyond_them() {
 }
 
 #[test]
-fn a_limit_of_a_class_has_as_much_beyond_it() {
+fn the_prefetch_depth_also_extends_a_class_limit() {
     let (mut farm, _) = farm([0, 0]);
     let mut registration = Registration { prefetch: 2, ..Farm::registration("three", 4, &["count"]) };
     registration.class_slots[CostClass::Cpu.index()] = Some(1);
@@ -42,7 +42,7 @@ fn a_limit_of_a_class_has_as_much_beyond_it() {
 }
 
 #[test]
-fn what_is_irrevocable_is_never_kept_and_nothing_is_kept_while_it_waits() {
+fn irrevocable_work_is_never_prefetched_and_blocks_prefetching_while_it_waits() {
     let (mut farm, [_, two]) = farm([5, 5]);
     submit(&mut farm, "g", "count", 2);
     farm.work();
@@ -55,7 +55,7 @@ fn what_is_irrevocable_is_never_kept_and_nothing_is_kept_while_it_waits() {
 }
 
 #[test]
-fn an_assignment_beyond_what_is_kept_is_refused() {
+fn an_assignment_beyond_the_prefetch_depth_is_refused() {
     let (mut farm, [one, _]) = farm([2, 0]);
     submit(&mut farm, "g", "count", 9);
     submit(&mut farm, "payments", "pay", 9);
@@ -72,7 +72,7 @@ fn an_assignment_beyond_what_is_kept_is_refused() {
 }
 
 #[test]
-fn what_is_kept_goes_back_when_somebody_else_could_begin_it() {
+fn prefetched_work_is_recalled_when_another_forager_has_a_free_slot() {
     let (mut farm, [one, two]) = farm([2, 0]);
     submit(&mut farm, "g", "count", 4);
     assert_eq!(farm.work(), ["g/n to one", "g/n[1..2] to two", "g/n[2..4] to one"]);
@@ -90,7 +90,7 @@ fn what_is_kept_goes_back_when_somebody_else_could_begin_it() {
 }
 
 #[test]
-fn nothing_goes_back_that_has_begun_or_while_others_have_enough_to_begin() {
+fn work_is_not_recalled_once_started_or_while_other_work_is_ready() {
     let (mut farm, [one, two]) = farm([1, 0]);
     submit(&mut farm, "g", "count", 9);
     farm.work();
@@ -124,7 +124,7 @@ fn offer(farm: &mut Farm, forager: ForagerNo, depth: u32, tools: &[&str]) {
 }
 
 #[test]
-fn an_offer_holds_for_its_forager_until_it_is_withdrawn() {
+fn a_prefetch_offer_applies_to_its_forager_until_it_is_withdrawn() {
     let (mut farm, foragers) = automatic(&["one", "two"]);
     offer(&mut farm, foragers[1], 2, &["short", "unknown"]);
     submit(&mut farm, "g", "short", 9);

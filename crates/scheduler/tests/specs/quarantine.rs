@@ -38,7 +38,7 @@ fn is_quarantined_for(farm: &mut Farm, forager: ForagerNo, seconds: u64) {
 }
 
 #[test]
-fn what_is_rejected_of_one_assignment_counts_once() {
+fn rejections_from_one_assignment_count_once() {
     let (mut farm, forager) = farm();
     farm.work();
     assert_eq!(farm.open(forager).len(), 4);
@@ -64,7 +64,7 @@ fn each_quarantine_in_a_row_comes_sooner_and_lasts_longer() {
 }
 
 #[test]
-fn a_result_begins_the_count_anew() {
+fn a_success_resets_the_rejection_and_quarantine_counts() {
     let (mut farm, forager) = farm();
     reject_all(&mut farm, forager);
     is_quarantined_for(&mut farm, forager, 30);
@@ -78,7 +78,7 @@ fn a_result_begins_the_count_anew() {
 }
 
 #[test]
-fn undrain_and_a_new_registration_end_it_by_hand() {
+fn undrain_or_a_new_registration_ends_a_quarantine() {
     for by_hand in [true, false] {
         let (mut farm, forager) = farm();
         reject_all(&mut farm, forager);

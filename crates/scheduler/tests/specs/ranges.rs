@@ -54,7 +54,7 @@ fn a_part_of_a_range_is_started_and_ended_without_the_rest() {
 }
 
 #[test]
-fn what_of_a_range_is_open_counts_and_the_rest_is_passed_over() {
+fn a_report_on_a_range_skips_its_closed_attempts() {
     let (mut farm, forager, fence) = farm();
     let outcome = AttemptOutcome::Succeeded { result: "1".into() };
     let end = |attempts| Command::End { forager, attempts, outcome: outcome.clone() };
@@ -67,7 +67,7 @@ fn what_of_a_range_is_open_counts_and_the_rest_is_passed_over() {
 }
 
 #[test]
-fn a_range_that_leaves_the_node_is_refused_whole() {
+fn a_range_beyond_the_last_instance_is_refused_entirely() {
     let (mut farm, forager, fence) = farm();
     let attempts = range(&farm, fence, 8, 3);
     for command in [
@@ -82,7 +82,7 @@ fn a_range_that_leaves_the_node_is_refused_whole() {
 }
 
 #[test]
-fn a_part_that_is_handed_back_is_ready_and_assigned_again() {
+fn a_returned_part_of_a_range_is_assigned_again() {
     let (mut farm, forager, fence) = farm();
     let attempts = range(&farm, fence, 6, 4);
     assert_eq!(farm.one(Command::Return { forager, attempts }), Ok(Reply::Done));
@@ -102,7 +102,7 @@ fn a_part_that_is_rejected_counts_as_one_rejection() {
 }
 
 #[test]
-fn an_array_of_which_instances_fail_goes_on_and_what_needs_it_is_skipped() {
+fn an_array_continues_after_a_failure_and_its_dependents_are_skipped() {
     let (mut farm, forager, fence) = farm();
     let attempts = range(&farm, fence, 0, 1);
     let outcome = AttemptOutcome::Failed { kind: FailureKind::Exit, message: "no".into() };
@@ -137,7 +137,7 @@ fn a_range_whose_first_result_stops_the_graph_means_the_same_as_its_instances() 
 }
 
 #[test]
-fn reports_about_neighbours_that_say_the_same_are_one_command() {
+fn equal_reports_on_adjacent_attempts_merge_into_one_command() {
     let end = |start, len, fence, result: &str| Command::End {
         forager: ForagerNo(0),
         attempts: Attempts {

@@ -52,7 +52,7 @@ fn a_reference_to_one_instance_waits_for_that_one_only() {
 }
 
 #[test]
-fn a_pointer_into_nothing_fails_the_node_and_says_so() {
+fn a_pointer_that_matches_nothing_fails_the_node_with_a_message() {
     let mut farm = farm();
     farm.submit(
         r#"{"id": "g", "nodes": {"a": {"tool": "work"}, "b": {"tool": "work", "args": {"x": {"$ref": "a#/rows/0"}}}}}"#,
@@ -85,7 +85,7 @@ fn a_node_that_fails_its_graph_while_others_resolve_leaves_none_of_them_ready() 
 }
 
 #[test]
-fn arguments_that_grow_too_large_fail_the_node_and_say_so() {
+fn oversized_arguments_fail_the_node_with_a_message() {
     let mut farm = farm();
     let text = r#"{"id": "g", "nodes": {"fan": {"tool": "work", "array": {"count": 20}}, "all": {"tool": "work", "args": {"$ref": "fan"}}}}"#;
     farm.submit(text).expect("accepted");

@@ -21,7 +21,7 @@ fn again(former: Option<Incarnation>, known: Vec<AttemptId>, rebooted: bool) -> 
 }
 
 #[test]
-fn with_the_journal_its_attempts_go_on() {
+fn a_process_with_the_journal_takes_over_the_open_attempts() {
     let (mut farm, attempt, incarnation) = farm(EffectClass::Guarded);
     let forager = farm.register(again(Some(incarnation), vec![attempt], false)).expect("it has the proof");
     assert!(farm.incarnation(forager) > incarnation);
@@ -42,7 +42,7 @@ fn without_the_journal_the_name_is_held_until_the_lease_is_over() {
 }
 
 #[test]
-fn what_the_journal_does_not_know_never_started_unless_the_machine_booted_since() {
+fn an_attempt_missing_from_the_journal_is_resent_unless_the_machine_rebooted() {
     let (mut farm, attempt, incarnation) = farm(EffectClass::Irrevocable);
     let forager = farm.register(again(Some(incarnation), vec![], false)).expect("it has the proof");
     assert_eq!(farm.open(forager), [attempt], "it is sent again");
@@ -68,7 +68,7 @@ fn assignments_to_a_former_incarnation_are_refused() {
 }
 
 #[test]
-fn a_name_whose_incarnation_has_nothing_to_do_is_held_all_the_same() {
+fn an_idle_incarnation_still_holds_its_name() {
     let mut farm = Farm::new();
     let forager = farm.forager("f", 1, &["work"]);
     let incarnation = farm.incarnation(forager);
@@ -97,7 +97,7 @@ fn two_processes_with_one_name_never_take_it_from_each_other() {
 }
 
 #[test]
-fn a_process_whose_answer_was_lost_has_the_incarnation_that_it_was_given() {
+fn a_repeated_registration_returns_the_same_incarnation() {
     let (mut farm, attempt, incarnation) = farm(EffectClass::Irrevocable);
     let of_it = || Registration { process: Some(7), ..again(Some(incarnation), vec![attempt], true) };
     let forager = farm.register(of_it()).expect("it has the proof");
@@ -113,7 +113,7 @@ fn a_process_whose_answer_was_lost_has_the_incarnation_that_it_was_given() {
 }
 
 #[test]
-fn a_forager_that_just_registered_is_not_missed_from_before() {
+fn silence_counts_only_from_the_registration() {
     let mut farm = Farm::new();
     farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
     farm.pass(antfarm_model::Span::from_secs(3_600));

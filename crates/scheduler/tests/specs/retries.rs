@@ -64,7 +64,7 @@ fn a_run_beyond_its_time_out_is_cancelled_and_counts_as_a_failure() {
 }
 
 #[test]
-fn a_result_that_comes_before_the_cancellation_is_taken() {
+fn a_result_that_overtakes_a_timeout_cancellation_is_accepted() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, timeout: 5s}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -96,7 +96,7 @@ fn too_many_rejections_quarantine_the_forager_for_a_while() {
 }
 
 #[test]
-fn a_forager_without_the_tool_after_all_is_not_asked_again() {
+fn an_unknown_tool_rejection_removes_the_tool_from_the_forager() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -109,7 +109,7 @@ fn a_forager_without_the_tool_after_all_is_not_asked_again() {
 }
 
 #[test]
-fn what_was_handed_back_is_ready_at_once() {
+fn a_returned_instance_is_ready_at_once() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -189,7 +189,7 @@ fn failed_programs_and_lost_foragers_are_counted_apart() {
 }
 
 #[test]
-fn a_death_counts_once_for_each_instance_however_often_and_by_whomever_it_is_reported() {
+fn a_loss_counts_once_even_if_it_is_also_reported_as_an_interruption() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -209,7 +209,7 @@ fn a_death_counts_once_for_each_instance_however_often_and_by_whomever_it_is_rep
 }
 
 #[test]
-fn an_attempt_that_never_started_is_no_death_of_the_node_s_doing() {
+fn losing_an_unstarted_attempt_does_not_count_as_poison() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -224,7 +224,7 @@ fn an_attempt_that_never_started_is_no_death_of_the_node_s_doing() {
 }
 
 #[test]
-fn nothing_is_tried_again_before_the_end_of_a_cancelled_run_is_known() {
+fn a_timed_out_attempt_is_retried_only_after_its_end_is_reported() {
     let mut farm = farm();
     farm.forager("other", 1, &["work"]);
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 1, timeout: 5s}}}").expect("accepted");

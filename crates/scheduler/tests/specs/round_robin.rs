@@ -68,7 +68,7 @@ fn a_class_that_only_some_foragers_serve_gets_its_turn_there() {
 }
 
 #[test]
-fn the_turn_goes_on_where_it_stopped() {
+fn the_round_robin_continues_across_decisions() {
     let mut farm = farm_with_classes();
     let forager = farm.forager("f", 1, &["fetch", "ask"]);
     farm.submit("{id: b, nodes: {n: {tool: fetch, array: {count: 3}}}}").expect("accepted");
@@ -110,7 +110,7 @@ fn earlier_deadlines_come_first_then_earlier_submissions() {
 }
 
 #[test]
-fn what_cannot_be_placed_does_not_block_what_stands_behind() {
+fn an_unplaceable_node_does_not_block_the_queue() {
     let mut farm = farm_with_classes();
     farm.forager("f", 3, &["count"]);
     farm.submit("{id: g, nodes: {a: {tool: fetch}, b: {tool: count, pin: elsewhere}, c: {tool: count}}}")
@@ -119,7 +119,7 @@ fn what_cannot_be_placed_does_not_block_what_stands_behind() {
 }
 
 #[test]
-fn foragers_are_taken_in_registry_order() {
+fn foragers_are_filled_in_registry_order() {
     let mut farm = farm_with_classes();
     farm.forager("zebra", 2, &["count"]);
     farm.forager("ant", 2, &["count"]);
@@ -128,7 +128,7 @@ fn foragers_are_taken_in_registry_order() {
 }
 
 #[test]
-fn a_pin_is_met_or_the_node_stays() {
+fn a_pinned_node_waits_for_its_forager() {
     let mut farm = farm_with_classes();
     farm.forager("one", 2, &["count"]);
     farm.forager("two", 1, &["count"]);
@@ -137,7 +137,7 @@ fn a_pin_is_met_or_the_node_stays() {
 }
 
 #[test]
-fn a_limit_for_a_class_is_kept() {
+fn class_slot_limits_are_respected() {
     let mut farm = farm_with_classes();
     let mut registration = Farm::registration("f", 5, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);
@@ -148,7 +148,7 @@ fn a_limit_for_a_class_is_kept() {
 }
 
 #[test]
-fn nothing_is_proposed_twice_while_it_is_on_its_way() {
+fn an_assignment_in_flight_is_not_proposed_again() {
     let mut farm = farm_with_classes();
     farm.forager("f", 4, &["count"]);
     farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 6}}}}").expect("accepted");
@@ -170,7 +170,7 @@ fn ends(farm: &Farm, forager: ForagerNo) -> Vec<Command> {
 }
 
 #[test]
-fn what_ends_in_an_entry_has_ended_for_what_is_decided_for_it() {
+fn a_slot_freed_by_an_end_in_flight_is_reused_in_the_same_entry() {
     let mut farm = farm_with_classes();
     let forager = farm.forager("f", 2, &["count"]);
     farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
@@ -236,7 +236,7 @@ fn a_thousand_urgent_model_nodes_without_a_slot_hold_up_no_cpu_node() {
 }
 
 #[test]
-fn ten_thousand_nodes_of_a_graph_that_cannot_run_hide_no_other_graph() {
+fn ten_thousand_unplaceable_instances_do_not_block_another_graph() {
     let mut farm = farm_with_classes();
     farm.forager("f", 1, &["count"]);
     farm.submit("{id: stuck, nodes: {n: {tool: count, pin: elsewhere, array: {count: 5000}}, m: {tool: ask, array: {count: 5000}}}}")
@@ -246,7 +246,7 @@ fn ten_thousand_nodes_of_a_graph_that_cannot_run_hide_no_other_graph() {
 }
 
 #[test]
-fn what_waits_goes_to_foragers_that_join_later() {
+fn queued_work_goes_to_foragers_that_join_later() {
     let mut farm = farm_with_classes();
     farm.forager("f0", 4, &["count"]);
     farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 100}}}}").expect("accepted");
@@ -258,7 +258,7 @@ fn what_waits_goes_to_foragers_that_join_later() {
 }
 
 #[test]
-fn what_has_its_turn_first_is_given_first_whatever_its_tool() {
+fn deadline_order_holds_across_tools() {
     let mut farm = Farm::new();
     let tools: Vec<String> = (0..30).map(|tool| format!("tool-{tool}")).collect();
     let names: Vec<&str> = tools.iter().map(String::as_str).collect();

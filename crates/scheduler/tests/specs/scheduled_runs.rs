@@ -26,7 +26,7 @@ impl Farm {
 }
 
 #[test]
-fn overlap_decides_about_times_that_come_while_a_graph_is_unfinished() {
+fn overlap_skips_queues_or_starts_a_run_while_the_previous_one_is_unfinished() {
     let outcomes = |overlap| {
         let mut farm = farm(overlap);
         (0..3).for_each(|_| farm.fire_after(10));

@@ -131,7 +131,7 @@ fn the_next_leader_cannot_fire_a_time_again() {
 }
 
 #[test]
-fn catch_up_decides_about_the_times_of_an_outage() {
+fn catch_up_selects_which_missed_times_run_after_an_outage() {
     let after = |catch_up, interval, outage| {
         let mut farm = Farm::with_schedule(every(interval, Overlap::Allow, catch_up));
         farm.fire_after(outage);

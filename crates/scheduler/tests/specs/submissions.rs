@@ -15,7 +15,7 @@ fn farm() -> Farm {
 }
 
 #[test]
-fn the_same_graph_twice_is_one_graph() {
+fn resubmitting_a_graph_returns_the_existing_one() {
     let mut farm = farm();
     assert_eq!(farm.submit("{id: g, nodes: {a: {tool: work}}}"), Ok(Reply::Submitted { graph: GraphNo(1), new: true }));
     let as_json = r#"{"id": "g", "nodes": {"a": {"tool": "work", "args": {}}}}"#;
@@ -99,14 +99,14 @@ fn from_level_2_each_part_extends_an_upload() {
 }
 
 #[test]
-fn bytes_that_are_no_graph_are_refused() {
+fn bytes_that_are_not_a_graph_are_refused() {
     let mut farm = farm();
     let refused = farm.one(Command::Submit(GraphSource::Inline(Arc::from([1_u8, 2, 3].as_slice()))));
     assert!(matches!(refused, Err(Refusal::BadGraph(_))), "{refused:?}");
 }
 
 #[test]
-fn a_tool_in_use_is_not_withdrawn() {
+fn a_tool_in_use_cannot_be_deleted() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let delete = || Command::DeleteTool { name: name("work") };
@@ -128,7 +128,7 @@ fn an_unsound_graph_is_refused() {
 }
 
 #[test]
-fn a_snapshot_that_is_cut_or_out_of_order_is_refused() {
+fn a_snapshot_with_a_missing_or_truncated_record_is_refused() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, array: {count: 600}}}}").expect("accepted");
     farm.work();

@@ -8,7 +8,7 @@ use super::farm;
 use crate::farm::interrupted;
 
 #[test]
-fn somebody_must_decide_and_is_told_what_to_type() {
+fn a_pending_decision_shows_the_command_that_resolves_it() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: pay}, n: {tool: pay, array: {count: 2}, pin: one}}}").expect("accepted");
     farm.work();
@@ -31,7 +31,7 @@ fn somebody_must_decide_and_is_told_what_to_type() {
 }
 
 #[test]
-fn it_succeeded_or_failed() {
+fn a_success_names_its_forager_and_a_failure_its_error() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: one}, b: {tool: work, retries: 0, pin: one}}}")
         .expect("accepted");
@@ -50,7 +50,7 @@ fn it_succeeded_or_failed() {
 }
 
 #[test]
-fn a_node_that_failed_ended_its_graph() {
+fn instances_of_a_failed_graph_name_the_failed_node() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 0, pin: one}, b: {tool: work, pin: two}, c: {tool: work, after: [a]}}}")
         .expect("accepted");
@@ -67,7 +67,7 @@ fn a_node_that_failed_ended_its_graph() {
 }
 
 #[test]
-fn a_node_that_expired_keeps_those_from_running_that_need_it() {
+fn skipped_instances_name_the_expired_dependency() {
     let (mut farm, one, two) = farm();
     for forager in [one, two] {
         farm.one(Command::Drain { forager }).expect("it is there");
@@ -87,7 +87,7 @@ fn a_node_that_expired_keeps_those_from_running_that_need_it() {
 }
 
 #[test]
-fn somebody_cancelled_its_graph() {
+fn instances_of_a_cancelled_graph_name_the_cancellation() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}, b: {tool: work, after: [a]}}}").expect("accepted");
     farm.work();
@@ -103,7 +103,7 @@ fn somebody_cancelled_its_graph() {
 }
 
 #[test]
-fn what_is_not_there_is_not_explained() {
+fn an_unknown_instance_has_no_explanation() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let id = antfarm_scheduler::InstanceId { index: 1, ..farm.id("g", "a") };

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::farm;
 
 #[test]
-fn it_was_told_it_runs_it_and_it_is_told_to_end() {
+fn an_attempt_is_explained_as_assigned_then_running_then_being_cancelled() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, timeout: 5m, pin: one}}}").expect("accepted");
     farm.work();
@@ -47,7 +47,7 @@ fn a_cancelled_graph_waits_for_an_irrevocable_attempt() {
 }
 
 #[test]
-fn its_forager_is_not_heard_which_means_something_else_for_each_effect_class() {
+fn the_explanation_of_a_silent_forager_depends_on_the_effect_class() {
     let (mut farm, one, two) = farm();
     farm.one(Command::Drain { forager: two }).expect("it is there");
     let mut told = String::new();
@@ -74,7 +74,7 @@ fn its_forager_is_not_heard_which_means_something_else_for_each_effect_class() {
 }
 
 #[test]
-fn a_new_leader_has_not_heard_it_yet() {
+fn a_new_leader_reports_an_unconnected_forager_as_silent_with_a_full_lease() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     farm.work();

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::farm;
 
 #[test]
-fn because_nobody_has_the_tool() {
+fn a_ready_instance_names_the_tool_that_no_forager_has() {
     let (mut farm, one, _) = farm();
     farm.tool("new", antfarm_model::CostClass::Cpu, antfarm_model::EffectClass::Pure);
     farm.submit("{id: g, nodes: {a: {tool: new}, b: {tool: rare}}}").expect("accepted");
@@ -23,7 +23,7 @@ fn because_nobody_has_the_tool() {
 }
 
 #[test]
-fn because_a_pin_is_not_met() {
+fn a_pinned_instance_names_the_obstacle_of_its_forager() {
     let (mut farm, one, two) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: three}, b: {tool: rare, pin: two}, c: {tool: work, pin: two}}}")
         .expect("accepted");
@@ -64,7 +64,7 @@ fn because_a_pin_is_not_met() {
 }
 
 #[test]
-fn because_all_slots_are_taken_and_where_it_stands_in_the_queue() {
+fn a_ready_instance_reports_full_slots_and_its_queue_position() {
     let (mut farm, _, two) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 5}}, last: {tool: work}}}").expect("accepted");
     farm.work();
@@ -84,7 +84,7 @@ fn because_all_slots_are_taken_and_where_it_stands_in_the_queue() {
 }
 
 #[test]
-fn because_nobody_with_the_tool_takes_work() {
+fn a_ready_instance_lists_why_each_forager_is_unavailable() {
     let (mut farm, one, two) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     farm.work();
@@ -103,7 +103,7 @@ fn because_nobody_with_the_tool_takes_work() {
 }
 
 #[test]
-fn because_of_a_quarantine() {
+fn a_ready_instance_reports_quarantines_with_their_remaining_time() {
     let (mut farm, one, two) = farm();
     farm.one(Command::Drain { forager: two }).expect("it is there");
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}}}").expect("accepted");
@@ -136,7 +136,7 @@ fn because_of_a_quarantine() {
 }
 
 #[test]
-fn because_its_deadline_passes_in_this_moment() {
+fn an_overdue_instance_is_reported_as_about_to_expire() {
     let (mut farm, one, two) = farm();
     for forager in [one, two] {
         farm.one(Command::Drain { forager }).expect("it is there");

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::farm;
 
 #[test]
-fn for_what_it_needs() {
+fn a_waiting_instance_lists_its_unfinished_dependencies() {
     let (mut farm, one, _) = farm();
     let many: Vec<String> = (0..10).map(|number| format!("n{number}: {{tool: work}}")).collect();
     let names: Vec<String> = (0..10).map(|number| format!("n{number}")).collect();
@@ -35,7 +35,7 @@ fn for_what_it_needs() {
 }
 
 #[test]
-fn for_its_time() {
+fn a_waiting_instance_names_its_not_before_time() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, not_before: 2030-01-01T00:00:00Z}}}").expect("accepted");
     expect![[r#"
@@ -46,7 +46,7 @@ fn for_its_time() {
 }
 
 #[test]
-fn for_the_end_of_a_back_off() {
+fn a_waiting_instance_reports_its_remaining_backoff() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 3, pin: one}}}").expect("accepted");
     for _ in 0..2 {
@@ -64,7 +64,7 @@ fn for_the_end_of_a_back_off() {
 }
 
 #[test]
-fn for_somebody_who_resumes_its_graph() {
+fn an_instance_of_a_paused_graph_shows_the_resume_command() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let graph = farm.id("g", "a").graph;

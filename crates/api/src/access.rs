@@ -7,7 +7,7 @@ use crate::Operation;
 /// What a request must present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
-    /// Nothing.
+    /// No credentials.
     Public,
     /// A forager's client certificate, which the session checks.
     Forager,
@@ -16,7 +16,7 @@ pub enum Access {
 }
 
 impl Operation {
-    /// What a request for this operation must present. The match is exhaustive, so that no route lacks a decision.
+    /// The credentials that this operation needs. The match is exhaustive, so every new route must declare its access.
     pub const fn access(self) -> Access {
         match self {
             Self::FrontPage | Self::Health | Self::Readiness => Access::Public,

@@ -9,11 +9,11 @@ pub const LEADER: &str = "antfarm-leader";
 /// On requests for the event stream: the log index after which to resume.
 pub const LAST_EVENT_ID: &str = "last-event-id";
 
-/// On changing requests: a [`RequestKey`](crate::RequestKey).
+/// On write requests: a [`RequestKey`](crate::RequestKey).
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// On the leader's responses, from feature level 3: the position for a new [`RequestKey`](crate::RequestKey).
 pub const POSITION: &str = "antfarm-position";
 
-/// On responses that repeat the answer to an earlier copy of the request.
+/// On responses that replay the stored answer to an earlier copy of the request.
 pub const REPEATED: &str = "antfarm-repeated";

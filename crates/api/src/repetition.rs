@@ -1,4 +1,4 @@
-//! Which requests may be sent twice without an id.
+//! Classifies operations by whether they take an idempotency key, and whether they are safe to resend without one.
 
 use http::Method;
 
@@ -19,21 +19,22 @@ impl Operation {
 
     /// Whether the cluster remembers the [`RequestKey`](crate::RequestKey) of this operation.
     ///
-    /// That is every change except a drill's faults. They concern one queen, must work without a quorum, and are numbered.
+    /// True for every write except injecting and healing drill faults. Those affect only one queen, must work without a
+    /// quorum, and are deduplicated by their fault number.
     pub fn takes_request_key(self) -> bool {
         self.method() != Method::GET && !matches!(self, Self::InjectFault | Self::HealFault)
     }
 
-    /// Whether a second copy of this request is harmless, even if it arrives after later requests. Below feature level 3,
-    /// only such requests are sent again.
+    /// Whether a second copy of this request is harmless, even if it arrives after later requests. Below feature
+    /// level 3, clients and queens resend only such requests.
     #[expect(clippy::wildcard_enum_match_arm, reason = "a new change is unsafe to repeat until it is listed")]
     pub fn is_safe_to_repeat(self, body: &[u8]) -> bool {
         match self {
-            // These name their one effect: a graph id, an attempt's fence, a token's hash or a drill.
+            // These identify their target by a graph id, an attempt's fence, a token's hash or a drill id.
             Self::SubmitGraph | Self::DecideNode | Self::CreateToken | Self::EndDrill
-            // Nothing can undo these.
+            // These are irreversible, so a late copy cannot overwrite a later change.
             | Self::PutMember | Self::RemoveMember | Self::RevokeForager | Self::UpgradeCluster
-            // This changes no data, and its success often ends the connection that would report it.
+            // This changes no data, and a successful transfer often closes the connection before the response is sent.
             | Self::TransferLeadership => true,
             Self::RetryGraph => serde_json::from_slice(body).is_ok_and(|retry: RetryRequest| retry.run.is_some()),
             Self::PutDrill => serde_json::from_slice(body).is_ok_and(|renewal: DrillRequest| renewal.plan.is_none()),

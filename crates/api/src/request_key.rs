@@ -3,10 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Identifies a changing request, so that it takes effect at most once however often it arrives.
+/// Identifies a write request, so that it takes effect at most once however often it arrives.
 ///
-/// `antfarm.POSITION.TEXT` carries a position from `GET /v1/cluster/position`. The cluster refuses such a key once it may
-/// have forgotten it. Any other key is the caller's own, and is remembered for a fixed time.
+/// `antfarm.POSITION.TEXT` carries a position from `GET /v1/cluster/position`. The cluster refuses such a key once its
+/// record may have expired. Any other key is chosen by the caller, and the cluster stores it for a fixed time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestKey {
     text: String,
@@ -24,7 +24,7 @@ pub enum InvalidRequestKey {
 }
 
 impl RequestKey {
-    /// The longest key.
+    /// The maximum length of a key.
     pub const MAX_BYTES: usize = 255;
 
     const PREFIX: &str = "antfarm.";
@@ -34,7 +34,7 @@ impl RequestKey {
         Self { text: format!("{}{position}.{high:016x}{low:016x}", Self::PREFIX), position: Some(position) }
     }
 
-    /// The position, unless the key is a caller's own.
+    /// The position, or `None` for a key that the caller chose.
     pub fn position(&self) -> Option<u64> {
         self.position
     }

@@ -230,7 +230,7 @@ pub struct GraphFilter {
 }
 
 impl GraphFilter {
-    /// The names of its parameters.
+    /// The query keys that belong to this filter.
     pub const KEYS: [&str; 2] = ["search", "order"];
 }
 

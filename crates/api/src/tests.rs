@@ -1,4 +1,4 @@
-//! The types keep the released JSON and read what newer queens send.
+//! Tests that the types stay compatible with the released JSON and accept responses from newer queens.
 
 use crate::views::{JsonText, ToolPage, TroubleView};
 use crate::{Change, Event, GraphState, InstanceState, Problem, ProblemType};

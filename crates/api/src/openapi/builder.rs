@@ -13,7 +13,7 @@ use crate::{Access, Operation, RequestKey};
 pub(super) struct Components(Vec<(String, RefOr<Schema>)>);
 
 impl Components {
-    /// Adds a type with those it contains, and returns a reference to it.
+    /// Registers the schema of `T` and of the types that it contains, and returns a `$ref` to it.
     pub(super) fn add<T: ToSchema>(&mut self) -> Value {
         self.0.push((T::name().into_owned(), T::schema()));
         T::schemas(&mut self.0);
@@ -124,7 +124,7 @@ impl<'a> Builder<'a> {
         self
     }
 
-    /// Adds 201 with the same body as 200, which then means that the request was a repetition.
+    /// Adds a 201 response with the same body as 200. Status 200 then means that the request was a duplicate.
     pub(super) fn or_created(&mut self) -> &mut Self {
         let responses = &mut self.object["responses"];
         responses["201"] = responses["200"].clone();
@@ -132,7 +132,7 @@ impl<'a> Builder<'a> {
         self
     }
 
-    /// After [`Self::or_created`]: 200 can also mean a change.
+    /// Call after [`Self::or_created`] if status 200 can also mean that the resource was replaced.
     pub(super) fn replaces(&mut self) -> &mut Self {
         self.object["responses"]["200"]["description"] = "Replaced, or unchanged.".into();
         self

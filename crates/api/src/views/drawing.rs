@@ -20,10 +20,10 @@ pub struct Structure {
 }
 
 impl Structure {
-    /// The most nodes in a [`Structure`] or a [`Progress`].
+    /// Maximum number of nodes in a [`Structure`] or a [`Progress`].
     pub const MAX_NODES: usize = 50_000;
 
-    /// The most edges.
+    /// Maximum number of edges in a structure.
     pub const MAX_EDGES: usize = 500_000;
 }
 
@@ -83,10 +83,10 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// The most attempts that are listed.
+    /// Maximum number of attempts that a timeline lists.
     pub const MAX_ATTEMPTS: usize = 3_000;
 
-    /// The most foragers that are listed.
+    /// Maximum number of foragers that a timeline lists.
     pub const MAX_FORAGERS: usize = 100;
 
     /// The length of [`TimelineForager::load`].

@@ -25,7 +25,8 @@ pub struct LogChunkView {
 }
 
 impl LogChunkView {
-    /// Enough chunks for all that a forager keeps. It bounds reading a log that keeps growing.
+    /// Maximum number of chunks to read from one log. It covers everything that a forager retains, and ends the read of
+    /// a log that keeps growing.
     pub const MAX_PER_LOG: usize = 24;
 
     /// A chunk without text.

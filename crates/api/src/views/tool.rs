@@ -60,7 +60,7 @@ impl ToolDefinition {
     }
 }
 
-/// One flat object, because a request body must be able to forbid additional properties.
+/// The schema is one flat object, so that the request body can forbid additional properties.
 #[cfg(test)]
 impl utoipa::PartialSchema for ToolDefinition {
     fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {

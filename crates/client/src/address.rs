@@ -1,4 +1,4 @@
-//! Addresses: of queens, and of what is asked of them.
+//! Parses queen addresses and builds request paths.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use antfarm_api::Operation;
 
 use crate::error::ClientError;
 
-/// `host:port`, with or without `scheme` before it, as `host:port`.
+/// Validates an address and returns it as `host:port`. The `scheme` prefix is optional.
 pub(crate) fn server(scheme: &str, text: &str) -> Result<String, ClientError> {
     let bad = || ClientError::BadServer(text.to_owned());
     let rest = text.trim().strip_prefix(scheme).unwrap_or(text.trim());
@@ -30,7 +30,7 @@ pub(crate) fn path(operation: Operation, names: &[&str]) -> String {
     path
 }
 
-/// A path with a query; pairs without a value are left out.
+/// Appends a query string to `path`, omitting pairs without a value.
 pub(crate) fn with_query(path: &str, pairs: &[(&str, Option<String>)]) -> String {
     let mut address = path.to_owned();
     let mut separator = '?';

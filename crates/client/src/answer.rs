@@ -1,4 +1,4 @@
-//! An answer that arrived whole.
+//! A fully received HTTP response.
 
 use antfarm_api::Problem;
 use bytes::Bytes;
@@ -7,28 +7,28 @@ use serde::de::DeserializeOwned;
 
 use crate::error::ClientError;
 
-/// An answer that arrived whole.
+/// A fully received HTTP response.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// Who answered (`host:port`).
+    /// The queen that responded (`host:port`).
     pub server: String,
     /// The HTTP status.
     pub status: StatusCode,
-    /// A log entry that the answer reflects.
+    /// The log index that the response reflects, from the `Antfarm-Index` header.
     pub index: Option<u64>,
-    /// Where the leader takes requests (`host:port`), if another queen had it answer.
+    /// The leader's HTTP address (`host:port`), if a follower forwarded the request.
     pub leader: Option<String>,
     /// The body.
     pub body: Bytes,
 }
 
 impl Answer {
-    /// The body as a value.
+    /// Parses the body as JSON.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
         serde_json::from_slice(&self.body).map_err(|error| self.not_understood(&error.to_string()))
     }
 
-    /// The log entry that it reflects.
+    /// The log index that the response reflects, or an error if the header is missing.
     pub(crate) fn dated(&self) -> Result<u64, ClientError> {
         self.index.ok_or_else(|| self.not_understood("the response has no log index"))
     }
@@ -38,7 +38,7 @@ impl Answer {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The problem, if it is one.
+    /// The problem document of an error response, or `None` on success. Any other error body is wrapped in a problem.
     pub(crate) fn problem(&self) -> Option<Problem> {
         if self.status.is_success() {
             return None;
@@ -65,5 +65,5 @@ impl Answer {
     }
 }
 
-/// Characters of an unknown answer that are shown.
+/// Maximum number of characters quoted from an error body that is not a problem document.
 const MAX_QUOTE: usize = 200;

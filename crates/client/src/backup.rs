@@ -15,7 +15,7 @@ use crate::error::ClientError;
 use crate::search::ROUND_PAUSE;
 use crate::transport::Ask;
 
-/// The next queen is asked if one has not started to respond after this time.
+/// How long a queen has to start its response before the client tries the next one.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MAX_PROBLEM_BYTES: usize = 64 << 10;
@@ -32,7 +32,7 @@ impl Client {
     /// Starts a backup that holds every write acknowledged so far. With `stale`, the first queen that responds sends its
     /// own state, which needs no quorum.
     pub async fn backup(&self, stale: bool) -> Result<BackupStream, ClientError> {
-        // An ordinary request first, which explains a wrong address or CA.
+        // Send an ordinary request first, because it reports a wrong address or CA with a better error.
         self.ask(&Ask::read(Operation::Health.path())).await?;
         let ask = Ask::read([Operation::Backup.path(), if stale { "?consistency=stale" } else { "" }].concat());
         let deadline = Instant::now() + self.timeout;
@@ -52,7 +52,7 @@ impl Client {
         }
     }
 
-    /// Returns [`ClientError::NoLeader`] if another try may succeed.
+    /// Requests the backup from one queen. Returns [`ClientError::NoLeader`] if a retry may succeed.
     async fn open_backup(&self, server: &str, ask: &Ask) -> Result<BackupStream, ClientError> {
         let unavailable = |why: &str| ClientError::NoLeader(format!("{server}: {why}"));
         let (parts, body) = self.transport.open(server, ask).await.map_err(|no| unavailable(&no.why))?.into_parts();

@@ -1,4 +1,4 @@
-//! What can be asked of a cluster, typed.
+//! The client, with a typed method for each API operation.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -33,31 +33,31 @@ use crate::views::{
 
 pub(crate) const JSON: &str = "application/json";
 
-/// A cluster, as its clients see it. A clone is the same client.
+/// A client of one cluster. Clones share their connections and their preferred queen.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub(crate) transport: Transport,
     scheme: &'static str,
     pub(crate) servers: Arc<[String]>,
     pub(crate) timeout: Duration,
-    /// The position of the queen that is asked first: the leader, if it is one of them and has been named, else who answered
-    /// last.
+    /// The index in `servers` of the queen to try first: the leader if the last response named it and it is listed,
+    /// otherwise the queen that responded last.
     preferred: Arc<AtomicUsize>,
 }
 
-/// A graph that was submitted.
+/// The response to a graph submission.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Submitted {
-    /// Whether it was not there before.
+    /// Whether this submission created the graph. False for a resubmission.
     pub new: bool,
     /// The graph.
     pub graph: GraphView,
-    /// The last log entry that this reflects.
+    /// The log index that the response reflects.
     pub index: u64,
 }
 
 impl Client {
-    /// A client of the queens at these addresses (`http://host:port`), which gives up after `timeout`.
+    /// Creates a client for the queens at these addresses (`http://host:port`). Requests fail after `timeout`.
     pub fn new(
         env: Env,
         net: Net,
@@ -97,12 +97,12 @@ impl Client {
         self.scheme
     }
 
-    /// The queens that are asked (`host:port`).
+    /// The addresses of the configured queens (`host:port`).
     pub fn servers(&self) -> &[String] {
         &self.servers
     }
 
-    /// Whether any queen has answered anything, be it that nobody leads.
+    /// Whether any queen has responded to this client, even with an error such as `no-leader`.
     pub fn has_answered(&self) -> bool {
         self.transport.has_answered()
     }
@@ -118,7 +118,7 @@ impl Client {
         }
     }
 
-    /// Like [`find`](Self::find), with a problem as an error.
+    /// Like [`find`](Self::find), but returns a problem response as an error.
     pub(crate) async fn search(
         &self,
         ask: &Ask,
@@ -130,7 +130,7 @@ impl Client {
         answer.problem().map_or(Ok(answer), |problem| Err(ClientError::Refused(problem)))
     }
 
-    /// The final answer, and the position of the queen that gave it.
+    /// Returns the final response and the index of the queen that sent it. Also updates the preferred queen.
     pub(crate) fn find<'a>(
         &'a self,
         ask: &'a Ask,
@@ -176,17 +176,17 @@ impl Client {
         Ok(Submitted { new: answer.status == StatusCode::CREATED, graph: answer.json()?, index: answer.dated()? })
     }
 
-    /// Graphs in submission order.
+    /// Lists graphs in submission order.
     pub async fn graphs(&self, page: &Page) -> Result<GraphPage, ClientError> {
         self.read(paged(page, Operation::ListGraphs.path())).await
     }
 
-    /// A graph as it is now.
+    /// Returns the current state of a graph.
     pub async fn graph(&self, id: &str) -> Result<GraphView, ClientError> {
         self.read(path(Operation::ShowGraph, &[id])).await
     }
 
-    /// A graph as it is now, and the last log entry that this reflects.
+    /// Returns the current state of a graph, and the log index that it reflects.
     pub(crate) async fn dated_graph(&self, id: &str) -> Result<(GraphView, u64), ClientError> {
         let answer = self.ask(&Ask::read(path(Operation::ShowGraph, &[id]))).await?;
         Ok((answer.json()?, answer.dated()?))
@@ -197,12 +197,12 @@ impl Client {
         self.post(path(Operation::CancelGraph, &[id]), &json!({})).await
     }
 
-    /// Assigns nothing more of a graph until it is resumed.
+    /// Pauses a graph. The leader assigns none of its nodes until it is resumed.
     pub async fn pause(&self, id: &str) -> Result<GraphView, ClientError> {
         self.post(path(Operation::PauseGraph, &[id]), &json!({})).await
     }
 
-    /// Ends a pause.
+    /// Resumes a paused graph.
     pub async fn resume(&self, id: &str) -> Result<GraphView, ClientError> {
         self.post(path(Operation::ResumeGraph, &[id]), &json!({})).await
     }
@@ -212,24 +212,24 @@ impl Client {
         self.post(path(Operation::RetryGraph, &[id]), request).await
     }
 
-    /// Removes a graph that has ended.
+    /// Removes a finished graph.
     pub async fn delete_graph(&self, id: &str) -> Result<(), ClientError> {
         self.delete(path(Operation::DeleteGraph, &[id])).await
     }
 
-    /// Results of a graph in order.
+    /// Lists a graph's results in node order.
     pub async fn results(&self, id: &str, page: &Page) -> Result<ResultPage, ClientError> {
         self.read(paged(page, &path(Operation::ListResults, &[id]))).await
     }
 
     // Nodes.
 
-    /// Nodes in submission order; with a state, single instances.
+    /// Lists nodes in submission order. With a state filter, lists individual instances.
     pub async fn nodes(&self, graph: &str, page: &Page) -> Result<NodePage, ClientError> {
         self.read(paged(page, &path(Operation::ListNodes, &[graph]))).await
     }
 
-    /// A node, or an instance of an array node (`fan[3]`).
+    /// Returns a node, or one instance of an array node (`fan[3]`).
     pub async fn node(&self, graph: &str, node: &str) -> Result<NodeView, ClientError> {
         self.read(path(Operation::ShowNode, &[graph, node])).await
     }
@@ -240,22 +240,22 @@ impl Client {
         Ok(NodeDetails { node: answer.json()?, requirements: answer.json()? })
     }
 
-    /// The result of a node, of an array node the list, as JSON text: keys in their order, numbers with all digits.
+    /// Returns a node's result as JSON text, preserving key order and numeric precision. An array node yields a list.
     pub async fn result_text(&self, graph: &str, node: &str) -> Result<String, ClientError> {
         Ok(self.ask(&Ask::read(path(Operation::ShowResult, &[graph, node]))).await?.text())
     }
 
-    /// Why an instance is where it is.
+    /// Explains why an instance is in its current state.
     pub async fn explain(&self, graph: &str, node: &str) -> Result<ExplanationView, ClientError> {
         self.read(path(Operation::ExplainNode, &[graph, node])).await
     }
 
-    /// The attempts at an instance that are remembered.
+    /// Lists the retained attempts of an instance.
     pub async fn attempts(&self, graph: &str, node: &str) -> Result<AttemptPage, ClientError> {
         self.read(path(Operation::ListAttempts, &[graph, node])).await
     }
 
-    /// An attempt's log, as far as its forager has kept it.
+    /// Returns the part of an attempt's log that its forager has retained.
     pub async fn log(&self, graph: &str, node: &str, fence: u64) -> Result<String, ClientError> {
         Ok(self.ask(&Ask::read(path(Operation::ShowLog, &[graph, node, &fence.to_string()]))).await?.text())
     }
@@ -271,7 +271,7 @@ impl Client {
         self.read(format!("{}?offset={offset}", path(Operation::ReadLog, &[graph, node, &fence.to_string()]))).await
     }
 
-    /// Decides what becomes of an instance in `needs_decision`; `ruling` is a serialized
+    /// Resolves an instance in `needs_decision`; `ruling` is a serialized
     /// [`DecideRequest`](antfarm_api::requests::DecideRequest).
     pub async fn decide(&self, graph: &str, node: &str, ruling: &Value) -> Result<DecidedNode, ClientError> {
         self.post(path(Operation::DecideNode, &[graph, node]), ruling).await
@@ -279,12 +279,12 @@ impl Client {
 
     // Foragers.
 
-    /// Foragers in registry order.
+    /// Lists foragers in registration order.
     pub async fn foragers(&self, page: &Page) -> Result<ForagerPage, ClientError> {
         self.read(paged(page, Operation::ListForagers.path())).await
     }
 
-    /// A forager with its open attempts.
+    /// Returns a forager with its open attempts.
     pub async fn forager(&self, name: &str) -> Result<ForagerView, ClientError> {
         self.read(path(Operation::ShowForager, &[name])).await
     }
@@ -299,24 +299,24 @@ impl Client {
         self.read(path(Operation::ShowForager, &[name])).await
     }
 
-    /// Assigns nothing more to a forager.
+    /// Stops assigning work to a forager.
     pub async fn drain(&self, name: &str) -> Result<ForagerView, ClientError> {
         self.post(path(Operation::DrainForager, &[name]), &json!({})).await
     }
 
-    /// Ends a drain, and a quarantine.
+    /// Ends a forager's drain or quarantine.
     pub async fn undrain(&self, name: &str) -> Result<ForagerView, ClientError> {
         self.post(path(Operation::UndrainForager, &[name]), &json!({})).await
     }
 
     // Tools.
 
-    /// Tools with a manifest, by name.
+    /// Lists tool manifests by name.
     pub async fn tools(&self, page: &Page) -> Result<ToolPage, ClientError> {
         self.read(paged(page, Operation::ListTools.path())).await
     }
 
-    /// A tool's manifest.
+    /// Returns a tool's manifest.
     pub async fn tool(&self, name: &str) -> Result<ManifestDocument, ClientError> {
         self.read(path(Operation::ShowTool, &[name])).await.map(|ToolView(manifest)| manifest)
     }
@@ -347,7 +347,7 @@ impl Client {
         self.ask(&Ask::change(Method::PUT, address).with_body(encode(tool), JSON)).await?.json()
     }
 
-    /// Withdraws a manifest.
+    /// Deletes a tool's manifest.
     pub async fn delete_tool(&self, name: &str) -> Result<(), ClientError> {
         self.delete(path(Operation::DeleteTool, &[name])).await
     }
@@ -371,17 +371,17 @@ impl Client {
         removed.map_err(|error| error.or_old_queen(StatusCode::METHOD_NOT_ALLOWED.as_u16()))
     }
 
-    /// The cluster, as some queen sees it.
+    /// Returns the cluster status as the responding queen sees it.
     pub async fn cluster(&self) -> Result<ClusterView, ClientError> {
         self.read(path(Operation::ShowCluster, &[])).await
     }
 
-    /// Who leads, as far as the queen knows that answers: less work for her than the whole cluster.
+    /// Returns the leader that the responding queen knows. This is cheaper than the full cluster status.
     pub async fn leader(&self) -> Result<LeaderView, ClientError> {
         self.read(format!("{}?scope=member", Operation::ShowCluster.path())).await
     }
 
-    /// The cluster, as each queen sees it, in the order of [`Client::servers`]; nothing from those that do not answer.
+    /// Requests the cluster status from every queen, in the order of [`Client::servers`]. A failed request is `None`.
     pub async fn cluster_of_each(&self) -> Vec<Option<ClusterView>> {
         let asked = self.servers.iter().map(async |server| {
             let answer = timeout(
@@ -394,16 +394,16 @@ impl Client {
         futures_util::future::join_all(asked).await
     }
 
-    /// Hands leadership to a member, or to the voter with the longest log, and tells to whom.
+    /// Transfers leadership to `to`, or by default to the voter with the longest log. Returns the new leader.
     pub async fn transfer(&self, to: Option<u64>) -> Result<u64, ClientError> {
-        // Sent again, the request must not hand over once more.
+        // Naming the current leader keeps a resent request from transferring leadership a second time.
         let from = self.leader().await?.leader;
         let Transferred { leader } =
             self.post(path(Operation::TransferLeadership, &[]), &TransferRequest { to, from }).await?;
         Ok(leader)
     }
 
-    /// Adds a queen as a learner, and tells how it stands among the members.
+    /// Adds a queen as a learner, and returns its membership record.
     pub async fn add_member(&self, id: u64, http: &str, raft: &str) -> Result<ChangedMember, ClientError> {
         self.put_member(&MemberRequest { id, http: Some(http.to_owned()), raft: Some(raft.to_owned()), voter: false })
             .await
@@ -416,12 +416,12 @@ impl Client {
         self.ask(&ask.with_body(encode(&request), JSON)).await?.json()
     }
 
-    /// Makes a learner a voter, if it has what was committed.
+    /// Promotes a learner to voter. The learner must have caught up with the committed log.
     pub async fn promote_member(&self, id: u64) -> Result<ChangedMember, ClientError> {
         self.put_member(&MemberRequest { id, http: None, raft: None, voter: true }).await
     }
 
-    /// Removes a member for ever; `force` also if no majority of the others can be reached.
+    /// Removes a member permanently. With `force`, does so even if no quorum of the remaining voters is reachable.
     pub async fn remove_member(&self, id: u64, force: bool) -> Result<(), ClientError> {
         let force = force.then(|| "true".to_owned());
         self.delete(with_query(&path(Operation::RemoveMember, &[&id.to_string()]), &[("force", force)])).await
@@ -431,7 +431,7 @@ impl Client {
         self.post(path(Operation::PutMember, &[]), member).await
     }
 
-    /// What changes after a log index, or from now on; of one graph, or of all.
+    /// Streams the events after log index `since`, or from now on. With `graph`, streams only that graph's events.
     pub fn events(&self, since: Option<u64>, graph: Option<&str>) -> EventStream {
         EventStream::new(self.clone(), since, graph.map(ToOwned::to_owned), self.timeout)
     }

@@ -1,4 +1,4 @@
-//! The requests of a drill. Status and faults concern the queen that responds, so they need a client of that queen alone.
+//! Drill requests. Status and fault requests apply to the queen that responds, so use a client with only that queen.
 
 use antfarm_api::requests::{DrillRequest, EndDrillRequest, FaultRequest};
 use antfarm_api::views::{DrillStatus, DrillView, FaultView};

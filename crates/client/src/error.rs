@@ -1,37 +1,37 @@
-//! Why a request has no good answer, and with which code the command line ends because of it.
+//! Client errors, and the exit status of the command line for each.
 
 use antfarm_api::Problem;
 
-/// Why a request has no good answer.
+/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// An address cannot be used.
+    /// A queen address is invalid.
     #[error("{0:?} is not a queen address: expected http://host:port, or https://host:port for all queens")]
     BadServer(String),
-    /// No queen is named.
+    /// No queen address was given.
     #[error("no queen address was given: use --server http://host:port[,…]")]
     NoServer,
-    /// No leader answered in time; nothing has happened.
+    /// No leader responded in time. Nothing was changed.
     #[error("no leader responded, and nothing was changed; a retry is safe. {0}")]
     NoLeader(String),
-    /// No answer came in time, but the request may have arrived.
+    /// No final response arrived in time, but the request may have taken effect.
     #[error("the outcome is unknown: it may or may not take effect. {0}")]
     OutcomeUnknown(String),
-    /// A queen said no.
+    /// A queen refused the request.
     #[error("{0}")]
     Refused(Problem),
-    /// What answered does not speak as a queen does.
+    /// The response could not be parsed.
     #[error("cannot parse the response from {server} ({why}): is it a queen of this version?")]
     NotUnderstood {
-        /// Who answered.
+        /// The server that responded.
         server: String,
-        /// What is wrong with it.
+        /// What is wrong with the response.
         why: String,
     },
 }
 
 impl ClientError {
-    /// Explains the HTTP status with which an older queen rejects a route that it does not have.
+    /// Turns a refusal with `status`, which an older queen returns for a route that it lacks, into an upgrade hint.
     pub(crate) fn or_old_queen(self, status: u16) -> Self {
         if !matches!(&self, Self::Refused(problem) if problem.status == status) {
             return self;
@@ -50,7 +50,7 @@ impl ClientError {
         }
     }
 
-    /// Whether a queen said that there is no such thing.
+    /// Whether a queen responded with 404 Not Found.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused(problem) if problem.status == 404)
     }

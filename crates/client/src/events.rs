@@ -1,4 +1,4 @@
-//! The event stream: each event once and in order, through the deaths of queens.
+//! The event stream. It delivers each event once and in order, and reconnects to another queen after a failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,31 +17,32 @@ use crate::error::ClientError;
 use crate::sse::{Message, Parser};
 use crate::transport::Ask;
 
-/// A stream that is silent for longer is broken, be its queen stopped or cut off: a queen says every second that it is
-/// alive.
+/// A stream that is silent for this long counts as broken, for example because its queen is paused or partitioned.
+/// Queens send a keep-alive every second.
 const SILENT: Duration = Duration::from_secs(3);
 
-/// How long a queen may take to begin a stream, and then the next one is asked.
+/// How long a queen has to start a stream before the client tries the next one.
 const BEGIN_WITHIN: Duration = Duration::from_secs(1);
 
-/// The pause after all queens were asked in vain, and the least time between two streams.
+/// The pause after every queen has failed, and the minimum time between two connections.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long a queen that is not ready is waited for when the others refuse for good: it may have what they have not.
+/// How long to keep retrying a queen that is not ready after another one has refused permanently. It may still have
+/// the events that the other one has dropped.
 const LAST_HOPE: Duration = Duration::from_secs(5);
 
-/// The longest answer that is no stream.
+/// Maximum size of an error response.
 const MAX_PROBLEM_BYTES: usize = 64 << 10;
 
-/// Events of one entry, at most: a queen keeps no more of all entries together.
+/// Maximum number of events in one log entry. This is the capacity of a queen's whole event buffer.
 const MAX_ENTRY_EVENTS: usize = 65_536;
 
-/// Something that changed.
+/// One event from the stream.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WatchedEvent {
-    /// The log index of the entry that brought it about.
+    /// The index of the log entry that caused the event.
     pub index: u64,
-    /// The document.
+    /// The event as JSON.
     pub document: Value,
 }
 
@@ -52,22 +53,22 @@ impl WatchedEvent {
     }
 }
 
-/// What changes, each event once and in log order.
+/// A stream of events, each delivered once and in log order.
 #[derive(Debug)]
 pub struct EventStream {
     client: Client,
-    /// After which entry to go on; where the stream began, until it said so.
+    /// The log index after which to resume. `None` until a stream without a start index has received its first id.
     since: Option<u64>,
     graph: Option<String>,
     patience: Duration,
-    /// The queen to be asked next.
+    /// The index of the next queen to try.
     server: usize,
     connection: Option<Connection>,
-    /// Since when a connection is looked for.
+    /// When the current series of connection attempts began.
     alone_since: Option<Instant>,
-    /// A queen that begins streams only to end them is not asked faster than others.
+    /// The earliest time to reconnect, so that a queen that closes each stream at once causes no busy loop.
     ask_from: Instant,
-    /// Of complete entries.
+    /// Undelivered events of completely received log entries.
     ready: VecDeque<WatchedEvent>,
 }
 
@@ -75,37 +76,37 @@ pub struct EventStream {
 struct Connection {
     body: Incoming,
     parser: Parser,
-    /// Events of an entry whose end has not arrived.
+    /// The events received so far of an incomplete log entry.
     partial: Vec<Value>,
     heard_at: Instant,
 }
 
-/// No queen began a stream.
+/// The result of a round in which no queen started a stream.
 struct Fruitless {
-    /// What is worth telling of it: a refusal for good, if there was one.
+    /// The error to report: the first permanent refusal, or else the last error.
     error: ClientError,
-    /// Whether a queen may begin one a little later.
+    /// Whether a queen refused only temporarily.
     try_again: bool,
 }
 
 impl EventStream {
-    /// Gives up when no queen went on for as long as `patience`.
+    /// Creates a stream that fails once it has been unable to connect for `patience`.
     pub(crate) fn new(client: Client, since: Option<u64>, graph: Option<String>, patience: Duration) -> Self {
         let server = client.preferred();
         let (ask_from, ready) = (Instant::now(), VecDeque::new());
         Self { client, since, graph, patience, server, connection: None, alone_since: None, ask_from, ready }
     }
 
-    /// After which entry the stream would go on.
+    /// The log index after which the stream would resume.
     pub fn position(&self) -> Option<u64> {
         self.since
     }
 
-    /// Waits for the next event. When a queen breaks off, another one goes on. Safe to drop half-way: nothing is lost.
+    /// Waits for the next event, and reconnects to another queen if the connection breaks. Cancel safe.
     ///
     /// # Errors
-    /// If no queen can be reached for the client's time-out, or what comes next is gone everywhere (status 410): then
-    /// the state must be looked at, and another stream begun.
+    /// If no queen is reachable within the client's timeout, or no queen still has the next events (status 410). After
+    /// a 410, read the current state and start a new stream.
     pub async fn next(&mut self) -> Result<WatchedEvent, ClientError> {
         loop {
             if let Some(event) = self.pop() {
@@ -132,17 +133,17 @@ impl EventStream {
         Ok(self.pop())
     }
 
-    /// The next event that is here.
+    /// The next buffered event.
     pub(crate) fn peek(&self) -> Option<&WatchedEvent> {
         self.ready.front()
     }
 
-    /// Takes the next event that is here.
+    /// Removes and returns the next buffered event.
     pub(crate) fn pop(&mut self) -> Option<WatchedEvent> {
         self.ready.pop_front()
     }
 
-    /// Waits for more to arrive; be it events or only another position. Safe to drop half-way.
+    /// Connects if necessary, or else reads more of the stream, which may only advance the position. Cancel safe.
     pub(crate) async fn advance(&mut self) -> Result<(), ClientError> {
         let Some(connection) = &mut self.connection else {
             sleep_until(self.ask_from).await;
@@ -163,7 +164,7 @@ impl EventStream {
         Ok(())
     }
 
-    /// Nothing if a queen would not have said that.
+    /// Buffers one message. Returns `None` if it violates the protocol.
     fn take(&mut self, Message { id, data }: Message) -> Option<()> {
         let partial = &mut self.connection.as_mut()?.partial;
         if let Some(data) = data {
@@ -200,7 +201,7 @@ impl EventStream {
         }
     }
 
-    /// Asks each queen once.
+    /// Tries each queen once.
     async fn round(&mut self) -> Result<Connection, Fruitless> {
         let servers = self.client.servers().len();
         let mut fruitless = Fruitless { error: ClientError::NoServer, try_again: false };
@@ -247,18 +248,18 @@ impl EventStream {
 }
 
 impl Connection {
-    /// Waits for more; nothing if the stream ended or broke.
+    /// Reads the messages that the next frame completes. Returns `None` if the stream ended or broke.
     async fn messages(&mut self) -> Option<Vec<Message>> {
         let frame = self.body.frame().await?.ok()?;
         self.heard_at = Instant::now();
         match frame.into_data() {
             Ok(bytes) => self.parser.take(&bytes).ok(),
-            Err(_) => Some(Vec::new()), // trailers tell nothing
+            Err(_) => Some(Vec::new()), // trailers carry no events
         }
     }
 }
 
-/// A refusal that waiting does not mend: anything but «not ready» and «too many».
+/// Whether a refusal is permanent. Only 503 (not ready) and 429 (overloaded) are worth a retry.
 fn is_final(error: &ClientError) -> bool {
     matches!(error, ClientError::Refused(problem) if !matches!(problem.status, 429 | 503))
 }
@@ -268,7 +269,7 @@ mod tests {
     use super::*;
     use crate::scripted::{Line, Script};
 
-    /// The data of the next events, and their indexes.
+    /// Reads `number` events as pairs of log index and data.
     async fn read(stream: &mut EventStream, number: usize) -> Vec<(u64, u64)> {
         let mut read = Vec::new();
         while read.len() < number {
@@ -313,7 +314,7 @@ mod tests {
     async fn what_is_told_twice_is_given_once() {
         let script = Script::default()
             .say("a:1", Line::stream("id: 5\ndata: 50\n\n"))
-            // A queen that is behind says where it is, and tells again what the client has.
+            // A lagging queen reports an older position and repeats events that the client already has.
             .say("b:1", Line::stream(": alive\nid: 3\n\nid: 4\ndata: 40\n\nid: 5\ndata: 50\n\nid: 6\ndata: 60\n\n"))
             .say("a:1", Line::stream("id: 7\ndata: 70\n\n"));
         let mut stream = script.client().events(Some(4), None);

@@ -1,4 +1,4 @@
-//! Hostile bytes for what queens answer.
+//! Fuzzes the decoders of responses and event streams.
 
 use std::fmt::Debug;
 
@@ -15,10 +15,10 @@ use crate::{Problem, WatchedEvent};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
 const GROWTH: usize = 3;
 
-/// What a map of one entry takes in a tree of JSON values: a node of a B-tree, with places for eleven entries.
+/// Memory of a JSON object with one entry: a B-tree node, which has room for eleven entries.
 const MAP_BYTES: usize = 11 * (size_of::<String>() + size_of::<serde_json::Value>()) + 16;
 
 const TOKENS: &[&str] =

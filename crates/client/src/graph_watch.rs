@@ -1,5 +1,4 @@
-//! One graph, watched from a first look to its end: each change once and in order, through failovers, without asking
-//! again and again.
+//! Watches one graph until it finishes. Delivers each change once and in order, across failovers and without polling.
 
 use std::time::Duration;
 
@@ -11,44 +10,44 @@ use crate::error::ClientError;
 use crate::events::{EventStream, WatchedEvent};
 use crate::views::GraphView;
 
-/// How long a watch that has begun goes on while no queen answers, or no leader.
+/// How long an established watch keeps retrying while no queen or no leader responds.
 const WITHOUT_LEADER: Duration = Duration::from_mins(2);
 
-/// A graph as it is and what changes in it.
+/// The current state of a graph and its stream of events.
 ///
-/// It begins with a linearizable look and hears all events from the very entry that the look reflects on. It looks again
-/// only when the graph itself changes (not one of its nodes), or when a part of the stream is gone.
+/// The watch starts with a linearizable read and follows the events after that read's log index. It reads again only
+/// after an event other than a node's state change, or after a gap in the stream.
 #[derive(Debug)]
 pub struct GraphWatch {
     client: Client,
     graph: GraphView,
-    /// The last entry that `graph` reflects.
+    /// The log index of the last read of `graph`.
     index: u64,
     events: EventStream,
-    /// Whether the event that says that it ended was told.
+    /// Whether the event that finishes the graph has been returned.
     told_end: bool,
 }
 
-/// What a watch has to tell.
+/// An update from a watch.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Seen {
-    /// Something changed.
+    /// An event of the graph.
     Event(WatchedEvent),
-    /// What changed for a while is not known any more; the graph is as it is now.
+    /// Some events are unavailable and were skipped. The watch has read the graph again.
     Gap,
 }
 
 impl Client {
-    /// Watches a graph from how it is now on.
+    /// Watches a graph, starting from its current state.
     ///
     /// # Errors
-    /// If there is no such graph, or no leader answers.
+    /// If the graph does not exist, or no leader responds.
     pub async fn watch_graph(&self, id: &str) -> Result<GraphWatch, ClientError> {
         let (graph, index) = self.dated_graph(id).await?;
         Ok(GraphWatch::from(self.clone(), graph, index))
     }
 
-    /// Watches a graph from its submission on.
+    /// Watches a graph, starting from the response to its submission.
     pub fn watch_submitted(&self, submitted: Submitted) -> GraphWatch {
         GraphWatch::from(self.clone(), submitted.graph, submitted.index)
     }
@@ -60,15 +59,15 @@ impl GraphWatch {
         Self { client, graph, index, events, told_end: false }
     }
 
-    /// The graph as it is after all that was told.
+    /// The graph's state, including every event returned so far.
     pub fn graph(&self) -> &GraphView {
         &self.graph
     }
 
-    /// Waits until something changes; nothing when the graph has ended and all was told. Safe to drop half-way.
+    /// Waits for the next update. Returns `None` once the graph has finished and every event was returned. Cancel safe.
     ///
     /// # Errors
-    /// If the graph was removed, or no leader answers for two minutes.
+    /// If the graph was removed, or no leader responds for two minutes.
     pub async fn next(&mut self) -> Result<Option<Seen>, ClientError> {
         loop {
             if self.is_over() {
@@ -100,7 +99,7 @@ impl GraphWatch {
         }
     }
 
-    /// Waits for the end, and returns how the graph is then.
+    /// Waits until the graph finishes, and returns its final state.
     ///
     /// # Errors
     /// As [`next`](Self::next).
@@ -109,7 +108,7 @@ impl GraphWatch {
         Ok(self.graph)
     }
 
-    /// A look may be ahead of the stream; then the stream goes on up to it.
+    /// A read can be ahead of the stream, so the watch continues until the stream has caught up with it.
     fn is_over(&self) -> bool {
         let told_all = self.events.peek().is_none() && self.events.position() >= Some(self.index);
         self.graph.finished_at.is_some() && (self.told_end || told_all)
@@ -130,14 +129,14 @@ impl GraphWatch {
     }
 }
 
-/// What changes in a graph after an entry.
+/// The stream of a graph's events after log index `index`.
 fn events(client: &Client, graph: &GraphView, index: u64) -> EventStream {
     EventStream::new(client.clone(), Some(index), Some(graph.id.clone()), WITHOUT_LEADER)
 }
 
-/// Moves the instances that an event is about from one state to another.
+/// Updates the graph's counts for `number` instances that changed state.
 fn recount(graph: &mut GraphView, number: u32, from: InstanceState, to: InstanceState) {
-    // What is ready in a paused graph is shown as waiting.
+    // A paused graph reports its ready instances as waiting.
     let paused = graph.state() == GraphState::Paused;
     let shown = |state| if paused && state == InstanceState::Ready { InstanceState::Waiting } else { state };
     if let Some(from) = graph.nodes.of_mut(shown(from)) {
@@ -155,7 +154,7 @@ mod tests {
     use super::*;
     use crate::scripted::{Line, Script};
 
-    /// A look at a graph of three nodes after an entry.
+    /// The response to a read of a three-node graph at log index `index`.
     fn look(index: u64, state: &str, waiting: u32, succeeded: u32) -> Line {
         let finished = (state == "succeeded").then_some("2026-11-30T00:00:00Z");
         let states = ["ready", "assigned", "running", "failed", "expired", "cancelled", "skipped", "needs_decision"];
@@ -180,7 +179,7 @@ mod tests {
         format!("id: {index}\ndata: {event}\n\n")
     }
 
-    /// What a watch tells to its end: after each event its index, the graph's state, and how many wait and succeeded.
+    /// Runs a watch to its end. Returns, per update, the log index, graph state, and waiting and succeeded counts.
     async fn told(script: &Script) -> Vec<(u64, String, u32, u32)> {
         let mut watch = script.client().watch_graph("g").await.expect("it is there");
         let mut told = Vec::new();

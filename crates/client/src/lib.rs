@@ -1,4 +1,4 @@
-//! The client: finds a queen that answers, retries, and watches.
+//! The HTTP client: selects a reachable queen, retries requests, and watches graphs and events.
 //!
 //! A request may be sent more than once and to several queens, but each call of a [`Client`] method takes effect at most
 //! once.

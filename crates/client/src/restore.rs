@@ -1,4 +1,4 @@
-//! The requests that follow a restore.
+//! Requests for reviewing a restore and resuming restored graphs.
 
 use antfarm_api::requests::RestoreQuery;
 use antfarm_api::views::{GraphView, RestoreReview};
@@ -10,14 +10,14 @@ use crate::client::Client;
 use crate::error::ClientError;
 
 impl Client {
-    /// What happened between the backup and the latest restore. Refused if the cluster was never restored.
+    /// Returns what happened between the backup and the latest restore. Fails if the cluster was never restored.
     pub async fn restore_review(&self, query: &RestoreQuery) -> Result<RestoreReview, ClientError> {
         let pairs = [("graph", query.graph.clone()), ("foragers", query.foragers.map(|asks| asks.to_string()))];
         let review = self.read(with_query(Operation::ShowRestore.path(), &pairs)).await;
         review.map_err(|error| error.or_old_queen(hyper::StatusCode::NOT_FOUND.as_u16()))
     }
 
-    /// Like [`Client::resume`], and chooses what becomes of deadlines that passed during a restore's pause.
+    /// Like [`Client::resume`]. `deadlines` waives or expires deadlines that passed while the restore paused the graph.
     pub async fn resume_restored(&self, id: &str, deadlines: Option<Deadlines>) -> Result<GraphView, ClientError> {
         let pairs = [("deadlines", deadlines.map(String::from))];
         self.post(with_query(&path(Operation::ResumeGraph, &[id]), &pairs), &json!({})).await

@@ -1,4 +1,4 @@
-//! The requests about schedules, which need feature level 2.
+//! Schedule requests, which need feature level 2.
 
 use antfarm_api::Operation;
 use antfarm_api::requests::{BackfillRequest, Page, TriggerRequest};
@@ -27,19 +27,19 @@ impl Client {
         self.ask(&ask).await.map_err(or_unknown_route)?.json()
     }
 
-    /// Schedules by id. The state is `active` or `paused`.
+    /// Lists schedules by id. The state filter is `active` or `paused`.
     pub async fn schedules(&self, page: &Page) -> Result<SchedulePage, ClientError> {
         self.read(paged(page, Operation::ListSchedules.path())).await.map_err(or_unknown_route)
     }
 
-    /// A schedule with its graph and recent runs.
+    /// Returns a schedule with its graph and recent runs.
     pub async fn schedule(&self, id: &str) -> Result<ScheduleDetails, ClientError> {
         self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
     }
 
-    /// Like [`Client::schedule`], with the runs that keep another from starting.
+    /// Like [`Client::schedule`], with the runs that block the next one.
     pub async fn schedule_report(&self, id: &str) -> Result<ScheduleReport, ClientError> {
-        // Decoded apart, because serde cannot flatten the raw JSON of the graph.
+        // Decoded separately, because serde cannot flatten the raw JSON of the graph.
         #[derive(serde::Deserialize)]
         struct Blocked {
             #[serde(default)]
@@ -54,7 +54,7 @@ impl Client {
         self.post(path(Operation::PauseSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
     }
 
-    /// Ends a pause. The times that passed during it do not run.
+    /// Resumes a paused schedule. Runs that were due during the pause do not start.
     pub async fn resume_schedule(&self, id: &str) -> Result<ScheduleView, ClientError> {
         self.post(path(Operation::ResumeSchedule, &[id]), &json!({})).await.map_err(or_unknown_route)
     }
@@ -76,7 +76,7 @@ impl Client {
     }
 }
 
-/// A queen that has these routes mentions the schedule in each 404.
+/// Turns a 404 for an unknown route into an upgrade hint. A queen with these routes names the schedule in each 404.
 fn or_unknown_route(error: ClientError) -> ClientError {
     let is_about_schedule = matches!(&error, ClientError::Refused(problem) if problem.detail.contains("no schedule"));
     if is_about_schedule { error } else { error.or_old_queen(StatusCode::NOT_FOUND.as_u16()) }

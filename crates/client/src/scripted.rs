@@ -1,4 +1,4 @@
-//! Queens that say what a test has them say, on a network in memory.
+//! Mock queens that send scripted responses over an in-memory network.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
@@ -17,14 +17,14 @@ type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// What a queen says to a request, and does then.
+/// One scripted response, and whether the mock closes the connection afterwards.
 #[derive(Debug, Clone)]
 pub(crate) struct Line {
     text: String,
     then_closes: bool,
 }
 
-/// Queens by address, each with what it says to one connection after the other. Who has nothing more to say refuses.
+/// The responses of each mock queen, one per connection. A queen with no responses left refuses connections.
 #[derive(Clone, Default)]
 pub(crate) struct Script(Arc<Mutex<Parts>>);
 
@@ -36,7 +36,7 @@ struct Parts {
 }
 
 impl Line {
-    /// An answer that ends.
+    /// A complete HTTP response.
     pub(crate) fn answer(status: u16, headers: &str, body: &str) -> Self {
         let length = body.len();
         let text =
@@ -44,7 +44,7 @@ impl Line {
         Self { text, then_closes: true }
     }
 
-    /// A stream of events that breaks off.
+    /// An event stream that closes after `body`.
     pub(crate) fn stream(body: &str) -> Self {
         Self { text: format!("HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{body}"), then_closes: true }
     }
@@ -54,14 +54,14 @@ impl Line {
         Self { text: String::new(), then_closes: false }
     }
 
-    /// The connection stays, and nothing more is said.
+    /// Keeps the connection open after the response, without sending anything more.
     pub(crate) fn then_silence(self) -> Self {
         Self { then_closes: false, ..self }
     }
 }
 
 impl Script {
-    /// Has a queen say this to its next connection.
+    /// Queues a response for the queen at `address`.
     pub(crate) fn say(self, address: &str, line: Line) -> Self {
         self.with(|parts| parts.lines.entry(address.to_owned()).or_default().push_back(line));
         self
@@ -96,16 +96,16 @@ impl Script {
         }
         let mut asked = address;
         for word in head.split_whitespace().take(2) {
-            let _ = write!(asked, " {word}"); // a String takes all
+            let _ = write!(asked, " {word}"); // writing to a String cannot fail
         }
         if let Some((_, rest)) = head.split_once("last-event-id: ") {
-            let _ = write!(asked, " {}", rest.split_whitespace().next().unwrap_or_default()); // a String takes all
+            let _ = write!(asked, " {}", rest.split_whitespace().next().unwrap_or_default()); // cannot fail, as above
         }
         let key = head.lines().find_map(|line| line.strip_prefix("idempotency-key: "));
         self.with(|parts| (parts.asked.push(asked), parts.keys.extend(key.map(str::to_owned))));
-        let _ = far.write_all(line.text.as_bytes()).await; // the client may have gone
+        let _ = far.write_all(line.text.as_bytes()).await; // the client may have disconnected
         if !line.then_closes {
-            let _ = tokio::io::copy(&mut far, &mut tokio::io::sink()).await; // until the client goes
+            let _ = tokio::io::copy(&mut far, &mut tokio::io::sink()).await; // until the client disconnects
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Finds a queen that answers: asks the next one when one is slow, and all of them again until the time is over.
+//! Sends a request to the queens in turn until one gives a final response or the deadline passes.
 
 use std::time::Duration;
 
@@ -12,27 +12,28 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::transport::{Ask, Copies, NoAnswer, Transport};
 
-/// After how long without an answer the next queen is asked, too.
+/// How long to wait for a response before also sending the request to the next queen.
 const NEXT_AFTER: Duration = Duration::from_millis(300);
 
-/// Once a queen reports that there is no quorum, the search ends this long after the first sign of it. A queen on a slow
-/// network takes longer than this to report it, and the search then goes on for as long again.
+/// Once a queen reports `no-quorum`, the search ends this long after the first `no-quorum` or `outcome-unknown`
+/// response. If the report took longer than this, as on a slow network, its duration is used instead.
 const AFTER_NO_QUORUM: Duration = Duration::from_secs(2);
 
-/// The pause after all queens were asked in vain.
+/// The pause after a round in which no queen gave a final response.
 pub(crate) const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
 /// A larger body goes to one queen at a time, because copies would compete for the same links.
 const LARGE_BODY_BYTES: usize = 64 << 10;
 
-/// Extra time for each byte of a large body, while its queen stays alive: upload, forwarding and replication at 1 Mbit/s.
+/// Extra time per byte of a large body, while its queen is alive. Covers upload, forwarding and replication at
+/// 1 Mbit/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(24);
 
-/// How often a queen that works on a large request is probed, and how long it has to reply.
+/// Interval and timeout of the health probes to a queen that is handling a large request.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// One request on its way to some answer.
+/// The retry state of one request.
 pub(crate) struct Search<'a> {
     transport: &'a Transport,
     servers: &'a [String],
@@ -46,9 +47,9 @@ pub(crate) struct Search<'a> {
     no_quorum_until: Option<Instant>,
     first_no_quorum: Option<Instant>,
     may_have_arrived: bool,
-    /// A refusal of one copy. It is the answer only if no other copy can take effect.
+    /// A refusal of one copy of the request. It is final only if no other copy can take effect.
     refusal: Option<(Answer, usize)>,
-    /// What the queens said last.
+    /// The latest failure, for the error message.
     last: Option<String>,
     /// The latest failure of a TLS handshake.
     untrusted: Option<String>,
@@ -73,7 +74,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The answer, which may be a problem, and the position of the queen that gave it; `first` is asked first.
+    /// Tries queen `first`, then the others. Returns the final response, which may be a problem, and its queen's index.
     pub(crate) async fn run(mut self, first: usize) -> Result<(Answer, usize), ClientError> {
         if self.servers.is_empty() {
             return Err(ClientError::NoServer);
@@ -105,7 +106,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Asks each queen once, one after another or, if they are slow, side by side.
+    /// Tries each queen once, in order. Requests overlap if a queen is slow and the request is safe to resend.
     async fn round(&mut self, first: usize) -> Option<(Answer, usize)> {
         let repeats = self.may_have_arrived && planted(Bug::AnotherId);
         let other = if repeats { self.ask.under_another_id() } else { None };
@@ -145,7 +146,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Asks each queen once, and the next only when the previous one has failed.
+    /// Tries each queen once, starting the next request only after the previous one has failed.
     async fn large_round(&mut self, first: usize) -> Option<(Answer, usize)> {
         let limit = self.within + TIME_PER_BYTE * u32::try_from(self.body_bytes()).unwrap_or(u32::MAX);
         for step in 0..self.servers.len() {
@@ -210,7 +211,7 @@ impl<'a> Search<'a> {
                     self.untrusted = Some(format!("{}: {why}", self.servers[server]));
                 }
                 self.may_have_arrived |= may_have_arrived;
-                // What a queen said about the quorum explains more than that another one is not there.
+                // A queen's report about the quorum is more useful than a failed connection to another queen.
                 if self.first_no_quorum.is_none() {
                     self.last = Some(format!("{}: {why}", self.servers[server]));
                 }

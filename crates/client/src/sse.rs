@@ -1,22 +1,22 @@
-//! Server-sent events, read piece by piece as they arrive.
+//! An incremental parser of server-sent events.
 
-/// The longest line, and the longest text of one message.
+/// Maximum size of a line, and of the data of one message.
 const MAX_LINE_BYTES: usize = 4 << 20;
 
-/// What a blank line ended.
+/// One message: the fields up to a blank line.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Message {
-    /// The position, if it moved.
+    /// The `id` field, which is the new stream position.
     pub(crate) id: Option<String>,
-    /// The text, if there was any.
+    /// The `data` fields, joined with line breaks.
     pub(crate) data: Option<String>,
 }
 
-/// A line, or the text of a message, is longer than any that a queen sends.
+/// A line or a message's data exceeds `MAX_LINE_BYTES`. Queens never send one that large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LineTooLong;
 
-/// Makes messages of bytes.
+/// Splits a byte stream into messages.
 #[derive(Debug, Default)]
 pub(crate) struct Parser {
     line: Vec<u8>,
@@ -24,7 +24,7 @@ pub(crate) struct Parser {
 }
 
 impl Parser {
-    /// Takes what arrived, and gives what it completes.
+    /// Consumes the next bytes, and returns the messages that they complete.
     pub(crate) fn take(&mut self, mut bytes: &[u8]) -> Result<Vec<Message>, LineTooLong> {
         let mut complete = Vec::new();
         while let Some(end) = bytes.iter().position(|byte| *byte == b'\n') {

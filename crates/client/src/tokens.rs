@@ -1,4 +1,4 @@
-//! The requests about tokens and revoked foragers.
+//! Requests for tokens, forager revocation and graph details.
 
 use antfarm_api::Operation;
 use antfarm_api::requests::TokenRequest;

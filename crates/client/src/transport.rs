@@ -1,4 +1,4 @@
-//! One request to one queen, over a connection that is kept for the next one.
+//! Sends one request to one queen, over a pooled connection.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,66 +19,66 @@ use tokio::time::Instant;
 
 use crate::answer::Answer;
 
-/// The longest answer.
+/// Maximum size of a response body.
 const MAX_ANSWER_BYTES: usize = 256 << 20;
 
-/// How long a position serves for new keys. An older one would leave a busy cluster's window sooner.
+/// How long a position is reused for new keys. Keys with an older one would expire sooner on a busy cluster.
 const POSITION_FOR: Duration = Duration::from_secs(2);
 
-/// Whether a request may be sent again after a copy that may have arrived.
+/// Whether a request may be resent after an earlier copy may have arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Copies {
-    /// Yes: a late copy does no harm.
+    /// It may be resent, because a late copy is harmless.
     Harmless,
-    /// Yes: the cluster remembers its key.
+    /// It may be resent, because the cluster deduplicates it by its key.
     Keyed,
-    /// No.
+    /// It must not be resent.
     One,
 }
 
 impl Copies {
-    /// Whether this problem ends the request for all its copies, so that none takes effect from then on.
+    /// Whether this problem is final for every copy of the request, so that no copy can take effect afterwards.
     pub(crate) fn share_answer(self, problem: ProblemType) -> bool {
         self == Self::Keyed && (problem.is_conclusive() || problem == ProblemType::RequestExpired)
     }
 }
 
-/// What is asked.
+/// An HTTP request.
 #[derive(Debug, Clone)]
 pub struct Ask {
-    /// How.
+    /// The HTTP method.
     pub method: Method,
-    /// Of what: a path with its query, escaped.
+    /// The percent-encoded path and query.
     pub path: String,
-    /// With what, and what it is.
+    /// The body and its media type.
     pub body: Option<(Bytes, &'static str)>,
-    /// Further headers.
+    /// Additional headers.
     pub headers: Vec<(&'static str, String)>,
 }
 
 impl Ask {
-    /// Asks for what is there.
+    /// Creates a GET request.
     pub fn read(path: impl Into<String>) -> Self {
         Self { method: Method::GET, path: path.into(), body: None, headers: Vec::new() }
     }
 
-    /// Asks for a change.
+    /// Creates a write request without a body.
     pub fn change(method: Method, path: impl Into<String>) -> Self {
         Self { method, path: path.into(), body: None, headers: Vec::new() }
     }
 
-    /// A change by POST, with a body of that kind.
+    /// Creates a POST request with a body of media type `kind`.
     pub fn post(path: impl Into<String>, body: impl Into<Bytes>, kind: &'static str) -> Self {
         Self::change(Method::POST, path).with_body(body, kind)
     }
 
-    /// With a body.
+    /// Sets the body and its media type.
     #[must_use]
     pub fn with_body(self, body: impl Into<Bytes>, kind: &'static str) -> Self {
         Self { body: Some((body.into(), kind)), ..self }
     }
 
-    /// The same under another id, if it submits a graph: a mistake that is made on purpose only.
+    /// For a planted bug: the same submission under a different graph id. `None` if the body has no id.
     pub(crate) fn under_another_id(&self) -> Option<Self> {
         let (body, kind) = self.body.as_ref()?;
         let mut document: Value = serde_json::from_slice(body).ok()?;
@@ -87,16 +87,16 @@ impl Ask {
         Some(self.clone().with_body(document.to_string(), kind))
     }
 
-    /// Whether it changes nothing.
+    /// Whether this is a GET request.
     pub(crate) fn is_read(&self) -> bool {
         self.method == Method::GET
     }
 }
 
-/// Why a queen gave no answer.
+/// Why a queen did not respond.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NoAnswer {
-    /// Whether the request may have arrived all the same.
+    /// Whether the queen may have received the request.
     pub(crate) may_have_arrived: bool,
     /// Whether the TLS handshake failed for a reason that a retry does not change.
     pub(crate) is_untrusted: bool,
@@ -118,7 +118,7 @@ const MAX_IDLE: usize = 64;
 
 type Sender = SendRequest<Full<Bytes>>;
 
-/// By address, the most recently used last.
+/// Idle connections by address, the most recently used last.
 type IdleConnections = BTreeMap<String, Vec<Sender>>;
 
 /// The cluster's latest position for request keys.
@@ -129,14 +129,14 @@ pub(crate) struct ReportedPosition {
     asked_at: Instant,
 }
 
-/// How queens are reached.
+/// The connection pool and credentials, shared by all clones of a client.
 #[derive(Debug, Clone)]
 pub(crate) struct Transport {
     env: Env,
     net: Net,
     token: Option<TokenSecret>,
     idle: Arc<Mutex<IdleConnections>>,
-    /// Whether any queen has answered anything.
+    /// Whether any queen has ever responded.
     answered: Arc<AtomicBool>,
     position: Arc<Mutex<Option<ReportedPosition>>>,
 }
@@ -148,7 +148,7 @@ impl Transport {
         Self { env, net, token, idle: Arc::default(), answered: Arc::default(), position: Arc::default() }
     }
 
-    /// Asks, and takes the whole answer. The caller bounds the wait.
+    /// Sends a request and reads the whole response. The caller must apply a timeout.
     pub(crate) async fn ask(&self, server: &str, ask: &Ask, copies: Copies) -> Result<Answer, NoAnswer> {
         let sent_at = Instant::now();
         let (response, sender, was_resent) = self.send(server, ask, copies).await?;
@@ -173,7 +173,7 @@ impl Transport {
         answer.gateway_error().map_or(Ok(answer), |why| Err(NoAnswer::sent(&why)))
     }
 
-    /// Asks, and leaves the body to be read as it comes.
+    /// Sends a request and returns the response with a streaming body.
     pub(crate) async fn open(&self, server: &str, ask: &Ask) -> Result<Response<Incoming>, NoAnswer> {
         self.send(server, ask, Copies::Harmless).await.map(|(response, ..)| response)
     }
@@ -182,7 +182,7 @@ impl Transport {
         [self.env.random(), self.env.random()]
     }
 
-    /// What the cluster reported a moment ago.
+    /// The position that the cluster reported, if it is newer than `POSITION_FOR`.
     pub(crate) fn recent_position(&self) -> Option<ReportedPosition> {
         self.position
             .lock()
@@ -201,12 +201,13 @@ impl Transport {
         *self.position.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    /// Whether any queen has answered anything.
+    /// Whether any queen has ever responded.
     pub(crate) fn has_answered(&self) -> bool {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Also returns whether a first copy was lost on an idle connection.
+    /// Sends a request, on an idle connection if possible. The flag is true if that failed after the request may have
+    /// arrived, so that it was sent twice.
     async fn send(
         &self,
         server: &str,
@@ -246,7 +247,7 @@ impl Transport {
         })?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| NoAnswer::not_sent(&error))?;
         self.env.spawn(async move {
-            let _ = connection.await; // whoever waits for an answer learns of the failure there
+            let _ = connection.await; // the pending request reports any failure
         });
         Ok(sender)
     }

@@ -1,4 +1,4 @@
-//! The HTTP API: what clients, dashboards and scrapers ask of any queen.
+//! The HTTP API that every queen serves to clients, dashboards and metrics scrapers.
 //!
 //! `antfarm-api` defines the routes and types. `routes.rs` maps each route to its handler, and `leader.rs` forwards
 //! requests to the leader. Every error is a [`Problem`](problem::Problem), sent as a problem document.
@@ -73,24 +73,24 @@ pub(crate) use convert::ToApi;
 pub(crate) use peers::Report;
 pub(crate) use server::serve;
 
-/// Bodies that may be held in memory at the same time, in KiB; more requests with bodies are refused.
+/// Total size of the request bodies held in memory, in KiB. Beyond it, requests with bodies are refused.
 const MAX_BODIES_KIB: usize = 256 << 10;
 
 /// Larger bodies are parsed and hashed on a blocking thread.
 const MAX_INLINE_BYTES: usize = 256 << 10;
 
-/// Graphs beyond the size that is read at once, which may be read at the same time: each value of a text takes some forty
-/// bytes while it is, and a text has millions.
+/// Maximum number of large graphs parsed at the same time. Parsing takes about 40 bytes per value, and a document can
+/// have millions of values.
 const MAX_LARGE_GRAPHS: usize = 1;
 
-/// Graphs in parts that may be on their way into the log at the same time: each queen keeps each of them until it is
-/// submitted, as it came and as it was read.
+/// Maximum number of concurrent multi-part graph uploads. Until an upload is submitted, every queen holds it both as
+/// bytes and decoded.
 const MAX_UPLOADS: usize = 2;
 
-/// Event streams that may be open at the same time; more are refused.
+/// Maximum number of open event streams. Further ones are refused.
 const MAX_EVENT_STREAMS: usize = 1_024;
 
-/// What every handler is given. A clone is the same API.
+/// The state passed to every handler. Clones share `parts`.
 #[derive(Clone)]
 pub(crate) struct Api {
     parts: Arc<Parts>,
@@ -99,7 +99,7 @@ pub(crate) struct Api {
     handling: Option<once::Handling>,
 }
 
-/// Behind one pointer, because the router clones the API several times for each request.
+/// The shared part of `Api`. It is behind one `Arc` because the router clones the API several times per request.
 pub(crate) struct Parts {
     shared: Shared,
     backups: Arc<Semaphore>,

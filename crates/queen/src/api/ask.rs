@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use super::problem::Problem;
 
-/// The query of a request, as a type with `deny_unknown_fields`.
+/// Extracts a request's query string into `T`, which should have `deny_unknown_fields`.
 pub(super) struct Asked<T>(pub(super) T);
 
 impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Asked<T> {
@@ -46,7 +46,7 @@ fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
     Query::try_from_uri(uri).map(|Query(query)| query).map_err(|rejection| Problem::bad_request(rejection.body_text()))
 }
 
-/// The number of items to return.
+/// The validated page size, or the default.
 pub(super) fn page_limit(page: &Page) -> Result<usize, Problem> {
     match page.limit.unwrap_or(Page::DEFAULT_LIMIT) {
         limit @ 1..=Page::MAX_LIMIT => Ok(limit),

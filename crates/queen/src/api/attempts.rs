@@ -1,4 +1,4 @@
-//! The attempts at an instance.
+//! Lists the attempts of an instance.
 
 use antfarm_api::AttemptState;
 use antfarm_api::requests::NoQuery;
@@ -14,7 +14,7 @@ use super::picture::Picture;
 use super::problem::Problem;
 use crate::metrics::label;
 
-/// The attempts of one instance that are remembered, the oldest first.
+/// Lists the retained attempts of one instance, oldest first.
 pub(super) async fn list(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,

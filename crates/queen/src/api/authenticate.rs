@@ -1,4 +1,4 @@
-//! Finds the token that a request presents.
+//! Authenticates a request by its bearer token.
 //!
 //! A queen decides from its own state, so known tokens work without a quorum. Only a token that it does not know costs a
 //! request to the leader, because the entry that created it may not have been applied here yet.
@@ -59,7 +59,7 @@ pub(super) enum Denial {
 /// Why [`Api::authenticate`] found no caller.
 pub(super) enum Unauthenticated {
     Denied(Denial),
-    /// The token could not be checked. The response says why.
+    /// The token could not be checked. The response has the reason.
     Undecided(Response),
 }
 
@@ -97,7 +97,7 @@ impl Api {
     pub(super) fn revalidate(&self, caller: &Caller) -> Result<(), Denial> {
         self.shared.replica.read(|state| match self.valid_token(state, caller.hash) {
             Ok(_) => Ok(()),
-            // The leader vouched for it: this queen is behind, or lacks the leader's bootstrap token.
+            // The leader validated the token. This queen is lagging, or is not configured with that bootstrap token.
             Err(Denial::Unknown)
                 if state.applied().index < caller.valid_at || caller.name.as_str() == Token::BOOTSTRAP =>
             {
@@ -107,7 +107,8 @@ impl Api {
         })
     }
 
-    /// The state comes first, because it overrules the configuration once the bootstrap token is revoked.
+    /// Looks up a token and checks that it is valid. The state is checked before the configuration, so that a revoked
+    /// bootstrap token stays revoked.
     pub(super) fn valid_token(&self, state: &State, hash: TokenHash) -> Result<Token, Denial> {
         let bootstrap = || (self.bootstrap_token == Some(hash)).then(Token::bootstrap);
         let token = state.token(&hash).cloned().or_else(bootstrap).ok_or(Denial::Unknown)?;
@@ -118,8 +119,8 @@ impl Api {
         }
     }
 
-    /// The time against which expiry is checked. The cluster's clock stands still without a quorum, so this queen's own
-    /// clock counts too.
+    /// The time against which expiry is checked: the later of cluster time and this queen's wall clock, because cluster
+    /// time does not advance without a quorum.
     pub(super) fn token_time(&self, state: &State) -> WallTime {
         state.wall().max(WallTime(self.shared.env.wall_ms()))
     }

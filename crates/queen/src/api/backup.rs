@@ -17,13 +17,13 @@ use super::Api;
 use super::ask::Asked;
 use super::problem::{Kind, Problem};
 
-/// Backups that a queen streams at once. Each keeps one version of the state in memory.
+/// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
 pub(super) const MAX_BACKUPS: usize = 2;
 
-/// A client that reads nothing for this long loses its backup, which then lacks its checksum.
+/// A backup is aborted if the client reads nothing for this long. The truncated backup has no checksum.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Chunks that are encoded ahead of the client.
+/// Number of encoded chunks buffered for the client.
 const CHUNKS_AHEAD: usize = 2;
 
 pub(super) async fn get(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Response, Problem> {
@@ -48,7 +48,7 @@ pub(super) async fn get(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Res
         }
         drop((sender, permit));
         tracing::info!(%index, is_complete, "backup sent");
-        // This may be the last reference to large graphs.
+        // This may be the last reference to large graphs, so drop it on a blocking thread.
         env.blocking(move || drop(snapshot)).await;
     });
     let body = stream::poll_fn(move |context| chunks.poll_recv(context).map(|chunk| chunk.map(Ok::<_, Infallible>)));

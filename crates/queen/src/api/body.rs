@@ -1,4 +1,4 @@
-//! Request bodies, bounded each and together.
+//! Reads request bodies, limiting the size of each and the memory of all together.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Api;
 use super::problem::{Kind, Problem};
 
-/// How long a body may pause.
+/// How long a client may stop sending a body before the request fails.
 const BODY_WITHIN: Duration = Duration::from_mins(1);
 
 /// Each byte that arrives extends the deadline by this much, so a body must keep up about 60 KB/s.
@@ -20,7 +20,7 @@ const TIME_PER_BYTE: Duration = Duration::from_micros(16);
 
 const KIB: usize = 1 << 10;
 
-/// A body that was read to its end, and its share of the memory for all of them.
+/// A complete body, with its share of the memory budget for all bodies.
 pub(super) struct HeldBody {
     pub(super) bytes: Bytes,
     _share: OwnedSemaphorePermit,
@@ -36,7 +36,7 @@ impl Api {
         self.collect(body, limit).await
     }
 
-    /// A body takes its share as it arrives: one that is announced and never comes takes none.
+    /// Reserves memory as the bytes arrive, so that a large `Content-Length` alone cannot use up the budget.
     async fn collect(&self, body: Body, limit: u64) -> Result<HeldBody, Problem> {
         let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
         let mut share = self.share(1)?;
@@ -49,7 +49,7 @@ impl Api {
                 Some(_) => too_large(limit),
                 None => Problem::bad_request(format!("the body was interrupted: {error}")),
             })?;
-            let Ok(part) = frame.into_data() else { continue }; // trailers say nothing here
+            let Ok(part) = frame.into_data() else { continue }; // trailers are ignored
             deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
             deadline = deadline.min(Instant::now() + BODY_WITHIN);
             bytes.extend_from_slice(&part);

@@ -1,4 +1,4 @@
-//! The cluster: its members, its leader, how far it is.
+//! Cluster status, request key position and leadership transfer routes.
 
 use antfarm_api::Role;
 use antfarm_api::requests::{ClusterQuery, NoQuery, Scope, TransferRequest};
@@ -15,7 +15,7 @@ use super::ask::{Asked, json};
 use super::problem::{Kind, Problem};
 use crate::settings;
 
-/// Answered by the queen that is asked, so that replicas can be compared.
+/// Returns the cluster status. It is never forwarded, so that clients can compare replicas.
 pub(super) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuery>) -> Response {
     let status = api.shared.replica.status();
     if query.scope == Scope::Member {
@@ -50,7 +50,7 @@ pub(super) async fn position(State(api): State<Api>, _: Asked<NoQuery>) -> Json<
     Json(PositionView { position: api.request_position().map(|position| position.to_string()) })
 }
 
-/// Hands leadership over. Answered by the leader.
+/// Transfers leadership. Runs on the leader.
 pub(super) async fn transfer(
     State(api): State<Api>,
     _: Asked<NoQuery>,
@@ -59,7 +59,7 @@ pub(super) async fn transfer(
     let TransferRequest { to, from } = json(&body)?;
     let (to, from) = (to.map(MemberId), from.map(MemberId));
     let own = api.shared.config.id;
-    // A request is sent again when its answer is lost, as it is when the leader that gives it is deposed by it.
+    // The transfer deposes the leader that would respond, so the response is often lost and the request is resent.
     let has_moved = api.started_in_earlier_epoch();
     let is_done = to.map_or(has_moved || from.is_some_and(|from| from != own), |to| to == own);
     if is_done || api.earlier_reply().is_some() {
@@ -69,7 +69,7 @@ pub(super) async fn transfer(
         let detail = format!("leadership has changed since this request first arrived, and queen {own} leads now");
         return Err(Problem::new(Kind::RequestExpired, detail));
     }
-    // Afterwards this queen cannot write to the log.
+    // Log the event first, because this queen cannot append after the transfer.
     api.announce("transfer_requested", to).await?;
     match api.shared.replica.transfer(to).await {
         Ok(leader) => Ok(Json(Transferred { leader: leader.0 })),

@@ -56,12 +56,12 @@ to_api! {
     }
 }
 
-/// A moment as RFC 3339.
+/// Formats a time as RFC 3339.
 pub(super) fn moment(moment: WallTime) -> String {
     moment.to_string()
 }
 
-/// Bytes in hexadecimal digits.
+/// Formats bytes as lowercase hexadecimal.
 pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         let _ = write!(text, "{byte:02x}"); // writing to a String cannot fail

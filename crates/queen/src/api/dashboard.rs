@@ -34,7 +34,8 @@ pub(super) async fn show(State(api): State<Api>, request: HeaderMap) -> Response
     }
 }
 
-/// An address as a policy's host source. The syntax has no IPv6 addresses or underscores; those match by port alone.
+/// Converts an address to a host source for the content security policy. That syntax allows neither IPv6 addresses nor
+/// underscores, so such hosts become `*` and match by port alone.
 fn host_source(address: &str) -> Option<String> {
     let (host, port) = address.rsplit_once(':')?;
     let is_plain = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));

@@ -1,4 +1,4 @@
-//! What a queen shows, with the log entry that it reflects.
+//! Responses that carry the exact log index that they reflect.
 
 use antfarm_model::LogIndex;
 use axum::Json;
@@ -6,10 +6,11 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-/// On every answer: a log entry that it reflects, so that nothing is missed by who watches events after it.
+/// On every response: a log index that it reflects. A client that streams events after that index misses no change.
 pub(super) const INDEX: HeaderName = HeaderName::from_static(antfarm_api::headers::INDEX);
 
-/// A view, and the very last entry that it reflects: who counts on from it misses nothing and counts nothing twice.
+/// A view with the exact log index at which it was read. A client that applies the events after that index misses no
+/// change and counts none twice.
 pub(super) struct Dated<T> {
     pub(super) at: LogIndex,
     pub(super) view: T,

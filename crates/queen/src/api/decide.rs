@@ -1,4 +1,4 @@
-//! What somebody decides about an instance whose fate is unknown.
+//! Records an operator's decision about an instance whose outcome is unknown.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use super::ask::{Asked, json};
 use super::problem::Problem;
 use crate::config::Size;
 
-/// Texts that are kept with a decision, in bytes.
+/// Maximum size of a decision's `by` and `why` fields.
 const MAX_TEXT_BYTES: usize = 1_024;
 
-/// Decides what becomes of an instance in `needs_decision`.
+/// Resolves an instance in `needs_decision`.
 pub(super) async fn post(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,

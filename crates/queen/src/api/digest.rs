@@ -1,4 +1,4 @@
-//! The digest of the state, computed beside it and kept until the state changes.
+//! Computes the state's digest from a snapshot, and caches it until the next entry is applied.
 
 use antfarm_model::LogIndex;
 use tokio::sync::Mutex;
@@ -6,12 +6,12 @@ use tokio::sync::Mutex;
 use super::convert::hex;
 use crate::shared::Shared;
 
-/// The last digest that was computed. One is computed at a time.
+/// The cached digest and its log index. The mutex allows one computation at a time.
 #[derive(Default)]
 pub(super) struct Digest(Mutex<Option<(LogIndex, String)>>);
 
 impl Digest {
-    /// The digest in hexadecimal digits, and the entry that was the last one applied.
+    /// Returns the last applied log index and the state's digest at that index, in hexadecimal.
     pub(super) async fn of(&self, shared: &Shared) -> (LogIndex, String) {
         let mut last = self.0.lock().await;
         let applied = shared.replica.read(|state| state.applied().index);

@@ -1,4 +1,4 @@
-//! The drill record, which the leader changes, and each queen's own readiness for a drill.
+//! Routes that start, renew and end drills, and report this queen's readiness for one.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::{Api, ToApi};
 /// A drill expires this long after its last renewal, plus the time of a failover.
 const TTL: Duration = Duration::from_secs(15);
 
-/// No fault lasts longer, however long leases are.
+/// Maximum duration of a fault, regardless of the lease duration.
 const MAX_FAULT: Duration = Duration::from_secs(30);
 
 const MAX_PLAN_BYTES: usize = 256;
@@ -99,12 +99,13 @@ impl Api {
         })
     }
 
-    /// Followers wait out the leader's lease and then an election timeout.
+    /// The worst-case failover time: followers wait for the leader's Raft lease and then for an election timeout.
     fn expected_failover(&self) -> Duration {
         2 * self.shared.config.raft.election_timeout_max.to_std() + self.shared.replica.latency().failover()
     }
 
-    /// Foragers begin to stop guarded work at 70 % of a lease, which can be one heartbeat old when the fault starts.
+    /// The longest fault that stops no guarded work. Foragers start stopping it at 70 % of a lease, and the lease can
+    /// be one heartbeat old when the fault starts.
     pub(super) fn max_fault(&self) -> Duration {
         let policy = self.shared.settings.current().policy;
         (policy.lease_ttl.to_std() / 2).saturating_sub(policy.heartbeat.to_std()).min(MAX_FAULT)

@@ -19,29 +19,29 @@ use super::ask::Asked;
 use super::problem::{Kind, Problem};
 use crate::events::{EventReader, Gone, Published};
 
-/// A silent stream says that it is alive, and how far it is, so often.
+/// Interval between keep-alive messages on an idle stream. Each carries the stream's position.
 const ALIVE_EVERY: Duration = Duration::from_secs(1);
 
-/// After how many milliseconds to come back when the stream breaks.
+/// The `retry` field of the stream: how long a client waits before it reconnects.
 const COME_BACK_AFTER_MS: u64 = 500;
 
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static(antfarm_api::headers::LAST_EVENT_ID);
 
-/// A stream on its way to one client.
+/// The state of one client's event stream.
 struct Streaming {
     api: Api,
     reader: EventReader,
     graph: Option<String>,
-    /// Everything up to here was sent or is not wanted.
+    /// Every event up to this log index was sent or filtered out.
     position: LogIndex,
-    /// When to say that it is alive, unless there is something to tell before.
+    /// When the next keep-alive is due, unless an event is sent first.
     alive_at: Instant,
-    /// What the stream begins with: from where, so that a client that breaks off at once can come back there.
+    /// The first message. It has the start position, so that a client can resume even before it receives an event.
     greeting: Option<String>,
     _permit: OwnedSemaphorePermit,
 }
 
-/// What comes after `Last-Event-ID` or `?since=`, or from now on.
+/// Streams the events after `Last-Event-ID` or `?since=`, or by default after the latest entry.
 pub(super) async fn stream(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -92,7 +92,8 @@ pub(super) async fn stream(
 }
 
 impl Streaming {
-    /// The next piece of the stream; nothing when what comes next is gone, or would not be heard of here.
+    /// Returns the next chunk. Returns `None`, which ends the stream, if the next events were evicted, this queen has
+    /// lost contact with the cluster, or the caller's token has become invalid.
     async fn next(&mut self) -> Option<String> {
         if let Some(greeting) = self.greeting.take() {
             return Some(greeting);
@@ -115,10 +116,10 @@ impl Streaming {
                     }
                 }
                 Ok(Err(Gone { .. })) => return None,
-                // Nothing came since `head` was read, so everything up to there was passed.
+                // No event has arrived since `head` was read, so the stream has covered everything up to it.
                 Err(_) => self.has_passed(head),
             }
-            // What other graphs do must not keep a stream silent.
+            // Filtered events of other graphs must not suppress the keep-alive.
             if Instant::now() >= self.alive_at {
                 return Some(format!(": alive\nid: {}\n\n", self.position));
             }
@@ -126,14 +127,14 @@ impl Streaming {
         None
     }
 
-    /// A queen that is behind may be at an earlier entry than its reader.
+    /// Advances the position. It never moves back, although a lagging queen can be behind its client.
     fn has_passed(&mut self, index: LogIndex) {
         self.position = self.position.max(index);
     }
 }
 
-/// Events as server-sent ones. Only the last one of an entry carries the id, so that a client that breaks off in the
-/// middle of an entry gets all of it again.
+/// Formats events as server-sent events. Only the last event of a log entry carries the id, so a client that
+/// disconnects in the middle of an entry receives all of it again.
 fn written<'a>(events: impl Iterator<Item = &'a Published>, graph: Option<&str>) -> String {
     let is_wanted =
         |event: &&Published| graph.is_none_or(|wanted| event.graph.as_ref().is_some_and(|id| id.as_str() == wanted));
@@ -155,7 +156,7 @@ mod tests {
 
     use super::*;
 
-    /// That a graph was removed, or that there is a new tool.
+    /// A `GraphRemoved` event for `graph`, or else a `Tool` event.
     fn event(index: u64, graph: Option<&str>) -> Published {
         let name = |name| Name::new(name).expect("a name");
         let event = match graph {

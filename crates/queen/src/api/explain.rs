@@ -1,4 +1,4 @@
-//! Why an instance is where it is, as the leader sees it.
+//! Explains why an instance is in its current state, using the leader's liveness data.
 
 use antfarm_api::Reason;
 use antfarm_api::requests::NoQuery;
@@ -22,8 +22,8 @@ const MASKED: &str = "; masking replaced a secret in its result with ***, and la
 const AVOID_MASKING: &str = "if the result was not meant to hold the secret, use a secret that does not occur in ordinary \
     output; to fail such attempts, set `on_masked = \"fail\"` for the tool";
 
-/// For a whole array node, explains the first instance that has not ended, or else the first that failed or expired, or else
-/// the first with a masked result.
+/// Explains an instance. For a whole array node, picks the first unfinished instance, or else the first that failed or
+/// expired, or else the first with a masked result.
 pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,

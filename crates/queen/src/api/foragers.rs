@@ -1,4 +1,4 @@
-//! Foragers: list, look, drain, undrain, remove, revoke.
+//! Routes that list, show, drain, undrain, remove and revoke foragers.
 
 use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
@@ -17,10 +17,10 @@ use super::ask::{Asked, page_limit};
 use super::convert::{ToApi, label_map, moment};
 use super::problem::Problem;
 
-/// Open attempts that are listed with a forager.
+/// Maximum number of open attempts listed for a forager.
 const MAX_ATTEMPTS: usize = 1_000;
 
-/// In registry order; `after` is a name.
+/// Lists foragers in registration order. The `after` cursor is a forager name.
 pub(super) async fn list(
     State(api): State<Api>,
     Asked(page): Asked<Page>,
@@ -127,7 +127,7 @@ impl Api {
         })
     }
 
-    /// Whom this queen hears, and the time, if it leads.
+    /// The forager liveness and the time that the leader task last published. `None` on a follower.
     pub(super) fn hearing(&self) -> Option<(Liveness, Now)> {
         self.shared.liveness.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
     }

@@ -1,4 +1,4 @@
-//! One hop to the leader. It ends when the leader answers, is deposed, or falls silent.
+//! Forwards a request to the leader, and waits until the leader responds, is deposed or fails a health probe.
 
 use std::time::Duration;
 
@@ -15,28 +15,28 @@ use tokio::time::sleep;
 use super::Api;
 use super::problem::NOT_LEADING;
 
-/// On requests that another queen passed on; its value is that member's id. They are not passed on again.
+/// On forwarded requests: the id of the forwarding member. Such a request is never forwarded again.
 pub(super) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwarded");
 
-/// On answers that came from the leader through another queen: where it can be asked directly.
+/// On forwarded responses: the leader's HTTP address, which the client can use directly.
 const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER);
 
 /// How long a connection to another queen may take on a fast network.
 const CONNECT_WITHIN: Duration = Duration::from_millis(300);
 
-/// How often a leader that has not answered yet is asked whether it is alive.
+/// Interval between health probes of a leader whose response is pending.
 const PROBE_EVERY: Duration = Duration::from_millis(300);
 
-/// How long it may take to reply on a fast network.
+/// Timeout of a health probe on a fast network.
 const PROBE_WITHIN: Duration = Duration::from_millis(250);
 
-/// Headers that belong to one connection.
+/// Hop-by-hop headers, which are not forwarded.
 const OF_A_CONNECTION: [HeaderName; 5] =
     [header::HOST, header::CONNECTION, header::TRANSFER_ENCODING, header::UPGRADE, header::TE];
 
-/// The other queen gave no answer.
+/// A forwarded request got no usable response.
 pub(super) struct Lost {
-    /// Whether it may have taken the request all the same.
+    /// Whether the leader may have received the request and acted on it.
     pub(super) may_have_arrived: bool,
 }
 
@@ -44,7 +44,8 @@ const NOT_SENT: Lost = Lost { may_have_arrived: false };
 const SENT: Lost = Lost { may_have_arrived: true };
 
 impl Api {
-    /// Has the leader answer. A request that cannot be sent again also waits for a deposed leader, while that is alive.
+    /// Forwards a request to the leader. If `repeats` is false, the request cannot be resent, so this keeps waiting
+    /// even for a deposed leader as long as it passes its health probes.
     pub(super) async fn forward(
         &self,
         leader: MemberId,
@@ -102,7 +103,7 @@ impl Api {
         let stream = self.shared.net.connect(address).await.ok()?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
         self.shared.env.spawn(async move {
-            let _ = connection.await; // whoever waits for an answer learns of the failure there
+            let _ = connection.await; // the pending request reports any failure
         });
         Some(sender)
     }
@@ -110,10 +111,10 @@ impl Api {
     async fn deposed(&self, leader: MemberId) {
         let mut leadership = self.shared.replica.leadership();
         let still = Leadership::Following { leader: Some(leader) };
-        let _ = leadership.wait_for(|now| *now != still).await; // a stopped replica follows nobody
+        let _ = leadership.wait_for(|now| *now != still).await; // an error means that the replica stopped
     }
 
-    /// A stopped process keeps its connections: only its silence tells.
+    /// Returns when a health probe fails. A paused process keeps its connections open, so only a probe detects it.
     async fn silent(&self, address: &str) {
         loop {
             sleep(PROBE_EVERY).await;
@@ -123,7 +124,7 @@ impl Api {
         }
     }
 
-    /// Whether a member gives a sign of life.
+    /// Whether a member responds to a health probe.
     pub(super) async fn is_alive(&self, member: MemberId) -> bool {
         match self.http_address(member) {
             Some(address) => self.ask(&address, "/healthz", PROBE_WITHIN).await.is_some(),
@@ -138,7 +139,7 @@ fn remove_those_of_a_connection(headers: &mut HeaderMap) {
     }
 }
 
-/// The same request, to be sent to `address`.
+/// Rewrites a request's `Host` header and URI for `address`, and removes its hop-by-hop headers.
 fn readdressed(request: Request, address: &str) -> Option<Request> {
     let (mut parts, body) = request.into_parts();
     remove_those_of_a_connection(&mut parts.headers);

@@ -1,4 +1,4 @@
-//! Hostile bytes for the bodies of requests and for what members answer, and for configurations.
+//! Fuzzes the decoders of request bodies, peer responses and configuration files.
 
 use antfarm_api::RequestKey;
 use antfarm_api::requests::{DecideRequest, MemberRequest, TransferRequest};
@@ -13,19 +13,19 @@ use crate::config::QueenConfig;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
 const GROWTH: usize = 3;
 
-/// What a map of one entry takes in a tree of JSON values: a node of a B-tree, with places for eleven entries.
+/// Memory of a JSON object with one entry: a B-tree node, which has room for eleven entries.
 const MAP_BYTES: usize = 11 * (size_of::<String>() + size_of::<Value>()) + 16;
 
-/// What TOML's reader takes for each byte: its tokens, its tree and the texts in it.
+/// Memory that the TOML parser needs per input byte, for its tokens, tree and strings.
 const TOML_FACTOR: usize = 400;
 
-/// All faults of a graph, and what its reader in YAML looks ahead.
+/// Fixed memory allowance for parsing a graph: the maximum number of errors, plus the YAML parser's lookahead.
 const DOCUMENT_BYTES: usize = document::MAX_FAULTS * (4 << 10) + (640 << 10);
 
-/// As a graph's own reading has it: an entry of a map in two bytes.
+/// Memory per input byte of a graph document. In the worst case, two bytes produce one map entry.
 const DOCUMENT_FACTOR: usize = GROWTH * size_of::<(document::Key<'_>, document::Tree<'_>)>() / 2;
 
 const TOKENS: &[&str] = &[

@@ -1,4 +1,4 @@
-//! Graphs: list, look, wait, cancel, pause, delete.
+//! Routes that list, show, wait for, cancel, pause and delete graphs.
 
 use std::time::Duration;
 
@@ -19,13 +19,13 @@ use super::dated::Dated;
 use super::picture::{graph_view, no_such_graph};
 use super::problem::Problem;
 
-/// The longest wait for the end of a graph in one request.
+/// Maximum time that one request waits for a graph to finish.
 pub(super) const MAX_WAIT: Span = Span::from_secs(60);
 
-/// Graphs that are looked at for one page.
+/// Maximum number of graphs scanned for one page.
 const MAX_SEARCHED: usize = 10_000;
 
-/// By submission time; `after` is the number of a submission.
+/// Lists graphs by submission time. The `after` cursor is a graph's sequence number.
 pub(super) async fn list(State(api): State<Api>, uri: Uri) -> Result<Json<GraphPage>, Problem> {
     let (page, filter) = graph_query(&uri)?;
     let limit = page_limit(&page)?;
@@ -59,7 +59,7 @@ fn contains_ignoring_case(id: &str, part: &str) -> bool {
     part.is_empty() || id.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
 }
 
-/// At once, or with `?wait=30s` when it ends or the time is over.
+/// Returns a graph. With `?wait=30s`, first waits up to that long for it to finish.
 pub(super) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
@@ -94,7 +94,7 @@ pub(super) async fn pause(
     change(state, id, query, |graph| Command::PauseGraph { graph }).await
 }
 
-/// Removes a graph that has ended; its id stays taken for a while.
+/// Removes a finished graph. Its id stays reserved for the deduplication window.
 pub(super) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
@@ -140,10 +140,10 @@ impl Api {
                 if !runs {
                     return;
                 }
-                let _ = ended.changed().await; // whatever woke it, the state tells
+                let _ = ended.changed().await; // the loop checks the state after any wakeup
             }
         };
-        let _ = timeout(within, until_ended).await; // the caller looks at the graph either way
+        let _ = timeout(within, until_ended).await; // the caller reads the graph either way
     }
 }
 

@@ -1,4 +1,4 @@
-//! Is it alive, is it ready, what does it count.
+//! Health, readiness and metrics routes.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use tokio::time::timeout;
 use super::Api;
 use super::problem::{Kind, Problem};
 
-/// How long a queen that is a little behind may take to catch up.
+/// How long a readiness check waits for this queen to apply the committed entries.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// Alive.
+/// Succeeds while the process runs.
 pub(super) async fn alive() -> &'static str {
     "alive\n"
 }
@@ -66,14 +66,14 @@ pub(super) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
 }
 
 impl Api {
-    /// Whether this queen is a member, or one of those that the cluster begins with.
+    /// Whether this queen is an initial member, or has been added to the cluster that it joins.
     fn is_member(&self) -> bool {
         let joins = !self.shared.config.join.is_empty();
         !joins || self.shared.replica.status().members.contains_key(&self.shared.config.id)
     }
 }
 
-/// Prometheus' text format.
+/// Returns the metrics in the Prometheus text format.
 pub(super) async fn metrics(State(api): State<Api>) -> impl IntoResponse {
     let shared = &api.shared;
     let (snapshot, indexes) = shared.replica.read(|state| (state.snapshot(), state.index_bytes()));

@@ -46,7 +46,7 @@ pub(super) async fn read(
     Ok(Json(source.read(&api, query.offset.unwrap_or(0)).await))
 }
 
-/// Where the log of an attempt is.
+/// An attempt and the forager that stores its log.
 struct Source {
     attempt: AttemptId,
     is_open: bool,
@@ -109,8 +109,8 @@ impl Source {
         LogChunkView::empty(LogState::Missing, offset, Some(detail))
     }
 
-    /// A 0.1.0 forager reports no positions, so offsets mean something only while its 64 KiB hold the whole log. Beyond
-    /// that, a reader that has started gets the rest when the attempt has ended.
+    /// Emulates offsets for a 0.1.0 forager, which returns only the last 64 KiB of a log. Offsets are exact while the
+    /// whole log fits. After that, a client that has started reading gets the final tail once the attempt has ended.
     fn slice_tail(&self, tail: Option<&str>, offset: u64) -> LogChunkView {
         let Some(tail) = tail else { return self.missing(offset, "the log is gone, as 0.1.0 keeps only recent ones") };
         let mut view =

@@ -1,4 +1,4 @@
-//! Members that come and go: added as learners, promoted to voters, removed for ever.
+//! Membership routes: add a learner, promote it to voter, change a member's addresses, and remove a member.
 
 use antfarm_api::requests::{MemberRequest, MoveMemberRequest, NoQuery, RemoveMemberQuery};
 use antfarm_api::views::ChangedMember;
@@ -14,7 +14,7 @@ use super::Api;
 use super::ask::{Asked, json};
 use super::problem::{Kind, Problem};
 
-/// Adds a learner, or makes one a voter.
+/// Adds a learner, or promotes one to voter.
 pub(super) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) -> Result<Response, Problem> {
     let MemberRequest { id, http, raft, voter } = json(&body)?;
     let id = some_id(id)?;
@@ -79,12 +79,12 @@ impl Api {
             Change::Move { id, .. } => ("member_moved", id),
             Change::Remove { id, .. } => ("member_removed", id),
         };
-        // Also if nothing changed: an earlier attempt may have failed between the two steps.
+        // Announce even if nothing changed: an earlier try may have failed between the change and its announcement.
         self.announce(action, Some(id)).await.map_err(|_| Problem::outcome_unknown())?;
         Ok(changed)
     }
 
-    /// Whoever says where a learner is must be right.
+    /// Checks that the addresses in a promotion request, if given, match those of the member.
     fn expect_at(&self, id: MemberId, addresses: Option<&Member>) -> Result<(), Problem> {
         let members = self.shared.replica.status().members;
         match (members.get(&id), addresses) {

@@ -1,4 +1,4 @@
-//! Nodes and their instances: list, look.
+//! Routes that list and show nodes and their instances.
 
 use antfarm_api::InstanceState;
 use antfarm_api::requests::{NoQuery, Page};
@@ -15,7 +15,7 @@ use super::convert::ToApi;
 use super::picture::{Picture, Place};
 use super::problem::Problem;
 
-/// In submission order; with `?state=` single instances, else array nodes as a whole.
+/// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
 pub(super) async fn list(
     State(api): State<Api>,
     Path(id): Path<String>,
@@ -45,7 +45,7 @@ fn in_state(picture: &Picture, state: InstanceState) -> impl Iterator<Item = Pla
     picture.instances().filter(move |(_, one)| picture.graph.state_of(one).to_api() == state).map(|(place, _)| place)
 }
 
-/// The order of places: an array node as a whole comes after its instances.
+/// The sort key for paging. A whole array node sorts after its instances.
 fn key(place: Place) -> (u32, u32) {
     (place.node.0, place.index.unwrap_or(u32::MAX))
 }
@@ -64,7 +64,7 @@ pub(super) async fn show(
     Ok(Json(api.look(picture, move |picture| picture.node_details(place)).await).into_response())
 }
 
-/// The name in a path as the state machine knows it.
+/// Parses a path segment as a `Name`.
 pub(super) fn path_name(text: &str) -> Result<Name, Problem> {
     Name::new(text).map_err(|error| Problem::bad_request(format!("{text:?}: {error}")))
 }

@@ -41,7 +41,7 @@ pub(super) async fn refuse_foreign(
                       or a member's address";
         return Err(Problem::new(Kind::Forbidden, detail));
     }
-    // Forwarding replaces `Host`, so the leader would take this origin for a foreign one.
+    // Forwarding replaces `Host`, so the leader would reject this origin as foreign.
     headers.remove(ORIGIN);
     let Some(origin) = others.into_iter().next() else { return Ok(next.run(request).await) };
     let mut response = if request.method() == Method::OPTIONS {

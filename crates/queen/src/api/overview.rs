@@ -1,4 +1,4 @@
-//! The cluster's overview and history, served from what this queen already knows.
+//! The cluster overview and history routes. They use only local data, and send no requests to other members.
 
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ByClass, History, MemberOverview, Overview};

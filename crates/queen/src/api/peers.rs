@@ -1,4 +1,4 @@
-//! What the members say of themselves, each asked directly.
+//! Requests status and history directly from the other members.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use super::convert::hex;
 /// How long `cluster status` waits for a member on a fast network. [`Api::ask`] extends it on a slow one.
 const TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The largest status or history that is read.
+/// Maximum size of a status or history response.
 const MAX_ANSWER_BYTES: usize = 128 << 10;
 
-/// Where a member says how it is.
+/// The route that returns a member's own status.
 pub(super) const PATH: &str = "/v1/cluster?scope=member";
 
 /// Another member's response to a status request.
@@ -29,7 +29,7 @@ pub(crate) struct Report {
     pub(crate) status: LocalStatus,
     /// How far its wall clock is ahead of this queen's.
     pub(crate) skew_ms: i64,
-    /// The largest possible error of that: half the duration of the request.
+    /// The maximum error of `skew_ms`: half the round-trip time.
     pub(crate) skew_error_ms: u64,
 }
 
@@ -55,7 +55,7 @@ impl Api {
         }
     }
 
-    /// All members, asked at the same time.
+    /// Requests the status of all members concurrently, and returns their views and versions.
     pub(super) async fn member_views(&self, status: &ReplicaStatus) -> (Vec<MemberView>, Vec<MemberVersion>) {
         let views = status.members.iter().map(async |(id, member)| {
             let (said, skew) = if *id == status.member {
@@ -115,7 +115,7 @@ fn member_view(
     said: Option<&LocalStatus>,
     clock_skew_ms: Option<i64>,
 ) -> MemberView {
-    // After a restart a member knows who led, and not yet whether that one still does.
+    // A restarted member remembers the last leader, which may have stepped down, so check that leader's own report.
     let leads = status.leader == Some(id) && said.is_none_or(|said| said.leader == Some(id.0));
     let role = match (leads, member.voter) {
         (true, _) => Role::Leader,

@@ -1,4 +1,4 @@
-//! A graph at one moment, to be looked at without holding up the state.
+//! A snapshot of one graph, from which handlers build views without holding the state lock.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +13,22 @@ use super::convert::{ToApi, hex, label_map, moment};
 use super::problem::Problem;
 use super::wording::for_display;
 
-/// Graphs with more instances are looked at on a thread that may be held up.
+/// Views of graphs with more instances than this are built on a blocking thread.
 const MAX_INLINE: u32 = 20_000;
 
-/// Dependencies that are listed.
+/// Maximum number of dependencies listed for a node.
 const MAX_NEEDS: usize = 100;
 
-/// Failed instances that are shown with a graph.
+/// Maximum number of failed, expired or undecided instances listed for a graph.
 const MAX_TROUBLES: usize = 5;
 
-/// Instances with a masked result that are named with a graph.
+/// Maximum number of instances with a masked result listed for a graph.
 const MAX_MASKED: usize = 5;
 
-/// A graph at one moment. Making one costs O(instances / 256).
+/// A snapshot of one graph. Taking one costs O(instances / 256).
 pub(super) struct Picture {
     pub(super) graph: GraphRecord,
-    /// The last entry that it reflects.
+    /// The last log index applied to the snapshot.
     pub(super) at: LogIndex,
     foragers: BTreeMap<ForagerNo, Name>,
     args_limit: usize,
@@ -38,17 +38,17 @@ pub(super) struct Picture {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) node: NodeNo,
-    /// Nothing for an array node as a whole.
+    /// `None` for a whole array node.
     pub(super) index: Option<u32>,
 }
 
 impl Api {
-    /// The graph with that id as it is now.
+    /// Takes a snapshot of the graph with this id.
     pub(super) fn picture(&self, id: &str) -> Result<Picture, Problem> {
         self.shared.replica.read(|state| Picture::of(state, id))
     }
 
-    /// Looks at a picture, where it does not hold up others.
+    /// Runs `f` on a snapshot. Uses a blocking thread for a large graph, so that other requests are not delayed.
     pub(super) async fn look<T: Send + 'static>(
         &self,
         picture: Picture,
@@ -69,7 +69,7 @@ impl Picture {
         Ok(Self { graph, at: state.applied().index, foragers, args_limit: state.args_limit() })
     }
 
-    /// What a path names.
+    /// Resolves a node or instance name from a request path, such as `fan` or `fan[3]`.
     pub(super) fn place(&self, text: &str) -> Result<Place, Problem> {
         let name: InstanceName = text.parse().map_err(|error| Problem::bad_request(format!("{text:?}: {error}")))?;
         let shape = self.graph.shape();
@@ -95,7 +95,7 @@ impl Picture {
         }
     }
 
-    /// What a path names, which must be one instance.
+    /// Resolves a name from a request path to one instance. Fails for a whole array node.
     pub(super) fn instance_id(&self, text: &str) -> Result<InstanceId, Problem> {
         let place = self.place(text)?;
         match place.index {
@@ -112,12 +112,12 @@ impl Picture {
         })
     }
 
-    /// A node as a whole.
+    /// The place of a whole node: no index for an array node, and index 0 otherwise.
     pub(super) fn whole(&self, node: NodeNo) -> Place {
         Place { node, index: self.graph.array_len(node).is_none().then_some(0) }
     }
 
-    /// What people call it.
+    /// The display name of a node or instance, such as `fan[3]`.
     pub(super) fn name(&self, place: Place) -> String {
         let Some(spec) = self.graph.shape().node(place.node) else { return "?".into() };
         match (self.graph.array_len(place.node), place.index) {
@@ -126,7 +126,7 @@ impl Picture {
         }
     }
 
-    /// The name of a forager, or its number if it was lost so long ago that it is forgotten.
+    /// The name of a forager, or its number if it has been removed from the registry.
     pub(super) fn forager(&self, number: ForagerNo) -> String {
         if number == antfarm_scheduler::Activation::UNKNOWN_FORAGER {
             return "(unknown)".to_owned();
@@ -170,7 +170,7 @@ impl Picture {
         }
     }
 
-    /// With arguments and result.
+    /// Like `node_view`, with dependencies, arguments and result.
     pub(super) fn detailed_node_view(&self, place: Place) -> NodeView {
         let spec = self.graph.shape().node(place.node).expect("a place is made of a node's name");
         let needs: Vec<Dependency> = spec.needs().collect();
@@ -199,7 +199,7 @@ impl Picture {
         NodeDetails { node: self.detailed_node_view(place), requirements: Requirements { requires } }
     }
 
-    /// The state, and for an array node as a whole the number of instances in each.
+    /// The state of a node or instance. For a whole array node, also the instance counts by state.
     pub(super) fn states(&self, place: Place) -> (InstanceState, Option<CountsView>) {
         let state_of = |index| self.graph.instance(place.node, index).map(|one| self.graph.state_of(one));
         if let Some(index) = place.index {
@@ -240,10 +240,10 @@ pub(super) fn no_such_graph(id: &str) -> Problem {
     ))
 }
 
-/// What a graph's view tells of.
+/// The instance states that a graph's `troubles` field lists.
 const TROUBLED: [InstanceState; 3] = [InstanceState::Failed, InstanceState::Expired, InstanceState::NeedsDecision];
 
-/// What an array node shows: what still moves, then what went wrong, then what went well.
+/// An array node reports the first of these states that any instance has: active states, then failures, then success.
 const LEAST_FAR_FIRST: [InstanceState; 10] = [
     InstanceState::Running,
     InstanceState::Assigned,
@@ -257,7 +257,7 @@ const LEAST_FAR_FIRST: [InstanceState; 10] = [
     InstanceState::Succeeded,
 ];
 
-/// A graph without a look at its instances.
+/// A graph's view without `troubles`, which needs no scan of its instances.
 pub(super) fn graph_view(graph: &GraphRecord) -> GraphView {
     summary_view(&graph.shape().graph().id, &graph.summary())
 }

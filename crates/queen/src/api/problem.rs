@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 
 pub(super) use antfarm_api::ProblemType as Kind;
 
-/// On answers of a queen that was asked as the leader and does not lead: ask another, nothing has happened.
+/// On responses from a queen that was addressed as the leader but is not. Nothing was changed, so a retry is safe.
 pub(super) const NOT_LEADING: HeaderName = HeaderName::from_static("antfarm-not-leading");
 
 /// On `request-expired` problems, so that a forwarding queen need not read the body.
@@ -17,7 +17,7 @@ const CONTENT_TYPE: HeaderValue = HeaderValue::from_static(antfarm_api::Problem:
 
 const CHALLENGE: HeaderValue = HeaderValue::from_static(r#"Bearer realm="antfarm""#);
 
-/// After how many seconds a refused client should try again.
+/// The `Retry-After` value of retryable problems, in seconds.
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 /// The error of a handler, sent as an [`antfarm_api::Problem`].
@@ -49,7 +49,7 @@ impl Problem {
         Self::new(Kind::Overloaded, detail)
     }
 
-    /// A document with faults; all of them.
+    /// The problem for an invalid document. It lists every error.
     pub(super) fn invalid(faults: Vec<Fault>) -> Self {
         let detail = match faults.as_slice() {
             [] => "the document is not valid".to_owned(),

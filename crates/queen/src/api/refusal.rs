@@ -1,4 +1,4 @@
-//! What a refusal of the state machine, or a proposal without an answer, means to a client.
+//! Maps the state machine's refusals and failed proposals to HTTP problems.
 
 use antfarm_model::{Fault, FeatureLevel, SHELL_TOOL};
 use antfarm_scheduler::Refusal;

@@ -9,7 +9,7 @@ use super::dated::Dated;
 use super::picture::summary_view;
 use super::problem::Problem;
 
-/// Whether this very graph has been removed. Its tools need no manifests then, because it does not run again.
+/// Whether an identical graph was submitted and removed. It will not run again, so its tools need no manifests.
 pub(super) fn was_removed(replica: &Replica, workflow: &Workflow) -> bool {
     let removed = replica.read(|state| state.removed_graph(&workflow.graph.id).map(|summary| summary.digest));
     removed.is_some_and(|digest| digest == workflow.digest())

@@ -1,4 +1,4 @@
-//! Results: of one instance, of an array node, of a graph page by page.
+//! Routes that return the result of an instance or array node, and list a graph's results.
 
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{JsonText, ResultPage, ResultView};
@@ -13,10 +13,10 @@ use super::ask::{Asked, page_limit};
 use super::picture::{Picture, Place};
 use super::problem::Problem;
 
-/// Results on a page or in a list, in bytes; the first one may be longer.
+/// Maximum total size of the results in a page or an array's list. The first result of a page may exceed it.
 const MAX_BYTES: usize = 8 << 20;
 
-/// The result as it is; of an array node as a whole the list by index.
+/// Returns a result unchanged. For a whole array node, returns a list of the results in index order.
 pub(super) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
@@ -59,7 +59,7 @@ fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
     Ok(list)
 }
 
-/// All results of a graph in order; `after` is the name of an instance.
+/// Lists a graph's results in node order. The `after` cursor is an instance name.
 pub(super) async fn list(
     State(api): State<Api>,
     Path(id): Path<String>,

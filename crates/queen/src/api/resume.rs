@@ -1,4 +1,4 @@
-//! Resumes a paused graph, which after a restore can need a choice about its deadlines.
+//! Resumes a paused graph. After a restore, the request may have to waive or expire deadlines that have passed.
 
 use antfarm_api::Deadlines;
 use antfarm_api::requests::ResumeQuery;

@@ -20,7 +20,7 @@ use super::{
     health, logs, members, nodes, overview, results, schedules, structure, submit, timeline, tokens, tools, upgrade,
 };
 
-/// The longest body of a request that submits no graph.
+/// Maximum body size of every request except a graph submission.
 const MAX_SMALL_BODY: u64 = 1 << 20;
 
 /// All routes of the API.
@@ -140,7 +140,7 @@ async fn graph_schema() -> impl IntoResponse {
 
 /// Makes every error a problem document, counts it, and adds the index header.
 ///
-/// A read reflects what was applied before it began, and a change what was applied when it was done.
+/// For a read, the index is taken before the handler runs. For a write, it is taken afterwards.
 async fn finish_response(State(api): State<Api>, request: Request, next: Next) -> Response {
     let applied = || api.shared.replica.read(|state| state.applied().index);
     let before = (request.method() == Method::GET).then(applied);

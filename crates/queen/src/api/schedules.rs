@@ -25,7 +25,7 @@ use super::submit::{unknown_in_graph, unknown_in_tree};
 use crate::capacity::watermarks::Demand;
 use crate::leader::schedules::build_graph;
 
-/// By id; `after` is one.
+/// Lists schedules by id. The `after` cursor is a schedule id.
 pub(super) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<SchedulePage>, Problem> {
     let limit = page_limit(&page)?;
     let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
@@ -52,7 +52,7 @@ pub(super) async fn show(
     Ok(Json(api.schedule(&schedule_id(&id)?)?.report(api.wall_time())))
 }
 
-/// 201 for a new schedule, 200 for an existing one.
+/// Creates a schedule (201) or replaces an existing one (200).
 pub(super) async fn put(
     State(api): State<Api>,
     Path(id): Path<String>,
@@ -142,16 +142,16 @@ fn schedule_id(text: &str) -> Result<Name, Problem> {
     Name::new(text).map_err(|why| Problem::not_found(format!("there is no schedule with that id: {why}")))
 }
 
-/// A schedule that can be proposed.
+/// A validated schedule, ready to propose.
 struct Checked {
     schedule: Schedule,
-    /// Their paths are relative to the graph.
+    /// Warnings about the graph, with paths relative to it.
     warnings: Vec<Fault>,
     /// The first node with `run`.
     run_node: Option<Name>,
 }
 
-/// Checks a schedule, and the graph of its next run as a submission is checked.
+/// Parses and validates a schedule. The graph of its next run gets the same checks as a submission.
 fn read(
     body: &[u8],
     options: &ReadOptions,

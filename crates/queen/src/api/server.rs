@@ -1,4 +1,4 @@
-//! Takes connections and speaks HTTP/1.1 on them, each bounded in what it may hold and for how long.
+//! The HTTP/1.1 server. It limits the number of connections, their buffers and their idle time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,19 +17,19 @@ use tokio::time::timeout;
 use super::{Api, routes};
 use crate::shared::Shared;
 
-/// How long the head of a request may take, and how long a connection may be idle.
+/// Timeout for receiving a request's headers. It is also the idle timeout of a connection.
 const HEAD_WITHIN: Duration = Duration::from_secs(10);
 
-/// Bytes of a request that are read ahead, its head among them.
+/// Maximum size of a connection's read buffer, which must hold all headers of a request.
 const MAX_BUFFER_BYTES: usize = 64 << 10;
 
-/// How long answers that are under way may take after the stop.
+/// How long responses in progress may take to finish during shutdown.
 const FINISH_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long to wait after a connection could not be taken, such as for want of file descriptors.
+/// Delay after a failed accept, for example when the process is out of file descriptors.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 
-/// Answers until `stop` says so; then finishes what is under way, and returns.
+/// Serves connections until `stop` is true, then waits briefly for responses in progress.
 pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut stop: watch::Receiver<bool>) {
     let env = shared.env.clone();
     let connections = shared.config.limits.connections;
@@ -61,7 +61,7 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
         }
     }
     drop(listener);
-    let _ = timeout(FINISH_WITHIN * 2, permits.acquire_many(connections)).await; // what is late is cut off
+    let _ = timeout(FINISH_WITHIN * 2, permits.acquire_many(connections)).await; // do not wait for slower connections
 }
 
 /// Serves one connection. Each request carries the [`Peer`] as an extension.
@@ -88,7 +88,7 @@ async fn converse(stream: Stream, peer: Peer, router: Router, mut stop: watch::R
         _ = stop.wait_for(|stop| *stop) => {}
     }
     connection.as_mut().graceful_shutdown();
-    let _ = timeout(FINISH_WITHIN, connection).await; // what is late is cut off
+    let _ = timeout(FINISH_WITHIN, connection).await; // slower responses are aborted
 }
 
 #[cfg(test)]
@@ -100,7 +100,7 @@ mod tests {
 
     use super::*;
 
-    /// A conversation over a pipe with a router that answers slowly at `/slow`.
+    /// Serves one in-memory connection with a test router. Its `/slow` route outlasts the shutdown timeout.
     fn begun() -> (DuplexStream, watch::Sender<bool>, JoinHandle<()>) {
         let (near, far) = tokio::io::duplex(4 << 10);
         let (stop, stopped) = watch::channel(false);

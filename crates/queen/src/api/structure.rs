@@ -1,4 +1,4 @@
-//! A graph's nodes and edges, and the states of those nodes.
+//! Routes that return a graph's nodes and edges, and the states of its nodes.
 
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{Progress, StateRange, Structure, StructureNode};

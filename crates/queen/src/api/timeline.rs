@@ -91,7 +91,7 @@ fn bars<'a>(place: Place, instance: &'a Instance, open: &'a Assignments) -> impl
     })
 }
 
-/// One forager's attempts.
+/// One forager's row of the timeline.
 #[derive(Default)]
 struct Row {
     total: u64,
@@ -142,8 +142,8 @@ fn timeline(picture: &Picture, bars: impl Iterator<Item = Bar>, start_ms: u64, e
     Timeline { start_ms, end_ms, total_attempts, total_foragers, summarized, foragers, epochs: epochs.collect() }
 }
 
-/// The time for which attempts were open in each interval. It counts in 1/[`Timeline::INTERVALS`] ms, so that an
-/// interval's length is the timeline's duration in milliseconds.
+/// The total time that attempts were open in each interval. The unit is 1/[`Timeline::INTERVALS`] ms, so that an
+/// interval's length in this unit equals the timeline's duration in milliseconds.
 struct Load([u64; Timeline::INTERVALS]);
 
 impl Default for Load {

@@ -17,7 +17,8 @@ use super::convert::moment;
 use super::dated::Dated;
 use super::problem::Problem;
 
-/// Checks the token even without `auth.enabled`, because followers that have it rely on the leader's response.
+/// Returns the caller's token. It is checked even without `auth.enabled`, because followers that have authentication
+/// on rely on the leader's response.
 pub(super) async fn show_own(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -79,7 +80,7 @@ impl Api {
     }
 }
 
-/// Names are logged and shown to every reader, so a secret must not pass as one.
+/// Parses a token name. Names are logged and shown to every reader, so one that looks like a secret is refused.
 fn token_name(text: &str) -> Result<Name, Problem> {
     if text.starts_with(TokenSecret::PREFIX) {
         let prefix = TokenSecret::PREFIX;

@@ -1,4 +1,4 @@
-//! Tools: their manifests.
+//! Routes that list, show, set and delete tool manifests.
 
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
@@ -16,7 +16,7 @@ use super::ask::{Asked, json, page_limit};
 use super::nodes::path_name;
 use super::problem::Problem;
 
-/// By name; `after` is one.
+/// Lists manifests by name. The `after` cursor is a tool name.
 pub(super) async fn list(
     State(api): State<Api>,
     Asked(page): Asked<Page>,
@@ -70,7 +70,7 @@ pub(super) async fn put(
     Ok(Json(answer))
 }
 
-/// Withdraws a manifest; refused while a graph that uses it has not been removed.
+/// Deletes a manifest. Refused while any stored graph uses the tool.
 pub(super) async fn delete(
     State(api): State<Api>,
     Path(name): Path<String>,
@@ -80,7 +80,8 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The 0.1.0 client rejects manifest fields that it does not know. Unlike general HTTP clients, it sends none of these headers.
+/// Builds a tool's view. The 0.1.0 client rejects unknown manifest fields, so it gets only the fields that it knows.
+/// It is recognized by sending no `User-Agent`, `Accept` or `Accept-Encoding` header, unlike other HTTP clients.
 fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
     let takes_new_fields =
         [header::USER_AGENT, header::ACCEPT, header::ACCEPT_ENCODING].iter().any(|name| headers.contains_key(name));

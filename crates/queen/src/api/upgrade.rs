@@ -11,7 +11,8 @@ use super::Api;
 use super::ask::Asked;
 use super::problem::Problem;
 
-/// Runs on the leader. A learner that joins with an older build after the check stops at the new entry, which costs no vote.
+/// Raises the feature level. Runs on the leader. A learner that joins with an older build after the check stops at the
+/// new entry, but it has no vote, so the quorum is unaffected.
 pub(super) async fn post(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Json<Upgraded>, Problem> {
     let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
     let level = target(previous, &api.shared.replica.supported_levels().await)?;

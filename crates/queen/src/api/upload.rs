@@ -1,7 +1,7 @@
 //! Proposes a graph, whole or in parts, so that a large one enters the log once however often it is submitted.
 //!
-//! An upload's id is a hash of its bytes. Equal submissions take turns; each skips what the state already holds, be it the
-//! whole graph or the parts that an earlier leader committed.
+//! An upload's id is a hash of its bytes. Identical submissions run one at a time. Each skips what the state already
+//! holds: the whole graph, or the parts that an earlier leader committed.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
@@ -17,17 +17,17 @@ use super::Api;
 use super::problem::{Kind, Problem};
 use crate::capacity::watermarks::Demand;
 
-/// A duplicate of a smaller graph is left to `apply`.
+/// Graphs up to this size are proposed without checking for a duplicate, which `apply` detects anyway.
 const DEDUPLICATE_BYTES: usize = 16 << 10;
 
-/// How long a large graph may wait for its turn to be read, and again to be sent.
+/// How long a large graph may wait for a parsing permit, and then again for an upload permit.
 const TURN_WITHIN: Duration = Duration::from_secs(10);
 
-/// How long a submission waits until the queens have read the parts; then it is proposed all the same, and holds up what is
-/// behind it.
+/// How long to wait for the queens to decode the uploaded parts. After that the submission is proposed anyway, and
+/// delays the entries behind it.
 const DRAFTED_WITHIN: Duration = Duration::from_secs(20);
 
-/// Parts that are proposed at the same time. Other writes queue behind them, a second for each at 5 Mbit/s.
+/// Number of parts proposed concurrently. Other writes queue behind them, for one second per part at 5 Mbit/s.
 const PARTS_AT_ONCE: usize = 2;
 
 impl Api {
@@ -55,7 +55,7 @@ impl Api {
         let room = match self.shared.capacity.admit(demand).await {
             Ok(room) => room,
             Err(shortage) => {
-                // A new leader may not have applied this very graph yet, and a deposed one must not refuse it.
+                // Before refusing, confirm leadership and catch up: this graph may be committed but not applied here.
                 self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
                 if self.is_submitted(id, &parts).await? {
                     return Ok(false);
@@ -74,7 +74,7 @@ impl Api {
         outcome.await.unwrap_or_else(|_| Err(Problem::outcome_unknown()))
     }
 
-    /// Whether a linearizable read finds this very graph, or its tombstone.
+    /// Whether a linearizable read finds an identical graph, or its tombstone.
     async fn is_submitted(&self, id: &str, parts: &[Arc<[u8]>]) -> Result<bool, Problem> {
         let replica = &self.shared.replica;
         let stored = || replica.read(|state| state.submitted_digest(id));
@@ -105,7 +105,7 @@ impl Api {
             .buffer_unordered(PARTS_AT_ONCE)
             .try_for_each(async |_| Ok(()))
             .await?;
-        // The submission is right in any case; who has not read the graph by then holds up its own entries until it has.
+        // Waiting is only an optimization: a queen that has not decoded the graph yet delays `apply` until it has.
         let _ = timeout(DRAFTED_WITHIN, self.shared.replica.drafted(upload)).await;
         self.propose_graph(GraphSource::Uploaded { upload, parts: count }).await
     }
@@ -126,7 +126,7 @@ fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
     (hasher.finish(), bytes.chunks(part_bytes).map(Arc::from).collect())
 }
 
-/// Waits for one of few turns.
+/// Acquires a permit, or returns `overloaded` after `TURN_WITHIN`.
 pub(super) async fn turn(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
     match timeout(TURN_WITHIN, turns.clone().acquire_owned()).await {
         Ok(Ok(turn)) => Ok(turn),

@@ -17,7 +17,7 @@ use crate::api::Api;
 use crate::api::ask::{Asked, json};
 use crate::api::problem::Problem;
 
-/// How long a trigger waits for its graph, so that the client can read it at once.
+/// How long a trigger waits for its run to start, so that the client can read the graph immediately.
 const START_WITHIN: Duration = Duration::from_secs(1);
 
 pub(in crate::api) async fn trigger(

@@ -10,7 +10,7 @@ use antfarm_scheduler::{Blocker, Run, RunKind, RunOutcome, RunRecord, ScheduleRe
 /// The number of upcoming times in a view.
 const NEXT_TIMES: usize = 5;
 
-/// A copy of a schedule, so that its calendar is evaluated without holding the state.
+/// A copy of a schedule, so that its calendar is evaluated without holding the state lock.
 pub(super) struct Snapshot {
     pub(super) record: ScheduleRecord,
     /// The number of its unfinished graphs.

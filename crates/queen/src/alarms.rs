@@ -78,7 +78,7 @@ impl Alarms {
             .unwrap_or(0)
     }
 
-    /// For each cost class, the monotonic time since which its oldest ready instance has waited.
+    /// For each cost class, the monotonic time at which its oldest ready instance began to wait.
     pub(crate) fn ready_since(&self) -> [Option<Duration>; CostClass::ALL.len()] {
         self.board().ready_since
     }

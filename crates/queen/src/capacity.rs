@@ -1,8 +1,8 @@
 //! Admission control: refuses submissions and holds assignments before any queen runs out of memory or disk.
 //!
-//! Every queen measures its resources (`sampler.rs`) and reports them to the others. All hold the same state, so the
-//! leader checks the size of its own against each report (`watermarks.rs`). Measurements are always a little old; it
-//! adds the entries applied since then, and the submissions in progress.
+//! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens hold the same state, so
+//! the leader checks the size of its own copy against each report (`watermarks.rs`). Measurements are always slightly
+//! stale, so the leader adds the entries applied since then and the submissions in progress.
 
 pub(crate) mod sampler;
 pub(crate) mod watermarks;
@@ -18,16 +18,16 @@ use antfarm_replication::Replica;
 
 use self::watermarks::{Demand, Pressure, disk_pressure, headroom, memory_pressure, rounded};
 
-/// What ends a shortage of memory.
+/// Advice for an operator when memory is short.
 pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete`, or raise limits.state_bytes";
 
-/// What ends a shortage of disk space.
+/// Advice for an operator when disk space is short.
 pub(crate) const DISK_REMEDY: &str = "free space on that disk, or delete graphs with `antfarm graph delete`";
 
-/// The pause between two measurements of the state that refusals cause, as a multiple of the time that one takes.
+/// A refused submission triggers a new measurement of the state only after this multiple of the last one's duration.
 const REFUSAL_PAUSE_FACTOR: u32 = 4;
 
-/// The longest pause between two measurements. One that had to wait for the CPU or for `apply` only seems expensive.
+/// Upper bound on the pause between measurements. A duration can be inflated by waiting for the CPU or for `apply`.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// One queen's knowledge of the cluster's resources. Cheap to clone.
@@ -44,9 +44,9 @@ struct Ledger {
     memory_bytes: Option<u64>,
     /// Each member's resources, and the replica's `applied_bytes` when they were requested.
     members: BTreeMap<MemberId, (Resources, u64)>,
-    /// The submissions in progress.
+    /// The capacity reserved for submissions in progress.
     reserved: Demand,
-    /// The memory that all ended submissions needed beyond the size of their entries.
+    /// Running total of the memory that completed submissions needed beyond the size of their log entries.
     expanded_bytes: u64,
 }
 
@@ -74,7 +74,7 @@ pub(crate) enum Shortage {
     Disk { member: MemberId, left: u64, min_free: u64 },
 }
 
-/// The room set aside for a submission, until this is dropped.
+/// Capacity reserved for a submission. Dropping it releases the reservation.
 pub(crate) struct Reservation {
     capacity: Capacity,
     demand: Demand,
@@ -90,7 +90,7 @@ impl Capacity {
         if let Ok(reservation) = self.reserve(demand) {
             return Ok(reservation);
         }
-        // The estimate errs on the high side, and does not include deletions.
+        // The estimate errs on the high side and ignores deletions, so measure again before refusing.
         self.measure(REFUSAL_PAUSE_FACTOR).await;
         self.reserve(demand)
     }
@@ -108,7 +108,7 @@ impl Capacity {
         Ok(Reservation { capacity: self.clone(), demand })
     }
 
-    /// The reason to assign no new work, if there is one.
+    /// The shortage that puts assignments on hold, if there is one.
     pub(crate) fn hold(&self) -> Option<Shortage> {
         self.ledger().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
     }
@@ -177,7 +177,7 @@ impl Capacity {
 }
 
 impl Ledger {
-    /// The first resource that would be at `level` or beyond with `extra` added.
+    /// The first resource whose pressure would reach `level` if `extra` were added.
     fn shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
         let growth = (applied_bytes + self.expanded_bytes).saturating_sub(self.measured.growth_bytes);
         let state_bytes = self.measured.state_bytes + growth + extra.state_bytes;

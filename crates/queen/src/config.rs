@@ -1,7 +1,7 @@
-//! A queen's configuration: TOML with defaults, bounds and relations that are checked before anything starts.
+//! A queen's TOML configuration. Bounds and relations between values are checked before the queen starts.
 //!
-//! `config/settings.rs` lists every key with its bounds and its meaning; [`QueenConfig::print`] writes that list with
-//! the values that hold.
+//! `config/settings.rs` lists every key with its bounds and description. [`QueenConfig::print`] prints that list with
+//! the effective values.
 
 mod check;
 mod options;
@@ -24,69 +24,70 @@ pub use options::QueenOptions;
 pub use parse::InvalidConfig;
 pub use text::Size;
 
-/// What a queen is told at its start.
+/// A queen's configuration, read at startup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QueenConfig {
-    /// The member id, never used twice in a cluster.
+    /// The member id. It must never be reused within a cluster.
     pub id: MemberId,
-    /// The cluster that it belongs to.
+    /// The name of the cluster.
     pub cluster_id: Name,
-    /// The folder of its log, its snapshots and its identity.
+    /// The directory for the Raft log, snapshots and member identity.
     pub data_dir: PathBuf,
-    /// Where it takes connections of clients and foragers (`host:port`). In a file, by default as `initial_members` says.
+    /// The listen address for clients and foragers (`host:port`). In a file, it defaults to this queen's entry in
+    /// `initial_members`.
     pub http: String,
-    /// Where clients and foragers reach it, if that is another address.
+    /// The address that clients and foragers connect to, if it differs from the listen address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertise_http: Option<String>,
-    /// Where its peers reach it, if that is another address.
+    /// The address that other queens connect to, if it differs from the listen address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertise_raft: Option<String>,
-    /// Whether it may listen at other addresses than loopback without TLS.
+    /// Allows listening on non-loopback addresses without enforcing TLS and tokens.
     #[serde(default)]
     pub insecure: bool,
-    /// The members that the cluster begins with, this one among them; none if it joins.
+    /// The members of a new cluster, including this queen. Empty if the queen joins an existing cluster.
     #[serde(default)]
     pub initial_members: Vec<InitialMember>,
-    /// Where queens of a cluster take connections of their peers, if this one is to be added to it (`host:port`).
+    /// The Raft addresses (`host:port`) of queens in an existing cluster to join.
     #[serde(default)]
     pub join: Vec<String>,
-    /// When and how work is given out.
+    /// Scheduler settings.
     #[serde(default)]
     pub scheduler: SchedulerConfig,
-    /// How long foragers may go on without a leader.
+    /// Forager lease settings.
     #[serde(default)]
     pub lease: LeaseConfig,
-    /// Replication. In a file, `raft = "ADDR"` is short for a table with only that `address`.
+    /// Raft settings. In a file, `raft = "ADDR"` is short for a table with only that `address`.
     pub raft: RaftConfig,
-    /// Where the log is kept.
+    /// Log and snapshot settings.
     #[serde(default)]
     pub storage: StorageConfig,
-    /// How large things may be.
+    /// Size and connection limits.
     #[serde(default)]
     pub limits: LimitsConfig,
-    /// How long things are remembered.
+    /// Retention of finished graphs and their ids.
     #[serde(default)]
     pub retention: RetentionConfig,
 }
 
-/// A member that a cluster begins with.
+/// A member of a new cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InitialMember {
     /// The member id.
     pub id: MemberId,
-    /// Where clients and foragers reach it (`host:port`).
+    /// The address that clients and foragers connect to (`host:port`).
     pub http: String,
-    /// Where its peers reach it (`host:port`).
+    /// The address that other queens connect to (`host:port`).
     pub raft: String,
 }
 
-/// When and how work is given out.
+/// The `[scheduler]` section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SchedulerConfig {
-    /// How often a leader looks for what only time changes.
+    /// Interval between checks for deadlines, backoff and lost foragers.
     #[serde(with = "text::span")]
     pub tick: Span,
     /// How long an assignment may stay unacknowledged before the same attempt is sent again.
@@ -94,59 +95,60 @@ pub struct SchedulerConfig {
     pub assign_timeout: Span,
     /// Always the default. [`QueenOptions::placement`] selects another policy.
     pub placement: Placement,
-    /// After how many lost foragers in a row an instance fails as poison.
+    /// An instance fails as poison after this many foragers in a row are lost while holding it.
     pub poison_limit: u32,
 }
 
-/// Which of the possible foragers gets an instance.
+/// The policy for choosing among eligible foragers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Placement {
-    /// The first in registry order.
+    /// The first eligible forager in registration order.
     #[default]
     RegistryOrder,
 }
 
-/// How long foragers may go on without a leader.
+/// The `[lease]` section, which sets how long foragers may run guarded attempts without a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LeaseConfig {
     /// How long a lease lasts.
     #[serde(with = "text::span")]
     pub ttl: Span,
-    /// How often a forager says that it is there.
+    /// Interval between forager heartbeats.
     #[serde(with = "text::span")]
     pub heartbeat: Span,
-    /// By how much two clocks may differ in speed, in percent.
+    /// Maximum clock drift between two machines, in percent.
     pub drift_percent: u32,
 }
 
-/// Replication.
+/// The `[raft]` section.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RaftConfig {
-    /// Where this queen takes connections of its peers (`host:port`). In a file, by default as `initial_members` says.
+    /// The listen address for Raft traffic (`host:port`). In a file, it defaults to this queen's entry in
+    /// `initial_members`.
     pub address: String,
-    /// How often a leader says that it is there.
+    /// Interval between leader heartbeats.
     #[serde(with = "text::span", default = "RaftConfig::default_heartbeat")]
     pub heartbeat: Span,
-    /// A follower that hears no leader campaigns after at least this.
+    /// Minimum time without a leader heartbeat before a follower starts an election.
     #[serde(with = "text::span", default = "RaftConfig::default_election_timeout_min")]
     pub election_timeout_min: Span,
-    /// The longest such wait.
+    /// Upper bound of the randomized election timeout.
     #[serde(with = "text::span", default = "RaftConfig::default_election_timeout_max")]
     pub election_timeout_max: Span,
 }
 
-/// Where the log is kept.
+/// The `[storage]` section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct StorageConfig {
     /// The log engine.
     pub engine: EngineKind,
-    /// No snapshot is taken as long as fewer bytes were logged since the last one.
+    /// Minimum amount of log written between two snapshots.
     pub snapshot_floor: Size,
-    /// Entries that stay in the log behind a snapshot.
+    /// Number of log entries retained after a snapshot, so that lagging followers can catch up without it.
     pub entries_kept: u64,
 }
 
@@ -157,52 +159,52 @@ pub enum EngineKind {
     /// Segmented append-only files.
     #[default]
     Segments,
-    /// sled.
+    /// The sled embedded database.
     Sled,
 }
 
-/// How large things may be.
+/// The `[limits]` section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LimitsConfig {
-    /// The text of a graph.
+    /// Maximum size of a graph document.
     pub graph_bytes: Size,
-    /// Nodes of a graph.
+    /// Maximum number of nodes in a graph.
     pub nodes: u32,
-    /// A Raft entry.
+    /// Maximum size of a Raft log entry.
     pub entry_bytes: Size,
-    /// A result.
+    /// Maximum size of a result, as JSON.
     pub result_bytes: Size,
-    /// A frame between processes.
+    /// Maximum size of a frame between processes.
     pub frame_bytes: Size,
-    /// Connections of clients and foragers at the same time; more wait to be taken.
+    /// Maximum number of concurrent client and forager connections. Further ones wait to be accepted.
     pub connections: u32,
 }
 
-/// How long things are remembered.
+/// The `[retention]` section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RetentionConfig {
     /// How long a finished graph is kept.
     #[serde(with = "text::span")]
     pub finished: Span,
-    /// How long the id of a removed graph stays taken.
+    /// How long the id of a removed graph stays reserved.
     #[serde(with = "text::span")]
     pub dedupe_window: Span,
 }
 
 impl QueenConfig {
-    /// Where clients and foragers reach this queen (`host:port`).
+    /// The address that clients and foragers connect to (`host:port`).
     pub fn advertised_http(&self) -> &str {
         self.advertise_http.as_deref().or(self.own().map(|own| own.http.as_str())).unwrap_or(&self.http)
     }
 
-    /// Where its peers reach this queen (`host:port`).
+    /// The address that other queens connect to (`host:port`).
     pub fn advertised_raft(&self) -> &str {
         self.advertise_raft.as_deref().or(self.own().map(|own| own.raft.as_str())).unwrap_or(&self.raft.address)
     }
 
-    /// What its replica is told.
+    /// The configuration of this queen's Raft replica.
     pub fn replica(&self) -> ReplicaConfig {
         let members: BTreeMap<MemberId, Member> = self
             .initial_members
@@ -221,7 +223,7 @@ impl QueenConfig {
         }
     }
 
-    /// What a leader's decisions depend on.
+    /// The lease and retention settings that the scheduler uses.
     pub fn policy(&self) -> Policy {
         Policy {
             heartbeat: self.lease.heartbeat,
@@ -232,14 +234,14 @@ impl QueenConfig {
         }
     }
 
-    /// Its own line among the initial members.
+    /// This queen's entry in `initial_members`.
     fn own(&self) -> Option<&InitialMember> {
         self.initial_members.iter().find(|member| member.id == self.id)
     }
 }
 
 impl LimitsConfig {
-    /// The same, as the other crates know them. What the bounds of the settings forbid is cut.
+    /// Converts to the `Limits` that the other crates use. Sizes that overflow a `u32` field saturate.
     pub fn limits(&self) -> Limits {
         let short = |size: Size| u32::try_from(size.0).unwrap_or(u32::MAX);
         Limits {
@@ -253,7 +255,7 @@ impl LimitsConfig {
 }
 
 impl RaftConfig {
-    /// Replication at that address, otherwise with the defaults.
+    /// The default Raft settings with this listen address.
     pub fn new(address: String) -> Self {
         Self {
             address,

@@ -1,4 +1,4 @@
-//! What changes, ready to be told: a bounded ring of events in log order, fed on every replica alike.
+//! Buffers recent events in log order for the event stream. Every queen fills its own buffer as it applies entries.
 
 mod count;
 mod document;
@@ -21,7 +21,7 @@ pub(crate) use document::Published;
 pub(crate) use ring::Gone;
 use ring::{Cursor, Ring};
 
-/// Events that get their names while the state is held; one entry may have a million.
+/// Number of events whose names are resolved per acquisition of the state lock. One entry can have a million events.
 const EVENTS_AT_ONCE: usize = 1_024;
 
 /// A cheap handle to the events of one queen.
@@ -30,13 +30,13 @@ pub(crate) struct Events(Arc<Parts>);
 
 struct Parts {
     ring: Mutex<Ring>,
-    /// The last entry whose events stand in the ring.
+    /// The log index of the last entry whose events were added to the ring.
     head: watch::Sender<LogIndex>,
-    /// Who is told when a graph has ended.
+    /// Wakes the requests that wait for a graph to finish.
     waiters: Mutex<BTreeMap<GraphNo, watch::Sender<()>>>,
 }
 
-/// Reads events from a position on. It ends where what comes next is gone.
+/// Reads events from a position onwards. Fails once the next events have been evicted.
 pub(crate) struct EventReader {
     events: Events,
     head: watch::Receiver<LogIndex>,
@@ -44,7 +44,7 @@ pub(crate) struct EventReader {
 }
 
 impl Events {
-    /// Keeps what changes from now on.
+    /// Spawns the task that buffers the events of all entries applied from now on.
     pub(crate) fn start(env: &Env, replica: &Replica, metrics: Metrics, history: Recorder) -> Self {
         let outcomes = replica.outcomes();
         let events = Self::from(replica.read(|state| state.applied().index));
@@ -57,26 +57,27 @@ impl Events {
         Self(Arc::new(Parts { ring, head, waiters: Mutex::default() }))
     }
 
-    /// The last entry whose events were kept.
+    /// The log index of the last entry whose events were buffered.
     pub(crate) fn head(&self) -> LogIndex {
         *self.0.head.borrow()
     }
 
-    /// Reads what comes after an entry, be it past or to come.
+    /// Returns a reader of the events after `index`, which may be ahead of this queen.
     pub(crate) fn after(&self, index: LogIndex) -> Result<EventReader, Gone> {
         let head = self.0.head.subscribe();
         let cursor = self.with_ring(|ring| ring.after(index))?;
         Ok(EventReader { events: self.clone(), head, cursor })
     }
 
-    /// Is told when a graph ends or is removed, or may have been without a word. Subscribe first, then look at the state.
+    /// Returns a receiver that wakes when the graph finishes or is removed, or when events were skipped. To avoid a
+    /// missed wakeup, subscribe before reading the state.
     pub(crate) fn watch_graph(&self, graph: GraphNo) -> watch::Receiver<()> {
         let mut waiters = self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner);
         waiters.retain(|_, waiter| waiter.receiver_count() > 0);
         waiters.entry(graph).or_insert_with(|| watch::Sender::new(())).subscribe()
     }
 
-    /// How much is kept for readers.
+    /// The size of the buffer, in events and in bytes.
     pub(crate) fn queues(&self) -> [QueueLength; 2] {
         self.with_ring(|ring| ring.lengths())
     }
@@ -90,14 +91,14 @@ impl Events {
         self.0.head.send_replace(index);
     }
 
-    /// What led up to this entry is not known here.
+    /// Records a gap up to `index`: empties the buffer, invalidates all readers and wakes all waiters.
     fn forget_before(&self, index: LogIndex) {
         self.with_ring(|ring| *ring = ring.emptied(index));
         self.0.head.send_replace(index);
         self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    /// A dropped sender wakes its receivers.
+    /// Wakes the waiters of finished or removed graphs by dropping their senders.
     fn wake_waiters(&self, outcome: &Outcome) {
         let ended = outcome.events.iter().filter_map(|event| match event {
             Event::Graph { graph, finished: true, .. } | Event::GraphRemoved { graph, .. } => Some(graph),
@@ -120,7 +121,7 @@ impl Events {
 }
 
 impl EventReader {
-    /// Waits for the events of one entry or more, complete and in order.
+    /// Waits for the next events. Returns the complete events of one or more entries, in order.
     pub(crate) async fn next(&mut self) -> Result<Vec<Arc<Published>>, Gone> {
         loop {
             self.head.borrow_and_update();

@@ -15,10 +15,10 @@ use tokio::time::{Instant, sleep_until};
 
 use self::gate::Gate;
 
-/// The time between accepting a fault and starting it, so that the response gets out first.
+/// The delay between accepting a fault and starting it, so that the response is sent first.
 const LEAD_TIME: Duration = Duration::from_millis(50);
 
-/// A fault that the program around a queen must carry out, because it needs signals.
+/// A fault that the embedding program must carry out, because it affects the whole process and needs signals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessFault {
     /// Exit at once, without cleaning up.
@@ -71,7 +71,7 @@ impl Faults {
         self.raft.guard(net)
     }
 
-    /// A random name of this process, so that a retried request cannot hit its successor.
+    /// A random id of this process, so that a resent request cannot inject a fault into a restarted queen.
     pub(crate) fn process(&self) -> &str {
         self.process.get_or_init(|| format!("{:016x}", self.env.random()))
     }
@@ -103,7 +103,7 @@ impl Faults {
                 tracing::warn!(%drill, fault = kind.as_str(), ?duration, "injecting a drill fault");
                 let _closed = gate.as_deref().map(Gate::close);
                 if let Some(fault) = process_fault(kind, duration) {
-                    let _ = signals.try_send(fault); // full only if the embedding program takes none
+                    let _ = signals.try_send(fault); // full only if the embedding program does not read it
                 }
                 sleep_until(start + duration).await;
             };

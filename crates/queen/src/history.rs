@@ -75,7 +75,7 @@ impl Recorder {
         );
     }
 
-    /// Adds what another member remembers.
+    /// Merges another member's history into this one.
     pub(crate) fn merge(&self, other: History) {
         let mut history = self.lock();
         other.leaders.into_iter().for_each(|leader| add_leader(&mut history, leader));
@@ -135,7 +135,7 @@ fn add_leader(history: &mut History, mut new: LeaderRecord) {
         !is_same
     });
     insert(&mut history.leaders, MAX_LEADERS, new, |leader| (leader.epoch, leader.since_ms), |_, _| ());
-    // A queen that wakes from a pause believes in its former leader for a moment.
+    // A queen that resumes from a pause briefly reports its previous leader. Drop those stale records.
     for position in (1..history.leaders.len().saturating_sub(1)).rev() {
         if let [before, one, after] = &history.leaders[position - 1..=position + 1]
             && before.epoch == one.epoch

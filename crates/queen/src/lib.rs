@@ -1,7 +1,7 @@
 //! A queen: the process that replicates the scheduler's state, and runs the scheduler while it leads.
 //!
-//! [`Queen::start`] is handed everything that surrounds it: clocks, network, disk, log engine. There are no globals, no
-//! signals, and no `std::time` or `tokio::spawn` beneath it.
+//! The caller passes [`Queen::start`] its whole environment: clocks, network, disk and log engine. The code below it
+//! uses no globals or signals, and neither reads the system clock nor calls `tokio::spawn`.
 
 mod alarms;
 mod api;

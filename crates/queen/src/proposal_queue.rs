@@ -18,7 +18,7 @@ pub(crate) struct Request {
 /// One answer for each command, in order.
 pub(crate) type Answers = Vec<Result<Reply, Refusal>>;
 
-/// Why there is no answer.
+/// Why a proposal returned no answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ProposeFailure {
     /// This queen does not lead; nothing was proposed.

@@ -1,4 +1,4 @@
-//! A queen: one replica of the control plane, from its start to its stop.
+//! Starts and stops a queen, which is one replica of the control plane.
 
 use std::path::Path;
 use std::sync::{Arc, RwLock};
@@ -29,10 +29,10 @@ use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
 use crate::shared::{Parts, Shared};
 
-/// How long a stopping queen tries to hand leadership over.
+/// How long a stopping leader tries to transfer leadership.
 const HAND_OVER: Duration = Duration::from_secs(2);
 
-/// The folder of the snapshots in the data folder.
+/// The subdirectory of the data directory that holds snapshots.
 const SNAPSHOTS: &str = "snapshots";
 
 /// With this much free space, a queen starts without removing anything.
@@ -50,18 +50,18 @@ pub struct QueenHandle {
     leader_ended: oneshot::Receiver<()>,
 }
 
-/// Why a queen did not start.
+/// Why a queen failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// Its replica did not.
+    /// The Raft replica failed to start.
     #[error(transparent)]
     Replica(#[from] antfarm_replication::StartError),
-    /// It cannot take connections.
+    /// The queen cannot listen on its HTTP address, or cannot load its TLS files.
     #[error("cannot listen on {address} for clients and foragers: {error}{}", listen_hint(error))]
     Listen {
-        /// Where.
+        /// The listen address.
         address: String,
-        /// Why not.
+        /// The cause.
         error: std::io::Error,
     },
 }
@@ -71,8 +71,8 @@ fn listen_hint(error: &std::io::Error) -> &'static str {
 }
 
 impl Queen {
-    /// If the disk is nearly full, removes the files that a queen can do without: its reserve, and all snapshots but the
-    /// latest. Call it with the data folder locked and before opening the log, which needs some space.
+    /// If the disk is nearly full, removes the reserve file and all snapshots but the latest. Call it with the data
+    /// directory locked and before opening the log, which needs some free space.
     pub fn make_room(disk: &Arc<dyn Disk>, data_dir: &Path) -> Result<(), StorageError> {
         let Some(space) = disk.space(data_dir).filter(|space| space.free_bytes < START_BYTES) else { return Ok(()) };
         if Reserve::new(disk.clone(), data_dir).release_if_full(space)? {
@@ -81,14 +81,14 @@ impl Queen {
         SnapshotFiles::open(disk.clone(), &data_dir.join(SNAPSHOTS))?.remove_older()
     }
 
-    /// Starts a queen. `engine` holds its log and vote; snapshots go to `disk`, below the configured data folder.
+    /// Starts a queen. `engine` stores its log and vote, and `disk` its snapshots, under the configured data directory.
     ///
-    /// Consensus and the state machine run on `consensus`, everything else on `env`: whatever clients and foragers ask
-    /// for, and however long the state machine works at an entry, heartbeats and votes go on. Where there is only one
-    /// thread, such as in a simulation, both are the same.
+    /// Raft and the state machine run on `consensus`, and everything else on `env`. Heartbeats and votes therefore
+    /// continue under any client or forager load, and however long an entry takes to apply. A single-threaded caller,
+    /// such as a simulation, passes the same environment twice.
     ///
     /// # Errors
-    /// If the data folder is not its own or damaged, or an address cannot be used.
+    /// If the data directory is damaged or belongs to another queen, or the queen cannot listen on an address.
     pub async fn start<R: AsyncRuntime>(
         env: Env,
         consensus: Env,
@@ -199,7 +199,7 @@ fn start_services(
         let running = leader::run(shared.clone(), inputs);
         env.spawn(async move {
             running.await;
-            let _ = ended.send(()); // nobody may be waiting for the end
+            let _ = ended.send(()); // the handle may have been dropped
         });
         env.spawn(api::serve(shared.clone(), listener, stop.subscribe()));
         Ok(QueenHandle { shared, http_address, stop, leader_ended })
@@ -215,22 +215,22 @@ async fn until_stopped(task: impl Future<Output = ()>, mut stop: watch::Receiver
 }
 
 impl QueenHandle {
-    /// Where it takes connections of clients and foragers, with the real port.
+    /// The bound address for clients and foragers, with the actual port.
     pub fn http_address(&self) -> &str {
         &self.http_address
     }
 
-    /// The member.
+    /// This queen's member id.
     pub fn member(&self) -> MemberId {
         self.shared.config.id
     }
 
-    /// Whether it seems to lead.
+    /// Whether this queen believes that it is the leader. The answer is not confirmed with a quorum.
     pub fn leads(&self) -> bool {
         matches!(*self.shared.replica.leadership().borrow(), Leadership::Leading { .. })
     }
 
-    /// How its replica stands.
+    /// The status of this queen's Raft replica.
     pub fn status(&self) -> ReplicaStatus {
         self.shared.replica.status()
     }
@@ -240,14 +240,14 @@ impl QueenHandle {
         self.shared.alarms.all()
     }
 
-    /// How much waits in its queues, each of which has a bound.
+    /// The length and limit of each internal queue.
     pub fn queues(&self) -> Vec<QueueLength> {
         let Parts { replica, proposal_queue, sessions, events, .. } = &*self.shared;
         let queues = replica.queues().into_iter().chain([proposal_queue.length()]).chain(sessions.queues());
         queues.chain(events.queues()).collect()
     }
 
-    /// Looks at the state. `f` must be short: entries are not applied meanwhile.
+    /// Reads the applied state. `f` must be short, because no entry is applied while it runs.
     pub fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
         self.shared.replica.read(f)
     }
@@ -260,7 +260,7 @@ impl QueenHandle {
         })
     }
 
-    /// Waits until the queen has stopped by itself, and tells why: the process must say so and exit.
+    /// Waits for a fatal failure of the queen and returns the cause. The caller must report it and exit the process.
     pub async fn failed(&self) -> Failure {
         self.shared.replica.failed().await
     }
@@ -270,7 +270,7 @@ impl QueenHandle {
         self.shared.faults.next_process_fault().await
     }
 
-    /// Hands leadership over if it leads, then stops.
+    /// Transfers leadership if this queen is the leader, then stops the queen.
     pub async fn stop(self) {
         if self.leads() {
             let within = HAND_OVER + self.shared.replica.latency().failover();

@@ -44,7 +44,7 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long a forager may take to reply to a history request.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A session of this queen's process; never used twice.
+/// Identifies a session. Ids are never reused within a queen's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SessionId(u64);
 
@@ -93,7 +93,7 @@ pub(crate) struct Batch {
     pub(crate) transfer: Option<Arc<Transfer>>,
 }
 
-/// Where messages to one session go. Dropping it closes the session.
+/// The sending end of one session's outgoing queue. Dropping it closes the session.
 #[derive(Debug, Clone)]
 pub(crate) struct SessionSender(mpsc::Sender<Batch>);
 
@@ -162,7 +162,7 @@ impl Sessions {
 
     /// Queues the messages of a frame of `bytes`, waiting for room. Returns false if the leader task has ended.
     async fn deliver(&self, id: SessionId, messages: Vec<ForagerMessage>, bytes: usize) -> bool {
-        let share = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // a range is short on the wire only
+        let share = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // ranges expand when decoded
         self.events.send(SessionEvent::Received(id, messages, share)).await.is_ok()
     }
 
@@ -184,7 +184,7 @@ impl Sessions {
     }
 }
 
-/// How much waits in a queue.
+/// The number of items in a channel.
 pub(crate) fn waiting<T>(queue: &mpsc::Sender<T>) -> usize {
     queue.max_capacity() - queue.capacity()
 }

@@ -1,4 +1,4 @@
-//! What all parts of one queen share.
+//! The components that all tasks of one queen share.
 
 use std::sync::{Arc, RwLock};
 
@@ -21,7 +21,7 @@ use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
 
-/// One queen's parts. A clone is the same queen.
+/// A cheap handle to one queen's components.
 #[derive(Clone)]
 pub(crate) struct Shared(Arc<Parts>);
 
@@ -34,7 +34,7 @@ pub(crate) struct Parts {
     /// Uses `tls`, if that is set.
     pub(crate) net: Net,
     pub(crate) tls: Option<Tls>,
-    /// Only looked at here; it is written to by the replica.
+    /// Used here only for statistics. The replica does all the writing.
     pub(crate) log: Arc<dyn LogEngine>,
     pub(crate) replica: Replica,
     pub(crate) proposal_queue: ProposalQueue,

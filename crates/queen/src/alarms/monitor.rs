@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(250);
 /// The ticks over which fsync times are averaged.
 const SYNC_WINDOW: usize = 40;
 
-/// A new cluster has stored its settings within this time, unless it is at feature level 1.
+/// A new cluster replicates its settings within this time. One that has not is assumed to be at feature level 1.
 const REPLICATED_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
@@ -27,7 +27,7 @@ struct Monitor {
     seen: Observations,
     applied: LogIndex,
     syncs: VecDeque<SyncTimes>,
-    /// For how long there has been a leader but no replicated settings.
+    /// How long the cluster has had a leader but no replicated settings.
     unreplicated_for: Duration,
 }
 
@@ -125,7 +125,7 @@ impl Monitor {
     }
 }
 
-/// Tracks for how long a condition has held without a break.
+/// Adds a tick to `duration` while a condition holds, and resets it otherwise.
 fn count(duration: &mut Duration, holds: bool) {
     *duration = if holds { *duration + TICK } else { Duration::ZERO };
 }

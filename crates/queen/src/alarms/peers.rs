@@ -22,15 +22,15 @@ pub(super) struct Peer {
     pub(super) report: Option<Report>,
     /// The time spent on polls that failed since its last response.
     pub(super) silent_for: Duration,
-    /// The latest common checkpoint, if the two digests differed there.
+    /// The log index of the latest common checkpoint, if the peer's digest differs from this queen's there.
     pub(super) differs_at: Option<u64>,
-    /// The entries that this queen knew to be committed before the last poll, and the peer had not applied.
+    /// The number of entries that were committed on this queen before the last poll but not applied on the peer.
     pub(super) lag_entries: u64,
-    /// The same with the roles exchanged.
+    /// The number of entries that were committed on the peer but not applied on this queen.
     pub(super) own_lag_entries: u64,
 }
 
-/// Polls each member on its own schedule, so that a silent one delays no other.
+/// Polls each member independently, so that an unresponsive one does not delay the others.
 pub(super) async fn run(shared: &Shared, api: &Api) {
     let mut changes = shared.replica.members();
     loop {
@@ -55,13 +55,13 @@ pub(super) async fn run(shared: &Shared, api: &Api) {
 }
 
 async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
-    // When the member last responded. After a gap, either of the two may have missed some history.
+    // When the member last responded. After a gap, this queen merges the member's history, which may have more records.
     let mut responded_at: Option<Duration> = None;
     loop {
         let (began, applied_bytes) = (shared.env.monotonic(), shared.capacity.applied_bytes());
         let committed = shared.replica.status().commit_index.0;
         let report = api.request_report(id, address, TIMEOUT).await;
-        // This process may have been paused, which is not the peer's fault.
+        // Capped, so that a pause of this process does not count against the peer.
         let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
         let mut peer = shared.alarms.board().peers.get(&id).cloned().unwrap_or_default();
         let now = shared.env.monotonic();
@@ -71,7 +71,7 @@ async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
             peer.lag_entries = committed.saturating_sub(report.status.applied_index);
             peer.own_lag_entries = report.status.commit_index.saturating_sub(shared.replica.status().applied_index.0);
             shared.capacity.report(id, report.status.resources, applied_bytes);
-            // The digest is not a contract between versions.
+            // Different versions may compute different digests of the same state.
             if report.status.version == env!("CARGO_PKG_VERSION") {
                 peer.compare(&api.checkpoints(), &report.status.checkpoints);
             }
@@ -92,7 +92,7 @@ async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
 }
 
 impl Peer {
-    /// Without a common checkpoint, the last result stands.
+    /// Compares the digests at the latest common checkpoint. If there is none, keeps the previous result.
     fn compare(&mut self, ours: &[Checkpoint], theirs: &[Checkpoint]) {
         let theirs: BTreeMap<_, _> = theirs.iter().map(|checkpoint| (checkpoint.index, &checkpoint.digest)).collect();
         if let Some(latest) = ours.iter().rfind(|ours| theirs.contains_key(&ours.index)) {

@@ -38,7 +38,7 @@ pub(super) struct Observations {
     pub(super) peers: BTreeMap<MemberId, Peer>,
     /// On the leader: the time since each member answered a Raft heartbeat.
     pub(super) raft_silent_for: BTreeMap<MemberId, Duration>,
-    /// On the leader: the members that have lost entries they had acknowledged, and whether they have them again.
+    /// On the leader: the members that lost acknowledged entries, and whether their logs have been repaired.
     pub(super) regressed: Vec<(MemberId, bool)>,
     /// The number of recent syncs.
     pub(super) syncs: u32,
@@ -53,7 +53,7 @@ pub(super) struct Observations {
     pub(super) work: Work,
     /// The certificates of this queen, its CA and its foragers, each with a description.
     pub(super) certificates: Vec<(String, Validity)>,
-    /// In Unix seconds.
+    /// The current time in Unix seconds.
     pub(super) now: i64,
 }
 
@@ -183,7 +183,7 @@ fn settings_differ(seen: &Observations) -> Option<Alarm> {
     })
 }
 
-/// Names this queen if it disagrees with a majority, otherwise the members that it disagrees with.
+/// Blames this queen if its digest differs from a majority's. Otherwise blames the members whose digests differ.
 fn digests_differ(seen: &Observations) -> Vec<Alarm> {
     let alarm = |member: u64, other: u64, index: u64| {
         let message = format!(
@@ -211,7 +211,7 @@ fn log_regressed(seen: &Observations) -> Vec<Alarm> {
     seen.regressed.iter().map(alarm).collect()
 }
 
-/// Warns 30 days ahead, or a third of a shorter lifetime, and is critical in the last tenth of that time.
+/// Warns 30 days before expiry, or a third of the lifetime if that is less. Critical in the last tenth of that time.
 fn certificate_expiring(seen: &Observations) -> Vec<Alarm> {
     let alarm = |(what, validity): &(String, Validity)| {
         let notice = EXPIRY_NOTICE_SECONDS.min((validity.not_after - validity.not_before) / 3);

@@ -1,4 +1,4 @@
-//! Looks in the state for work that waits without a good reason.
+//! Finds ready work that stays unassigned despite free slots, and instances that need a decision.
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -15,10 +15,10 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// How many queues of each cost class are examined. Each takes O(foragers) under the state's lock.
 const MAX_QUEUES: usize = 32;
 
-/// What the leader found. Empty on a follower.
+/// The results of the leader's last scan. Empty on a follower.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Work {
-    /// Ready instances that free slots did not take: for how long, and why.
+    /// Ready instances that are unassigned despite free slots, each with its waiting time and the reason.
     pub(super) unassigned: BTreeMap<InstanceId, (Duration, Explanation)>,
     /// How many instances need a decision, and the first graph that has one.
     pub(super) undecided: Option<(u64, String)>,
@@ -69,7 +69,8 @@ fn examine(shared: &Shared, is_assigning: bool) -> Work {
     })
 }
 
-/// Whether the foragers that could run an instance are merely busy, or a limit applies. Busy ones have a free slot now and then.
+/// Whether an instance waits only for a busy forager or a limit, which is normal. Even a busy forager has a free slot
+/// between two attempts.
 fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
     matches!(
         reason,

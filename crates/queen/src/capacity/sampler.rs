@@ -67,7 +67,7 @@ impl Sampler {
             snapshot_bytes: usage.snapshot_bytes,
         };
         capacity.report(shared.config.id, resources, usage.applied_bytes);
-        // These files hold nothing that the queen needs, so an error is no reason to stop it.
+        // The reserve file and older snapshots are not essential, so an error here does not stop the queen.
         let failure = space.and_then(|space| self.manage_space(space, &resources).err());
         if let (false, Some(error)) = (std::mem::replace(&mut self.failing, failure.is_some()), failure) {
             tracing::warn!(%error, "cannot free or reserve disk space; retrying");

@@ -29,11 +29,11 @@ pub(crate) enum Pressure {
     HoldAssignments,
 }
 
-/// A need for memory and disk.
+/// The memory and disk space that something needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Demand {
     pub(crate) state_bytes: u64,
-    /// Log that the last measurement of the disk does not include.
+    /// Log bytes written after the last measurement of the disk.
     pub(crate) log_bytes: u64,
 }
 
@@ -99,7 +99,7 @@ pub(super) fn should_compact(resources: &Resources, state_bytes: u64, stored_log
     reclaimable > headroom.max(resources.min_free_bytes / 2) / (4 * LOG_AMPLIFICATION)
 }
 
-/// A size for a message.
+/// Formats a size for a message, rounded up to KiB or MiB.
 pub(crate) fn rounded(bytes: u64) -> String {
     if bytes < 10 * MIB { format!("{} KiB", bytes.div_ceil(1 << 10)) } else { format!("{} MiB", bytes.div_ceil(MIB)) }
 }

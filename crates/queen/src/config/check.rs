@@ -1,4 +1,4 @@
-//! What must hold of a configuration beyond its types: bounds of single values, and relations between them.
+//! Validates a parsed configuration: the bounds of single values, and the relations between them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,10 +9,10 @@ use toml::{Table, Value};
 use super::settings::{Bounds, SETTINGS};
 use super::{QueenConfig, QueenOptions, Size};
 
-/// Room in a frame for what surrounds an entry.
+/// The space that a frame needs in addition to its entry.
 const FRAME_OVERHEAD: Size = Size(64 << 10);
 
-/// Everything that is wrong.
+/// Returns all errors in the configuration.
 pub(super) fn faults(config: &QueenConfig, options: &QueenOptions) -> Vec<String> {
     let mut faults = options.errors().collect();
     bounds(config, options, &mut faults);
@@ -163,7 +163,7 @@ fn port(address: &str) -> Option<u16> {
     address.rsplit_once(':').and_then(|(_, port)| port.parse().ok())
 }
 
-/// The fault of a queen that is none of the initial members.
+/// The error for a queen that is missing from `initial_members`.
 pub(super) fn not_listed(id: &dyn std::fmt::Display) -> String {
     format!("initial_members does not list this queen, whose id is {id}: add it, and use the same list on every queen")
 }
@@ -194,12 +194,12 @@ fn is_loopback(address: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
-/// The configuration as a table with every value that holds.
+/// The effective configuration, including defaults, as a TOML table.
 pub(super) fn table(config: &QueenConfig) -> Table {
     Table::try_from(config).expect("a configuration holds only what TOML can say")
 }
 
-/// The value at a path.
+/// Looks up a dotted key, such as `raft.heartbeat`.
 pub(super) fn find<'a>(table: &'a Table, key: &str) -> Option<&'a Value> {
     let mut names = key.split('.');
     let first = table.get(names.next()?)?;

@@ -28,7 +28,7 @@ pub struct QueenOptions {
     /// Which ready instance of a cost class gets the next slot.
     #[serde(rename = "scheduler.order", skip_serializing_if = "is_default")]
     pub order: Order,
-    /// Which of the eligible foragers gets it. This replaces `SchedulerConfig::placement`, which has only the default.
+    /// Which eligible forager gets an instance. This overrides `SchedulerConfig::placement`, which has only one value.
     #[serde(rename = "scheduler.placement", skip_serializing_if = "is_default")]
     pub placement: Placement,
     /// The size of the state above which submissions are refused. `None` derives it from the process's memory.

@@ -1,4 +1,4 @@
-//! From text to a configuration: TOML, then overrides, then addresses that follow from others, then types, then bounds and relations.
+//! Parses a configuration: reads the TOML, applies overrides, derives listen addresses, then checks types and values.
 
 use std::fmt;
 
@@ -6,12 +6,12 @@ use toml::{Table, Value};
 
 use super::{QueenConfig, QueenOptions, check};
 
-/// Why a configuration cannot be used: every fault that could be found at once.
+/// The errors in a configuration. As many as possible are reported together.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct InvalidConfig(pub Vec<String>);
 
 impl QueenConfig {
-    /// Reads a configuration. `overrides` are keys (`raft.heartbeat`) with values (`50ms`), which win over the text.
+    /// Parses a configuration. `overrides` are dotted keys (`raft.heartbeat`) and values (`50ms`) that take precedence.
     ///
     /// Refuses a file that sets any of the [`QueenOptions`].
     pub fn parse(text: &str, overrides: &[(String, String)]) -> Result<Self, InvalidConfig> {
@@ -41,7 +41,7 @@ impl QueenConfig {
     }
 }
 
-/// TOML has no room for an address and a table under one name: the address alone is short for the table.
+/// Expands the short form `raft = "ADDR"` into a table with that `address`. A TOML key cannot be both.
 fn unfold_raft(table: &mut Table) {
     if let Some(raft @ Value::String(_)) = table.get_mut("raft") {
         let address = std::mem::replace(raft, Value::Table(Table::new()));
@@ -63,14 +63,14 @@ fn check_ids(table: &Table) -> Result<(), String> {
     Ok(())
 }
 
-/// Where it is not said otherwise, a queen listens where `initial_members` says that it is reached: then the files of all
-/// queens differ in nothing but the id.
+/// Defaults the listen addresses to this queen's entry in `initial_members`, so that the files of all queens need to
+/// differ only in `id`.
 fn listen_as_listed(table: &mut Table) -> Result<(), String> {
     let (Some(id), Some(members)) = (table.get("id"), table.get("initial_members").and_then(Value::as_array)) else {
-        return Ok(()); // what is missing is told with all types
+        return Ok(()); // deserialization reports any missing required key
     };
     if members.is_empty() {
-        return Ok(()); // a queen that joins says itself where it listens
+        return Ok(()); // a joining queen must set its own listen addresses
     }
     let Some(own) = members.iter().find(|member| member.get("id") == Some(id)) else {
         return Err(check::not_listed(id));
@@ -86,7 +86,7 @@ fn listen_as_listed(table: &mut Table) -> Result<(), String> {
     Ok(())
 }
 
-/// Puts a value at a key. What is no TOML value is taken as text.
+/// Sets a dotted key. A value that is not valid TOML is treated as a string.
 fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
     let parsed = format!("value = {value}").parse::<Table>().ok().and_then(|mut one| one.remove("value"));
     let value = parsed.unwrap_or_else(|| Value::String(value.to_owned()));

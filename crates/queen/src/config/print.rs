@@ -1,4 +1,4 @@
-//! A configuration as text, with every value that holds, its default and its bounds.
+//! Prints a configuration as TOML, with the effective value, default and bounds of every key.
 
 use std::fmt::Write as _;
 
@@ -12,14 +12,14 @@ use super::{
     StorageConfig,
 };
 
-/// Keys that every configuration must state: they have no default.
+/// Keys that have no default.
 const REQUIRED: [&str; 6] = ["id", "cluster_id", "data_dir", "http", "initial_members", "raft.address"];
 
 /// Options that are off unless set to `true`.
 const SWITCHES: [&str; 3] = ["tls.allow_plaintext", "auth.enabled", "drills.enabled"];
 
 impl QueenConfig {
-    /// A first queen on this machine, with the defaults: what `antfarm config print queen` shows without a file.
+    /// A single queen on loopback with default settings. `antfarm config print queen` prints this when given no file.
     ///
     /// # Panics
     /// Never.
@@ -44,7 +44,7 @@ impl QueenConfig {
         }
     }
 
-    /// The configuration as TOML that [`QueenConfig::parse`] reads, each key with its meaning, default and bounds.
+    /// Prints TOML that [`QueenConfig::parse`] accepts, with each key's description, default and bounds as a comment.
     pub fn print(&self) -> String {
         self.print_with_options(&QueenOptions::default())
     }

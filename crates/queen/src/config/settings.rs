@@ -1,17 +1,17 @@
-//! Every key of a queen's configuration, with its bounds and its meaning.
+//! Every key of a queen's configuration, with its bounds and description.
 
-/// One key.
+/// The definition of one configuration key.
 pub(super) struct Setting {
     /// The path in the file, such as `raft.heartbeat`.
     pub(super) key: &'static str,
     pub(super) bounds: Bounds,
-    /// A sentence for people.
+    /// The description that is printed above the key.
     pub(super) meaning: &'static str,
     /// Whether it belongs to `QueenOptions` instead of `QueenConfig`.
     pub(super) is_option: bool,
 }
 
-/// The least and the greatest value, both allowed, as people write them.
+/// The inclusive minimum and maximum, written as in a configuration file.
 pub(super) enum Bounds {
     Free,
     Span(&'static str, &'static str),
@@ -29,7 +29,7 @@ const fn option(key: &'static str, bounds: Bounds, meaning: &'static str) -> Set
     Setting { key, bounds, meaning, is_option: true }
 }
 
-/// All keys, in the order in which they are printed: those of the root first, then table by table.
+/// All keys in print order: top-level keys first, then section by section.
 pub(super) const SETTINGS: &[Setting] = &[
     setting("id", Number(1, u64::MAX), "Member id of this queen. Never reuse an id within a cluster."),
     setting("cluster_id", Free, "Name of the cluster that this queen belongs to."),

@@ -1,4 +1,4 @@
-//! What a configuration may say, and what is said when it may not.
+//! Tests of configuration parsing, validation and printing.
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn parse(text: &str, overrides: &[(&str, &str)]) -> Result<QueenConfig, InvalidC
     QueenConfig::parse(text, &overrides)
 }
 
-/// The faults of the minimal configuration with these overrides.
+/// The errors in the minimal configuration with these overrides.
 fn faults(overrides: &[(&str, &str)]) -> Vec<String> {
     parse(MINIMAL, overrides).map_or_else(|invalid| invalid.0, |_| Vec::new())
 }

@@ -2,7 +2,7 @@
 
 pub use antfarm_model::Size;
 
-/// A [`Span`](antfarm_model::Span) as text.
+/// Serializes and deserializes a [`Span`](antfarm_model::Span) as a string, for `#[serde(with)]`.
 pub(super) mod span {
     use antfarm_model::Span;
     use serde::de::{Deserializer, Error};

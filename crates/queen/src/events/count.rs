@@ -1,10 +1,10 @@
-//! The counters that follow from what changed.
+//! Updates the metrics counters from events.
 
 use antfarm_scheduler::{Event, Instance, InstanceId, InstanceState, ScheduleEvent, State};
 
 use crate::metrics::Metrics;
 
-/// Counts events. The state may be a little ahead of them.
+/// Counts events. `state` may already include later entries.
 pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
     for event in events {
         if let Event::Rejected { number, reason, .. } = event {

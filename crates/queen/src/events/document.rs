@@ -1,4 +1,4 @@
-//! Events as people and programs read them: names instead of numbers.
+//! Converts scheduler events to API events, replacing internal numbers with names.
 
 use antfarm_api::{Change, DrillState, TokenState};
 use antfarm_model::{LogIndex, Name};
@@ -6,12 +6,12 @@ use antfarm_scheduler::{AccessEvent, Event, RunOutcome, ScheduleEvent, State};
 
 use crate::api::ToApi;
 
-/// One event with the names that it needs, so that it can be told when what it is about is gone.
+/// An event with its names resolved, so that it can be sent even after its graph or forager is removed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Published {
-    /// The entry that brought it about.
+    /// The index of the log entry that caused the event.
     pub(crate) index: LogIndex,
-    /// The id of the graph that it is about, if it is about one.
+    /// The id of the event's graph, if it has one.
     pub(crate) graph: Option<Name>,
     /// The node, and whether it is an array.
     pub(super) node: Option<(Box<str>, bool)>,
@@ -22,7 +22,7 @@ pub(crate) struct Published {
 }
 
 impl Published {
-    /// An event with the names that the state has for its numbers; nothing, if it is about a graph that is gone by now.
+    /// Resolves the event's names. Returns `None` for an author marker, or if the subject has been removed since.
     pub(crate) fn new(state: &State, index: LogIndex, event: &Event) -> Option<Self> {
         let graph = |graph| Some(&state.graph(graph)?.shape().graph().id);
         let name = |forager| state.forager(forager).map(|forager| forager.name.clone());
@@ -54,7 +54,7 @@ impl Published {
         Self { by, ..self }
     }
 
-    /// The document, JSON without a line break.
+    /// The event as one line of JSON.
     pub(crate) fn json(&self) -> String {
         let mut drill = String::new();
         let by = self.by.as_ref().map(Name::as_str);
@@ -62,12 +62,12 @@ impl Published {
         serde_json::to_string(&event).expect("strings and numbers serialize to JSON")
     }
 
-    /// The bytes that it takes, without names that it shares.
+    /// The event's size in memory, excluding shared names.
     pub(super) fn bytes(&self) -> usize {
         size_of::<Self>() + self.node.as_ref().map_or(0, |(node, _)| node.len())
     }
 
-    /// `drill` is storage for a drill's id as text.
+    /// Builds the API's `Change`. `drill` is a buffer for a formatted drill id, which the result borrows.
     fn change<'a>(&'a self, drill: &'a mut String) -> Change<'a> {
         // `new` resolved every name that the event's type requires.
         let graph = self.graph.as_ref().map_or("", Name::as_str);

@@ -1,4 +1,4 @@
-//! The events of the last entries, bounded in number and bytes.
+//! A ring buffer of recent events, bounded by count and by size.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,38 +8,38 @@ use antfarm_replication::QueueLength;
 
 use super::document::Published;
 
-/// Events that are kept; of more, the oldest are forgotten.
+/// Maximum number of buffered events. Beyond it, the oldest are evicted.
 const MAX_EVENTS: usize = 65_536;
 
-/// Bytes of events that are kept.
+/// Maximum total size of the buffered events.
 const MAX_BYTES: usize = 16 << 20;
 
-/// Events that one read returns, unless one entry has more.
+/// A read stops at the first entry boundary after this many events.
 const READ_EVENTS: usize = 512;
 
-/// The events that would come next are not kept here.
+/// The requested events were evicted, or this queen never had them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Gone {
-    /// The earliest entry after which all events are kept.
+    /// The lowest log index from which a reader can start.
     pub(crate) oldest: LogIndex,
 }
 
-/// A place in a [`Ring`].
+/// A reader's position in a [`Ring`].
 #[derive(Debug)]
 pub(super) struct Cursor {
-    /// The number of the next event, counted from the start of the process.
+    /// The sequence number of the next event, counted from the start of the process.
     next: u64,
-    /// Events of entries up to here are passed over.
+    /// Events up to this log index are skipped.
     after: LogIndex,
 }
 
-/// The events of the last entries.
+/// The events of the most recent log entries.
 pub(super) struct Ring {
     events: VecDeque<Arc<Published>>,
     bytes: usize,
-    /// The number of the first event.
+    /// The sequence number of the first buffered event.
     first: u64,
-    /// Events of entries up to here may be missing.
+    /// Events up to this log index may be missing.
     floor: LogIndex,
 }
 
@@ -48,7 +48,7 @@ impl Ring {
         Self { events: VecDeque::new(), bytes: 0, first: 0, floor }
     }
 
-    /// A ring in which every cursor of this one is at a place that is gone.
+    /// Returns an empty ring in which every existing cursor fails with `Gone`.
     pub(super) fn emptied(&self, floor: LogIndex) -> Self {
         Self { first: self.first + self.events.len() as u64 + 1, ..Self::new(floor) }
     }
@@ -68,7 +68,7 @@ impl Ring {
         }
     }
 
-    /// How many events are kept, and how many bytes.
+    /// The size of the buffer, in events and in bytes.
     pub(super) fn lengths(&self) -> [QueueLength; 2] {
         [
             QueueLength { name: "events", length: self.events.len(), limit: MAX_EVENTS },
@@ -76,7 +76,7 @@ impl Ring {
         ]
     }
 
-    /// A cursor at what comes after an entry.
+    /// Returns a cursor at the first event after log index `index`.
     pub(super) fn after(&self, index: LogIndex) -> Result<Cursor, Gone> {
         if index < self.floor {
             return Err(self.gone());
@@ -85,7 +85,7 @@ impl Ring {
         Ok(Cursor { next: self.first + passed as u64, after: index })
     }
 
-    /// The next events, whole entries, and moves the cursor behind them; nothing if there are none yet.
+    /// Returns the next events, in whole entries, and advances the cursor. The list is empty if there are none yet.
     pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<Published>>, Gone> {
         let skipped = cursor.next.checked_sub(self.first).and_then(|skipped| usize::try_from(skipped).ok());
         let skipped = skipped.ok_or(self.gone())?;

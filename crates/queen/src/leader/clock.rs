@@ -24,7 +24,7 @@ pub(super) struct Clock {
 struct Wall {
     /// The wall time at `began`.
     origin: WallTime,
-    /// The clock stands still until it passes this time.
+    /// The lower bound of the reported wall time. The clock holds at this value until it catches up.
     floor: WallTime,
 }
 

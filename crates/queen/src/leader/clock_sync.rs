@@ -1,4 +1,4 @@
-//! Keeps the leader's wall time with the wall clocks of a majority of voters.
+//! Synchronizes the leader's wall time with the wall clocks of a majority of voters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -84,7 +84,8 @@ where
     None
 }
 
-/// The bounds that a majority of all voters supports. A voter that does not reply supports neither.
+/// Bounds on the time: a majority of all voters reads at least `at_least`, and a majority at most `at_most`. A voter
+/// that does not reply counts towards neither.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct MajorityTime {
     at_least: WallTime,

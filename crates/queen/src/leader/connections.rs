@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use super::large_arguments::SessionArguments;
 use crate::sessions::{Batch, ForagerHistory, ForagerLog, SessionId, SessionSender, Transfer};
 
-/// Most unanswered log requests, and most history requests, per connection.
+/// Maximum number of pending log requests per connection. The same limit applies to history requests.
 const MAX_LOG_REQUESTS: usize = 64;
 
 /// All open connections. Idle ones add no cost to [`send`](Self::send).
@@ -91,7 +91,7 @@ pub(super) struct Connection {
     transfer: Option<Arc<Transfer>>,
     log_requests: BTreeMap<u64, oneshot::Sender<ForagerLog>>,
     history_requests: BTreeMap<u64, oneshot::Sender<ForagerHistory>>,
-    /// What the forager reported, until a leader has looked at it.
+    /// The longest lease that the forager reported, until a leader has processed it.
     pub(super) longest_lease: Option<LongestLease>,
     next_request: u64,
 }
@@ -125,7 +125,7 @@ impl Connection {
         self.unsent.push(message);
     }
 
-    /// Queues a transfer behind all unsent messages. The result can be upgraded until the transfer has ended.
+    /// Queues a transfer behind all unsent messages. The returned `Weak` stays alive until the transfer has ended.
     pub(super) fn start_transfer(&mut self, transfer: Transfer) -> Weak<Transfer> {
         Arc::downgrade(self.transfer.insert(Arc::new(transfer)))
     }

@@ -79,8 +79,8 @@ impl Context {
     }
 }
 
-/// The level that a new cluster has yet to commit. If it was restarted since its members agreed on one, some may run an
-/// older version now. An unreachable member is taken to support what it agreed to.
+/// The feature level that a new cluster still has to commit. After a restart, some members may run an older version
+/// than the one that agreed on the level. An unreachable member is assumed to support the agreed level.
 async fn initial_level(shared: &Shared, current: FeatureLevel) -> Option<FeatureLevel> {
     let agreed = shared.replica.pending_initial_level().filter(|_| current == FeatureLevel::V1)?;
     let supported = shared.replica.supported_levels().await.into_values().flatten();

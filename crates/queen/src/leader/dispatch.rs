@@ -295,10 +295,11 @@ impl Pass<'_> {
         Some(delivery)
     }
 
-    /// Cancels held attempts whose results the state would not accept, but no irrevocable program of a previous cluster.
+    /// Cancels held attempts whose results the state would not accept, except irrevocable ones from before a restore.
     fn cancel_unknown(&self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
         for (id, held) in attempts {
-            // If the state lacks the graph, only the forager knows the effect class, and below level 3 it obeys blindly.
+            // If the state lacks the graph, only the forager knows the effect class. Below protocol level 3 it does not
+            // check that class before cancelling, so no cancellation is sent.
             let is_spared = || self.state.is_previous_irrevocable(id).unwrap_or(connection.level() < FeatureLevel::V3);
             if held.is_cancellable()
                 && forager.attempt(id).is_none()

@@ -293,8 +293,8 @@ impl Foragers {
         }
     }
 
-    /// A forager is not to blame for slots that closed attempts still occupy, or for work beyond its slots after it has
-    /// lowered its prefetch. Those rejections count as returns.
+    /// Turns a rejection into a command. It counts as a return, without a penalty, if closed attempts still occupy the
+    /// forager's slots, or if the work exceeds its slots after it has lowered its prefetch.
     fn on_reject(&mut self, forager: ForagerNo, attempt: AttemptRef, reason: RejectReason) -> Command {
         let attempts = convert::attempt_id(attempt).into();
         if reason == RejectReason::Draining {
@@ -347,11 +347,11 @@ impl Foragers {
         }
     }
 
-    /// Takes the events of an entry that was applied at monotonic time `now`.
+    /// Handles the events of an entry that was applied at monotonic time `now`.
     pub(super) fn on_events(&mut self, events: &[Event], now: Duration) {
         self.assign_latency.on_events(events, now);
         for event in events {
-            // No report counts from here on. The leader task closes the connection at its next tick.
+            // Ignore a revoked forager's further reports. The leader task closes its connection at the next tick.
             if let Event::Access(AccessEvent::ForagerRevoked(name)) = event
                 && let Some(session) =
                     self.context.read(|state| self.sessions.of(state.forager_named(name.as_str())?.no))

@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 128 << 20;
 /// Queen and forager release arguments that no assignment has used for this long.
 const MAX_IDLE: Span = Span(10_000);
 
-/// The largest arguments that surely fit into the 4 MiB frame of protocol level 1.
+/// The largest arguments that are guaranteed to fit into the 4 MiB frame of protocol level 1.
 const LEVEL_1_BYTES: usize = 3 << 20;
 
 /// The arguments that sessions hold or receive, each stored once, least recently used first.

@@ -86,7 +86,8 @@ impl Leadership {
         self.foragers.sessions().by_id(id).map(|session| session.incarnation)
     }
 
-    /// Time until [`flush`](Self::flush) must run to propose reported starts, to continue a dispatch or to keep a rate.
+    /// Time until [`flush`](Self::flush) must run to propose reported starts, continue a dispatch, or assign work that
+    /// a rate limit held back.
     pub(super) fn flush_due_in(&self) -> Option<Duration> {
         self.foragers.flush_due_in().into_iter().chain(self.planner.permit_due_in(&self.context)).min()
     }
@@ -105,13 +106,13 @@ impl Leadership {
     }
 
     pub(super) fn on_request(&mut self, mut request: Request) {
-        // At feature level 1, a change goes ahead without its author.
+        // Feature level 1 cannot record the author, so the change is proposed without it.
         request.commands.retain(|command| {
             !matches!(command, Command::Access(AccessCommand::Author(_)))
                 || self.context.read(|state| state.permits(command).is_ok())
         });
         // A command above the cluster's level must not reach the log: older members would stop at it.
-        // They would stop at a raise too, so `apply` alone checks what follows one.
+        // They also stop at `RaiseFeatureLevel`, so the commands after one are checked only by `apply`.
         let mut before_raise =
             request.commands.iter().take_while(|it| !matches!(it, Command::RaiseFeatureLevel { .. }));
         let permitted = self.context.read(|state| before_raise.try_for_each(|command| state.permits(command)));

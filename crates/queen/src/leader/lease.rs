@@ -87,14 +87,15 @@ fn is_eligible(context: &Context, Session { forager, incarnation, .. }: Session,
         })
 }
 
-/// The permit runs on the session's task and must not read the state.
+/// Builds the closure that computes a session's leases. It runs on the session's task and must not read the state.
 fn permit(context: Context, Session { forager, incarnation, .. }: Session) -> Permit {
     Box::new(move |heartbeat| {
         let (epoch, clock, replica) = (context.epoch, &context.clock, &context.shared.replica);
         // Read the clock before the age, so that a delay between the two shortens the lease.
         let now = clock.boot_time();
         let age = replica.quorum_acked()?;
-        // The leader task may not have noticed yet that its term is over. Terms only rise, so this check follows the age.
+        // The leader task may not have noticed yet that its term is over. Terms only rise, so checking the term after
+        // reading the age proves that the age belongs to this term.
         if replica.status().term != context.term() || replica.has_failed() || heartbeat.epoch_seen > epoch {
             return None;
         }

@@ -1,6 +1,6 @@
 //! Distinguishes attempts that an expired lease interrupted from those that crashed their forager or keeper.
 //!
-//! A forager reports both as `interrupted`, so the leader goes by whether renewal was disrupted while the attempt ran.
+//! A forager reports both as `interrupted`, so the leader checks whether renewal was disrupted while the attempt ran.
 
 use std::collections::BTreeMap;
 

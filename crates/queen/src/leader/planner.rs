@@ -11,7 +11,7 @@ use super::lease::revoke_for;
 use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
 
-/// A shorter part of a wait for a rate is not worth a log entry.
+/// Minimum uncommitted progress of a rate limit's wait that justifies a log entry of its own.
 const MIN_SAVED_RATE_WAIT: Span = Span::from_secs(1);
 
 pub(super) struct Planner {
@@ -21,7 +21,7 @@ pub(super) struct Planner {
     dirty: bool,
     /// The next decision also looks for suspect and lost foragers.
     sweep: bool,
-    /// When a rate allows the next assignment.
+    /// When a rate limit next allows an assignment.
     permit_at: Option<Elapsed>,
 }
 
@@ -48,7 +48,7 @@ impl Planner {
         self.permit_at.map(|at| at.since(context.clock.now().elapsed).to_std())
     }
 
-    /// Requests a decision if a rate has begun to allow an assignment.
+    /// Requests a decision once a rate limit allows the next assignment.
     pub(super) fn check_rates(&mut self, context: &Context) {
         self.dirty |= self.permit_at.take_if(|at| *at <= context.clock.now().elapsed).is_some();
     }
@@ -127,8 +127,8 @@ fn decision(commands: Vec<Command>) -> Option<Item> {
     (!commands.is_empty()).then_some(Item { commands, origin: Origin::Planner })
 }
 
-/// Whether to commit the clock even without commands. The next leader repeats the part of a wait that is not committed,
-/// so that part is kept below an eighth of this leadership, and of the wait.
+/// Whether to commit an empty entry just to advance the clock. A new leader repeats the uncommitted part of a lease or
+/// rate limit wait, so that part is kept below an eighth of both the wait and the duration of this leadership.
 fn must_save_wait(context: &Context, state: &State, now: Now) -> bool {
     let (led_for, unsaved) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
     let is_overdue = |wait: Span| unsaved.0 > led_for.min(wait).0 / 8;

@@ -8,7 +8,7 @@ use super::connections::Connection;
 use super::context::Context;
 use super::proposals::{Item, Origin, Proposals};
 
-/// A longer report is cut to this, so that one forager cannot stop guarded work indefinitely.
+/// Reported leases are capped at this, so that one forager cannot block guarded work indefinitely.
 const MAX_LEASE: Span = Span::from_secs(24 * 3_600);
 
 /// Call this before the forager is registered, so that the command precedes every assignment to it.

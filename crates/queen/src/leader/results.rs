@@ -17,8 +17,8 @@ use super::sessions::Session;
 use crate::config::Size;
 use crate::sessions::SessionId;
 
-/// How long a start waits for its result, which makes it redundant, or for another entry to join. An entry with only
-/// starts would delay the results behind it by one sync.
+/// How long a reported start is held back. In that time its result may arrive and replace it, or it may share another
+/// entry. An entry with only starts would delay the results behind it by one sync.
 const START_DELAY: Duration = Duration::from_millis(2);
 
 /// A forager's message about attempts.
@@ -42,7 +42,7 @@ pub(super) struct ResultTracker {
 #[must_use]
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Confirm {
-    /// The state has no use for the result, so it was discarded.
+    /// The state does not expect the result, so it was discarded.
     Now,
     AfterCommit,
 }

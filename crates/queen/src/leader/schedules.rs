@@ -123,7 +123,7 @@ async fn run(context: &Context, changed: &Notify) {
     }
 }
 
-/// The schedules for the next entry. Due ones leave room for those that only have a run to start.
+/// Selects the schedules for the next entry. Those with a run to start get up to half the batch, and due ones the rest.
 fn select(state: &State, now: WallTime, may_start: bool) -> Vec<PendingSchedule> {
     let startable = state.startable_schedules().take(if may_start { MAX_BATCH / 2 } else { 0 });
     let mut seen = BTreeSet::new();

@@ -9,16 +9,17 @@ use crate::shared::Shared;
 /// The forager names that a session may use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum PermittedName {
-    /// The connection has no TLS.
+    /// Any name, because the connection has no TLS.
     Any,
-    /// The name in its certificate.
+    /// Only the name in the connection's certificate.
     Certified(String),
-    /// Those of the latest drill's canaries, which have the operator's token instead of a certificate.
+    /// Only the names of the latest drill's canaries, which present an operator's token instead of a certificate.
     Canary,
 }
 
 impl PermittedName {
-    /// `may_operate` is whether the request may use the routes of an operator. The error is the cause of a refusal.
+    /// Derives the permitted names from the peer, or returns the reason to refuse it. `may_operate` is whether the
+    /// request has an operator's access.
     pub(crate) fn of(peer: Option<&Peer>, may_operate: bool) -> Result<Self, String> {
         match peer.filter(|peer| peer.encrypted).map(|peer| &peer.identity) {
             None => Ok(Self::Any),
@@ -31,7 +32,7 @@ impl PermittedName {
         }
     }
 
-    /// Checks the name in a hello or goodbye. All other messages count for the name of the session's hello.
+    /// Checks the name in a hello or goodbye. All other messages are attributed to the name in the session's hello.
     pub(super) fn allows(&self, name: &Name, shared: &Shared) -> bool {
         let is_canary = |state: &State| state.drill().is_some_and(|drill| drill.id.owns(name.as_str()));
         let cause = match self {

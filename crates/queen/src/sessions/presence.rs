@@ -1,4 +1,4 @@
-//! Tracks which forager processes send to this queen, so that a new leader knows at once which ones are missing.
+//! Tracks which forager processes send heartbeats to this queen, so that a new leader knows at once which are missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

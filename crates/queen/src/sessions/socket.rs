@@ -1,4 +1,4 @@
-//! The WebSocket of one session.
+//! Reads and writes the WebSocket of one forager session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,22 +18,23 @@ use super::cluster_headers::cluster_headers;
 use super::{Batch, PermittedName, SessionEvent, SessionId, Transfer};
 use crate::shared::Shared;
 
-/// Bounds a write to a peer that does not read. The transfer time of the frame is added.
+/// Timeout of a write to a peer that has stopped reading. The frame's transfer time is added to it.
 const WRITE_TIME: Duration = Duration::from_secs(5);
 
-/// A forager that says nothing at all for so many heartbeats is gone, whatever its connection looks like.
+/// A session is closed after this many heartbeat intervals without any frame, even if its connection is still open.
 const SILENT_HEARTBEATS: u32 = 10;
 
-/// So much is read at a time. Each session keeps as much, and every read first fills it with zeros, however little comes.
+/// Size of each session's read buffer. It is kept small because every read zeroes all of it, however few bytes arrive.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
 /// Foragers send and accept frames of up to this size, whatever the queens' limit is.
 const FORAGER_FRAME_BYTES: usize = 4 << 20;
 
-/// Batches that go into one write when several wait.
+/// Maximum number of queued batches that are encoded and written together.
 const MAX_BATCHES: usize = 64;
 
-/// Parts of a transfer that may be under way. They delay a lease renewal by about a second on the slowest supported link.
+/// Maximum number of unacknowledged parts of a transfer. A full window delays a lease renewal by about a second on the
+/// slowest supported link.
 const WINDOW_PARTS: u64 = 8;
 
 /// Turns an HTTP connection into a session.
@@ -49,7 +50,7 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
         .unwrap_or(Codec::Json);
     let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
     let format = Format { codec, bytes, level: negotiate_level(shared.replica.max_level(), offer) };
-    // The session is a task of this queen's, whoever brings the socket.
+    // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
     let mut response =
         upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, name, format, outdated)));
     response.headers_mut().extend(identity);
@@ -66,7 +67,7 @@ struct Format {
     level: FeatureLevel,
 }
 
-/// Carries messages both ways until either side ends.
+/// Runs a session until either side closes it or its cluster headers become outdated.
 async fn carry(
     shared: Shared,
     socket: WebSocket,

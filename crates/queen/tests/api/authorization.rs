@@ -72,7 +72,7 @@ async fn every_route_admits_exactly_the_roles_that_it_declares() {
     ];
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let member = Identity::Queen(follower as u64);
-    // The last way is what the leader sees of a follower that checks nothing.
+    // The last case simulates a follower that forwards requests without checking them.
     for (queen, forwarder) in [(leader, None), (follower, None), (leader, Some(&member))] {
         for &operation in Operation::ALL {
             for (secret, role) in credentials {

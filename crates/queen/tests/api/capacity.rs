@@ -1,4 +1,4 @@
-//! A shortage of memory or disk refuses submissions, then holds assignments, and ends by itself.
+//! A shortage of memory or disk refuses submissions, then holds assignments. The cluster recovers when it ends.
 
 use antfarm_api::{AlarmName, ProblemType, Reason};
 use antfarm_client::{Problem, Submitted};

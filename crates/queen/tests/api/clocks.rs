@@ -1,4 +1,4 @@
-//! Clocks that a test sets forward; otherwise they follow tokio's clock.
+//! Test clocks that follow tokio's clock, plus offsets that a test controls.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,20 +7,20 @@ use std::time::Duration;
 use antfarm_env::{Environment, SystemEnvironment, Task, Work};
 use tokio::time::Instant;
 
-/// What the monotonic clock shows when a test starts.
+/// The monotonic time at the start of a test.
 const UPTIME: Duration = Duration::from_hours(1);
 
-/// The environment of queens. A clone shares its clocks.
+/// The queens' environment in tests. Clones share their offsets.
 #[derive(Clone)]
 pub(crate) struct Clocks {
     system: SystemEnvironment,
     origin: Instant,
     origin_wall_ms: u64,
-    /// By how many milliseconds both clocks are ahead of tokio's.
+    /// Milliseconds added to both monotonic time and boot time.
     passed: Arc<AtomicU64>,
-    /// By how many more the clock is ahead that counts suspension.
+    /// Milliseconds added to boot time only, which counts suspension.
     slept: Arc<AtomicU64>,
-    /// By how many milliseconds the wall clock is ahead.
+    /// Milliseconds added to the wall clock.
     wall_error: Arc<AtomicU64>,
 }
 
@@ -37,12 +37,12 @@ impl Clocks {
         }
     }
 
-    /// The processes did not run for so long, while the machine did.
+    /// Simulates a stall of the process while the machine keeps running.
     pub(crate) fn stall(&self, milliseconds: u64) {
         self.passed.fetch_add(milliseconds, Ordering::SeqCst);
     }
 
-    /// Clocks that share only the wall clock with these.
+    /// Returns clocks that share the wall clock with these, but none of their stalls or suspensions.
     pub(crate) fn without_stalls(&self) -> Self {
         Self { passed: Arc::default(), slept: Arc::default(), ..self.clone() }
     }
@@ -51,7 +51,7 @@ impl Clocks {
         self.wall_error.store(milliseconds, Ordering::SeqCst);
     }
 
-    /// The machine was suspended for so long.
+    /// Simulates a suspension of the machine.
     pub(crate) fn suspend(&self, milliseconds: u64) {
         self.slept.fetch_add(milliseconds, Ordering::SeqCst);
     }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::clocks::Clocks;
 use crate::network::MemoryNetwork;
 
-/// No test waits longer for anything.
+/// The timeout of every wait in these tests.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The secret of the bootstrap token in [`Cluster::with_auth`].
@@ -25,16 +25,16 @@ pub(crate) const BOOTSTRAP: &str = "aft_bootstrap";
 /// Queens in one process, with ids from 1.
 pub(crate) struct Cluster {
     pub(crate) network: MemoryNetwork,
-    /// Those of all queens.
+    /// The clocks that all queens share.
     pub(crate) clocks: Clocks,
     env: Env,
-    /// What clients present by default.
+    /// The token that clients present by default.
     token: Option<String>,
     configs: Vec<(QueenConfig, QueenOptions)>,
-    /// By position; what outlives the queens.
+    /// Indexed by queen id minus one. Engines and disks survive a restart of their queen.
     engines: Vec<Arc<MemoryEngine>>,
     disks: Vec<Arc<MemoryDisk>>,
-    /// By position; nothing where one was stopped.
+    /// Indexed by queen id minus one. `None` for a stopped queen.
     queens: Vec<Option<QueenHandle>>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn raft(id: usize) -> String {
 }
 
 impl Cluster {
-    /// Starts that many queens, and waits until one leads and knows the tool `echo`.
+    /// Starts `number` queens, waits for a leader, and declares the tool `echo`.
     pub(crate) async fn of(number: usize, overrides: &[(&str, &str)]) -> Self {
         Self::with_levels(&vec![FeatureLevel::LATEST; number], overrides).await
     }
@@ -110,7 +110,7 @@ impl Cluster {
         self.client_within(ids, PATIENCE)
     }
 
-    /// A client of some queens that gives up earlier.
+    /// A client of some queens, with a custom timeout.
     pub(crate) fn client_within(&self, ids: &[usize], timeout: Duration) -> Client {
         self.client_with(ids, self.token.clone(), timeout)
     }
@@ -133,7 +133,7 @@ impl Cluster {
             .expect("addresses are valid")
     }
 
-    /// The id of the queen that leads; waits until one does.
+    /// Waits for a leader and returns its id.
     pub(crate) async fn leader(&self) -> usize {
         let began = Instant::now();
         loop {
@@ -146,13 +146,13 @@ impl Cluster {
         }
     }
 
-    /// The ids of the queens that do not lead.
+    /// The ids of all queens except the leader.
     pub(crate) async fn followers(&self) -> Vec<usize> {
         let leader = self.leader().await;
         (1..=self.queens.len()).filter(|id| *id != leader).collect()
     }
 
-    /// Starts a queen that does not run, with what it had stored.
+    /// Starts a stopped queen from its stored data.
     pub(crate) async fn start(&mut self, id: usize) {
         self.start_with_level(id, FeatureLevel::LATEST).await;
     }
@@ -182,7 +182,7 @@ impl Cluster {
         self.queens[id - 1].as_ref().expect("it runs").read(antfarm_scheduler::State::settings)
     }
 
-    /// Starts another queen, which is to be added; tells its id.
+    /// Starts a new queen that is configured to join the cluster, and returns its id. The caller adds it as a member.
     pub(crate) async fn join(&mut self) -> usize {
         let id = self.queens.len() + 1;
         let text = format!(
@@ -199,7 +199,7 @@ impl Cluster {
         id
     }
 
-    /// Waits until a queen has stopped by itself, and tells why.
+    /// Waits for a fatal failure of a queen, and returns the cause.
     pub(crate) async fn failed(&self, id: usize) -> String {
         let queen = self.queens[id - 1].as_ref().expect("it runs");
         tokio::time::timeout(PATIENCE, queen.failed()).await.expect("it stops").to_string()
@@ -210,7 +210,7 @@ impl Cluster {
         self.queens[id - 1].as_ref().expect("it runs")
     }
 
-    /// Runs the consensus of queens that start from now on in `env`.
+    /// Sets the environment in which queens that start later run Raft.
     pub(crate) fn set_consensus(&mut self, env: Env) {
         self.env = env;
     }
@@ -225,19 +225,19 @@ impl Cluster {
         &self.disks[id - 1]
     }
 
-    /// Stops a queen in order.
+    /// Stops a queen cleanly.
     pub(crate) async fn stop(&mut self, id: usize) {
         self.queens[id - 1].take().expect("it runs").stop().await;
     }
 
-    /// Cuts the power of all queens at once, and starts them again with what was synced.
+    /// Simulates a power cut on all queens at once, and restarts them with only their synced data.
     pub(crate) async fn cut_power(&mut self) {
         self.cut_power_and_start(&vec![FeatureLevel::LATEST; self.queens.len()]).await;
     }
 
     /// Like [`Cluster::cut_power`], and each queen then supports levels up to its entry in `levels`.
     pub(crate) async fn cut_power_and_start(&mut self, levels: &[FeatureLevel]) {
-        // What is written from here on is lost: only what is durable at this moment comes back.
+        // Keep only what is durable now. Anything that the queens write while they stop is lost.
         self.engines = self.engines.iter().map(|engine| Arc::new(engine.restart())).collect();
         let all = 1..=self.queens.len();
         for id in all.clone() {
@@ -249,7 +249,7 @@ impl Cluster {
         }
     }
 
-    /// Submits a graph of one node, which waits for a forager that never comes.
+    /// Submits a graph with one `echo` node, `a`. It stays ready until a test registers a forager.
     pub(crate) async fn submit(&self, id: &str) -> GraphView {
         let document = format!("{{\"id\": \"{id}\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"args\": [1]}}}}}}");
         self.client().submit(document, "application/json").await.expect("it is valid").graph
@@ -267,12 +267,12 @@ fn text(id: usize, number: usize) -> String {
     )
 }
 
-/// Reads a path, and takes whatever is answered.
+/// Sends a GET request, and returns the response or the problem.
 pub(crate) async fn read(client: &Client, path: &str) -> Result<Answer, Problem> {
     refused(client.ask(&Ask::read(path)).await)
 }
 
-/// The problem that a queen stated.
+/// Extracts the problem from a refusal. Panics on any other client error.
 pub(crate) fn refused<T>(answer: Result<T, ClientError>) -> Result<T, Problem> {
     answer.map_err(|error| match error {
         ClientError::Refused(problem) => problem,

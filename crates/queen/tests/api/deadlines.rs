@@ -1,4 +1,4 @@
-//! What cannot run before its deadline expires once, and nothing is sent for its sake.
+//! A node that misses its deadline expires exactly once, and causes no assignment or rejection.
 
 use antfarm_client::Page;
 use antfarm_env::Environment as _;
@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, read};
 
 const NODES: usize = 10_000;
 
-/// A moment so many milliseconds from now.
+/// The wall time `millis` milliseconds from now.
 fn soon(cluster: &Cluster, millis: u64) -> WallTime {
     WallTime(cluster.clocks.wall_ms() + millis)
 }

@@ -1,4 +1,4 @@
-//! The event stream: in order, resumable at any queen, honest about what is gone.
+//! The event stream is ordered, resumes on any queen, and reports events that are unavailable.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::time::timeout;
 
 use crate::cluster::{Cluster, PATIENCE, tick};
 
-/// Events up to the one that says that the graph has ended.
+/// Collects events up to and including the one that finishes the graph.
 async fn until_ended(stream: &mut EventStream, graph: &str) -> Vec<WatchedEvent> {
     let mut events = Vec::new();
     loop {

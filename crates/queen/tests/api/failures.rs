@@ -1,4 +1,4 @@
-//! Requests while queens are gone, silent, or no majority.
+//! Forwarding, leadership transfer, and requests while queens are stopped, unresponsive or without a quorum.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Large arguments reach a slow forager once and in parts, and level 1 explains its limit.
+//! Large arguments reach a slow forager once and in parts. At feature level 1, the failure explains the size limit.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A forager that says what a test tells it to.
+//! A mock forager whose messages the test controls.
 
 use std::collections::VecDeque;
 
@@ -18,14 +18,14 @@ use crate::cluster::{Cluster, PATIENCE, http, tick};
 
 const FRAME_BYTES: usize = 4 << 20;
 
-/// A session with a queen.
+/// A mock forager's session with one queen.
 pub(crate) struct Forager {
     socket: WebSocketStream<Stream>,
     heard: VecDeque<QueenMessage>,
     beats: u64,
 }
 
-/// What a process says of itself that was never registered. It has one slot and the tool `echo`.
+/// The hello of a new forager with one slot and the tool `echo`.
 pub(crate) fn hello(name: &str) -> Hello {
     Hello {
         cluster: None,
@@ -47,7 +47,7 @@ pub(crate) fn hello(name: &str) -> Hello {
 }
 
 impl Forager {
-    /// Opens a session with the queen that leads, once she is in office: a hello before that would have to be said again.
+    /// Opens a session with the leader once its leadership is confirmed. An earlier hello would have to be resent.
     pub(crate) async fn connect(cluster: &Cluster) -> Self {
         let in_office = async {
             loop {
@@ -67,7 +67,7 @@ impl Forager {
         Self::connect_at_level(cluster, queen, FeatureLevel::V1).await
     }
 
-    /// Above level 1, read with [`frame`](Self::frame).
+    /// Opens a session at this protocol level. Above level 1, read with [`frame`](Self::frame).
     pub(crate) async fn connect_at_level(cluster: &Cluster, queen: usize, level: FeatureLevel) -> Self {
         let address = http(queen);
         let stream = Net::new(cluster.network.clone()).connect(&address).await.expect("a queen listens");
@@ -79,7 +79,7 @@ impl Forager {
         Self { socket, heard: VecDeque::new(), beats: 0 }
     }
 
-    /// Opens a session, says this and is registered; tells under which incarnation.
+    /// Opens a session, sends `hello` and waits for the registration. Returns the forager and its incarnation.
     pub(crate) async fn registered(cluster: &Cluster, hello: Hello) -> (Self, Incarnation) {
         let mut forager = Self::connect(cluster).await;
         forager.say(hello).await;
@@ -95,7 +95,7 @@ impl Forager {
         }
     }
 
-    /// Sends a message above level 1.
+    /// Sends an extension message, which needs a protocol level above 1.
     pub(crate) async fn extend(&mut self, extension: &Extension) {
         self.socket.send(Message::text(extension.encode())).await.expect("the session goes on");
     }
@@ -135,7 +135,7 @@ impl Forager {
         assert!(matches!(next, Some(Ok(Message::Close(_))) | None), "{next:?}");
     }
 
-    /// Skips messages until one is like this.
+    /// Skips messages until `is` returns a value, and returns that value.
     pub(crate) async fn until<T>(&mut self, is: impl Fn(QueenMessage) -> Option<T>) -> T {
         loop {
             if let Some(found) = is(self.next().await) {
@@ -144,7 +144,7 @@ impl Forager {
         }
     }
 
-    /// Waits until it is registered or refused.
+    /// Waits until the queen registers or refuses the forager.
     pub(crate) async fn answer(&mut self) -> Result<Incarnation, Refused> {
         loop {
             let message = self.next().await;
@@ -157,7 +157,7 @@ impl Forager {
         }
     }
 
-    /// Waits until it is registered.
+    /// Waits for the registration and returns the incarnation. Panics on a refusal.
     pub(crate) async fn incarnation(&mut self) -> Incarnation {
         match self.answer().await {
             Ok(incarnation) => incarnation,
@@ -165,12 +165,12 @@ impl Forager {
         }
     }
 
-    /// Waits until it is told why it is not registered.
+    /// Waits for a refusal and returns it. Panics on a registration.
     pub(crate) async fn refused(&mut self) -> Refused {
         self.answer().await.expect_err("it is not to be registered")
     }
 
-    /// Sends a heartbeat, and returns its answer with what came before.
+    /// Sends a heartbeat. Returns its acknowledgement and the messages that arrived before it.
     pub(crate) async fn beat(&mut self) -> (HeartbeatAck, Vec<QueenMessage>) {
         self.beats += 1;
         let (sequence, load) = (self.beats, Load { running: 0, load_average_percent: 0 });

@@ -1,4 +1,4 @@
-//! What a leader grants, and what it makes of its own absence.
+//! Lease grants and expiry, including when the leader stalls or its machine is suspended.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::cluster::{Cluster, PATIENCE, read};
 use crate::forager::{Forager, hello};
 
-/// The default.
+/// The default `lease.ttl`.
 const LEASE_MS: u64 = 10_000;
 
 async fn state(cluster: &Cluster) -> String {
@@ -18,7 +18,7 @@ async fn state(cluster: &Cluster) -> String {
     state.unwrap_or_else(|| panic!("{}", forager.text())).to_owned()
 }
 
-/// Whom the leader hears, as it published it at its last tick.
+/// Milliseconds since the forager's last message, as of the leader's last tick.
 async fn heard_ms_ago(cluster: &Cluster) -> u64 {
     let forager = read(&cluster.client(), "/v1/foragers/f").await.expect("it is registered");
     let text = forager.text();
@@ -70,7 +70,7 @@ async fn for_as_long_as_a_leader_stood_still_nobody_was_silent() {
     forager.beat().await;
     let silent_since = Instant::now();
     cluster.clocks.stall(3 * LEASE_MS);
-    // From here on it stands still again and again, each time for less than counts.
+    // Advance the clock in steps that are too short to count as leader stalls.
     let (step, mut silent_ms) = (500, 0);
     while state(&cluster).await != "lost" {
         let before = heard_ms_ago(&cluster).await;

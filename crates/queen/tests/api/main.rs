@@ -1,4 +1,4 @@
-//! The HTTP API and the forager protocol over real queens in one process, on a network in memory.
+//! Tests of the HTTP API and the forager protocol, with real queens in one process on an in-memory network.
 //!
 //! Tests run on tokio's paused clock, so load causes no elections and time bounds are exact.
 

@@ -1,4 +1,4 @@
-//! Queens come and go.
+//! Adding, promoting and removing members.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::cluster::{Cluster, PATIENCE, http, raft, read, refused, tick};
 use crate::forager::{Forager, hello};
 
-/// Asks until a queen that joins is a member and has everything.
+/// Polls until a joining queen is a member and has applied all committed entries.
 async fn caught_up(cluster: &Cluster, id: usize) -> ClusterView {
     let began = Instant::now();
     loop {
@@ -73,7 +73,7 @@ async fn what_cannot_be_changed_is_refused_with_its_reason() {
     cluster.stop(3 - leader).await;
     let client = cluster.client_of(&[leader]);
     let refused = client.remove_member(leader as u64, false).await.expect_err("the other one is silent");
-    // Whether the leader has noticed before that nobody follows it decides which of these it is.
+    // The error depends on whether the leader has already noticed that it lost its quorum.
     if let ClientError::Refused(problem) = refused {
         assert!(matches!(problem.kind(), "quorum-at-risk" | "no-quorum"), "{problem:?}");
     } else {

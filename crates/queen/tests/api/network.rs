@@ -1,4 +1,4 @@
-//! A network in memory, in which addresses can fall silent or vanish.
+//! An in-memory network in which a test can make addresses unresponsive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -14,16 +14,16 @@ type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 const BUFFER_BYTES: usize = 64 << 10;
 const BACKLOG: usize = 1_024;
 
-/// All addresses of one network. A clone is the same network.
+/// A handle to an in-memory network. Clones share its listeners.
 #[derive(Clone, Default)]
 pub(crate) struct MemoryNetwork(Arc<Mutex<Addresses>>, Option<Identity>);
 
 #[derive(Default)]
 struct Addresses {
     listeners: BTreeMap<String, mpsc::Sender<(Stream, Option<Identity>)>>,
-    /// Where connections are taken and nothing is ever answered: what a stopped process looks like.
+    /// Addresses that accept connections but never respond, like a paused process.
     silent: BTreeSet<String>,
-    /// The far ends of connections to silent addresses.
+    /// The server ends of connections to silent addresses, kept open.
     held: Vec<Stream>,
 }
 
@@ -33,7 +33,7 @@ impl MemoryNetwork {
         Self(self.0.clone(), Some(identity))
     }
 
-    /// From now on, new connections to that address are taken and nothing is answered.
+    /// Makes `address` accept new connections without ever responding.
     pub(crate) fn silence(&self, address: &str) {
         self.with(|addresses| addresses.silent.insert(address.to_owned()));
     }

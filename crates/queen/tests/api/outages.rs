@@ -1,4 +1,4 @@
-//! What the leader does so that its own trouble does not harm healthy work.
+//! Outages of the leader or the network must not fail healthy work or penalize foragers.
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;

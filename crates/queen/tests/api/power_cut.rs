@@ -1,4 +1,4 @@
-//! The power of all queens and of a forager goes at once.
+//! Recovery after all queens and a forager lose power at the same time.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::forager::{Forager, hello};
 
 const GRAPH: &str = r#"{"id": "g", "nodes": {"pay": {"tool": "pay"}, "write": {"tool": "write"}}}"#;
 
-/// A forager of the two tools, as it says of itself.
+/// The hello of a forager with the tools `pay` and `write`.
 fn with_tools() -> Hello {
     let tools = ["pay", "write"].map(|name| Name::new(name).expect("a name"));
     Hello { slots: 2, tools: tools.to_vec(), ..hello("f") }
@@ -52,7 +52,7 @@ async fn what_may_have_started_before_is_of_unknown_fate_and_not_never_started()
     let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;
     cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
     let before = [assigned(&mut forager).await, assigned(&mut forager).await];
-    // It may have started both; nobody heard of it, and its journal has lost what was not synced.
+    // The forager may have started both attempts without reporting it, and its journal has lost its unsynced records.
     cluster.cut_power().await;
     let rebooted = Hello { former: Some(incarnation), rebooted: true, ..with_tools() };
     let (mut forager, _) = Forager::registered(&cluster, rebooted).await;
@@ -79,8 +79,8 @@ async fn a_forager_that_kept_its_journal_says_itself_what_never_started() {
     assert_eq!(before, again, "the same attempts are sent once more");
 }
 
-/// The level of a new cluster that loses power `steps` task switches after its log has begun, and whether a queen had
-/// applied a level by then.
+/// Cuts the power of a new cluster `steps` task switches after its first log entry. Returns the feature level after the
+/// restart, and whether any queen had raised its level before the cut.
 async fn level_after_first_start(
     before: &[FeatureLevel],
     steps: usize,

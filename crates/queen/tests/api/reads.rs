@@ -1,4 +1,4 @@
-//! What can be read, page by page, and what is said of what is not there.
+//! The read routes: paging, views, and errors for missing resources and malformed requests.
 
 use antfarm_client::Page;
 

@@ -1,4 +1,4 @@
-//! A name has one process at a time, and a session belongs to one incarnation.
+//! Only one process holds a forager name at a time, and a session belongs to one incarnation.
 
 use antfarm_model::Incarnation;
 use antfarm_protocol::{Assign, AttemptRef, Hello, QueenMessage};
@@ -7,14 +7,14 @@ use tokio::time::Instant;
 use crate::cluster::{Cluster, PATIENCE, tick};
 use crate::forager::{Forager, hello};
 
-/// Short, for who waits until it is over; and a long one.
+/// Lease settings for tests that wait for a lease to expire.
 const SHORT_LEASE: [(&str, &str); 2] = [("lease.ttl", "600ms"), ("lease.heartbeat", "200ms")];
 
 async fn assigned(forager: &mut Forager) -> Assign {
     forager.until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
 }
 
-/// That session is nobody's any more: it has no lease, and hears that it should say who it is.
+/// Asserts that a session was detached: it gets no lease or work, and receives a welcome that prompts a new hello.
 async fn is_dismissed(forager: &mut Forager) {
     let (ack, before) = forager.beat().await;
     assert_eq!((ack.incarnation, ack.lease_ms), (None, None));
@@ -36,7 +36,7 @@ async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent()
     }
     let (ack, _) = first.beat().await;
     assert_eq!(ack.incarnation, Some(incarnation));
-    // The first one falls silent. The second one asks again and again, as foragers do.
+    // The first process stops sending heartbeats. The second keeps retrying, as real foragers do.
     let began = Instant::now();
     loop {
         second.say(hello("f")).await;
@@ -48,7 +48,7 @@ async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent()
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     }
     assert!(began.elapsed() >= std::time::Duration::from_millis(550), "it was free after {:?}", began.elapsed());
-    // Now the second one has the name, and the first one waits.
+    // The second process holds the name, so the first is refused.
     first.say(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
     first.refused().await;
 }
@@ -85,7 +85,7 @@ async fn a_session_gets_nothing_that_is_meant_for_an_incarnation_that_said_hello
         assert!(began.elapsed() < PATIENCE, "the registration is never committed");
         tick().await;
     }
-    first.next().await; // the greeting
+    first.next().await; // the welcome
     is_dismissed(&mut first).await;
 }
 

@@ -1,4 +1,4 @@
-//! What becomes of submitted graphs.
+//! Graph submission: validation, deduplication, large uploads and the lifecycle of a graph.
 
 use antfarm_client::ClientError;
 use antfarm_client::views::GraphView;
@@ -62,7 +62,7 @@ async fn a_graph_larger_than_an_entry_appears_whole() {
 
 const SMALL_ENTRIES: [(&str, &str); 2] = [("limits.entry_bytes", "64KiB"), ("limits.result_bytes", "1KiB")];
 
-/// A graph of 1 KB for each node.
+/// A graph with about 1 KB of arguments per node.
 fn padded(nodes: u64, padding: &str) -> String {
     let node = |n| format!(r#""n{n}": {{"tool": "echo", "args": "{n}{}"}}"#, padding.repeat(1_000));
     format!(r#"{{"id": "padded", "nodes": {{{}}}}}"#, (0..nodes).map(node).collect::<Vec<_>>().join(","))

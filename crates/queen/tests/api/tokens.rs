@@ -1,4 +1,4 @@
-//! Tokens work as soon as they exist and stop when they end, on every queen, and changes name their token.
+//! Every queen accepts a new token at once and rejects an expired or revoked one. Changes record the token's name.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Manifests are declared, changed and withdrawn.
+//! Creating, updating and deleting tool manifests and their limits.
 
 use std::time::Duration;
 

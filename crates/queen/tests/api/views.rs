@@ -1,4 +1,4 @@
-//! The client's types have every field that queens answer with, and no other.
+//! The client's view types have exactly the fields that queens return.
 
 use antfarm_client::views::{
     AttemptPage, ClusterStatus, ExplanationView, ForagerPage, GraphDetails, GraphPage, JsonText, NodePage, NodeView,

@@ -1,4 +1,4 @@
-//! Failure reasons that `apply` stores in the words of 0.1.0 are shown in the current ones.
+//! `apply` stores failure reasons in the wording of 0.1.0, and the API shows them in the current wording.
 
 use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, EffectClass, Manifest, Name};

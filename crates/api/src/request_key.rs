@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_keeps_its_position_through_the_header() {
+    fn a_key_and_its_position_round_trip_through_the_header() {
         let key = RequestKey::at(u64::MAX, [1, 2]);
         assert_eq!(key.as_str().parse(), Ok(key.clone()));
         assert_eq!(format!("\"{}\"", key.as_str()).parse(), Ok(key));

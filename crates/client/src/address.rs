@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_server_is_refused() {
+    fn invalid_server_addresses_are_rejected() {
         for text in ["", "localhost", "https://localhost:7101", "http://:7101", "a b:1", "x:99999", "http://h:1/v1"] {
             assert_eq!(server("http://", text), Err(ClientError::BadServer(text.to_owned())));
         }

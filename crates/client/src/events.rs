@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn another_queen_goes_on_after_the_last_whole_entry() {
+    async fn a_broken_stream_resumes_on_another_queen_after_the_last_complete_entry() {
         let script = Script::default()
             .say("a:1", Line::stream("id: 4\n\nid: 5\ndata: 50\n\ndata: 60\n\n"))
             .say("b:1", Line::stream("id: 5\n\ndata: 60\n\nid: 6\ndata: 61\n\n"));
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_told_twice_is_given_once() {
+    async fn events_repeated_by_a_lagging_queen_are_delivered_once() {
         let script = Script::default()
             .say("a:1", Line::stream("id: 5\ndata: 50\n\n"))
             // A lagging queen reports an older position and repeats events that the client already has.
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_that_falls_silent_is_left() {
+    async fn a_silent_stream_is_replaced_after_the_timeout() {
         let script = Script::default()
             .say("a:1", Line::stream("id: 5\ndata: 50\n\n").then_silence())
             .say("b:1", Line::stream("id: 6\ndata: 60\n\n"));
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_is_noticed_however_often_the_wait_begins_anew() {
+    async fn cancelling_next_does_not_reset_the_silence_timeout() {
         let script = Script::default()
             .say("a:1", Line::stream("id: 5\n\n").then_silence())
             .say("b:1", Line::stream("id: 6\ndata: 60\n\n"));
@@ -349,13 +349,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_position_that_one_queen_has_is_not_gone() {
+    async fn a_stream_tries_the_next_queen_after_410_gone() {
         let script = Script::default().say("a:1", gone()).say("b:1", Line::stream("id: 5\ndata: 50\n\n"));
         assert_eq!(read(&mut script.client().events(Some(4), None), 1).await, [(5, 50)]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_position_is_not_gone_while_a_queen_that_may_have_it_is_not_ready() {
+    async fn a_stream_retries_after_410_gone_while_another_queen_is_not_ready() {
         let script = Script::default()
             .say("a:1", gone())
             .say("b:1", not_ready())
@@ -365,14 +365,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_position_that_no_queen_has_is_gone() {
+    async fn a_stream_fails_if_every_queen_returns_410_gone() {
         let script = Script::default().say("a:1", gone()).say("b:1", gone());
         let error = script.client().events(Some(4), None).next().await.expect_err("it is gone");
         assert!(matches!(&error, ClientError::Refused(problem) if problem.status == 410), "{error}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_queens_a_stream_gives_up_in_time() {
+    async fn a_stream_times_out_if_no_queen_is_reachable() {
         let began = Instant::now();
         let error = Script::default().client().events(Some(4), None).next().await.expect_err("nobody is there");
         assert!(matches!(error, ClientError::NoLeader(_)), "{error}");

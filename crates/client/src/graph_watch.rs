@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn events_are_counted_on_from_the_look_and_the_end_is_looked_at() {
+    async fn node_events_update_the_counts_and_the_final_event_triggers_a_read() {
         let events =
             [moved(11, 1, "waiting", "ready"), moved(12, 2, "waiting", "succeeded"), graph_is(15, "succeeded")];
         let script = Script::default()
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_a_look_reflects_is_told_and_not_counted_again() {
+    async fn events_covered_by_a_read_are_delivered_but_not_counted_twice() {
         let events =
             [graph_is(11, "paused"), moved(12, 1, "waiting", "succeeded"), moved(14, 1, "waiting", "succeeded")];
         let script = Script::default()
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_look_ahead_of_the_stream_loses_no_event() {
+    async fn a_read_ahead_of_the_stream_loses_no_event() {
         let script = Script::default()
             .say("a:1", look(10, "running", 3, 0))
             .say("a:1", Line::stream(&graph_is(11, "running")))
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_gap_the_graph_is_looked_at_and_the_stream_begins_there() {
+    async fn after_a_gap_the_watch_rereads_the_graph_and_resumes_from_that_index() {
         let gone = || Line::answer(410, "", r#"{"type": "urn:antfarm:problem:gone", "status": 410}"#);
         let script = Script::default()
             .say("a:1", look(10, "running", 3, 0))
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_graph_that_was_removed_is_said_so() {
+    async fn a_watch_fails_with_not_found_when_its_graph_is_removed() {
         let removed = json!({"type": "graph_removed", "graph": "g"});
         let script = Script::default()
             .say("a:1", look(10, "running", 3, 0))

@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_snapshot_ends_what_waits_for_the_entries_in_its_place() {
+    async fn installing_a_snapshot_fails_readers_of_the_skipped_entries() {
         let events = Events::from(LogIndex(10));
         let mut reader = events.after(LogIndex(10)).expect("it is kept");
         let (read, ()) = tokio::join!(reader.next(), async { events.forget_before(LogIndex(50)) });

@@ -38,7 +38,7 @@ fn an_election_or_a_backlog_is_not_a_stall() {
 }
 
 #[test]
-fn a_peer_must_respond_at_both_addresses() {
+fn a_peer_is_unreachable_if_its_http_or_raft_address_is_silent() {
     check(|seen| peer(seen, 2).silent_for = secs(4), &[]);
     check(|seen| peer(seen, 2).silent_for = secs(5), &["peer_unreachable 2!"]);
     check(|seen| seen.raft_silent_for = [(MemberId(3), secs(5))].into(), &["peer_unreachable 3!"]);
@@ -75,7 +75,7 @@ fn a_different_digest_is_blamed_on_the_minority() {
 }
 
 #[test]
-fn different_settings_do_not_stop_a_rolling_restart_but_a_regressed_log_does() {
+fn differing_settings_are_a_warning_and_a_regressed_log_is_critical_until_repaired() {
     check(|seen| seen.setting_differences = vec!["lease.ttl is 1s instead of 2s".into()], &["settings_differ 1"]);
     let regressed = |repaired| vec![(MemberId(2), repaired)];
     check(|seen| seen.regressed = regressed(false), &["log_regressed 2!"]);

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_has_a_default_size_and_a_greatest() {
+    fn the_page_limit_has_a_default_and_bounds() {
         assert_eq!(page_limit(&page("").expect("fine")), Ok(Page::DEFAULT_LIMIT));
         assert_eq!(page_limit(&page("limit=1000&consistency=stale&after=x").expect("fine")), Ok(1_000));
         for query in ["limit=0", "limit=1001"] {

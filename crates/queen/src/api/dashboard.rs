@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_cannot_add_to_the_policy() {
+    fn a_member_address_cannot_inject_into_the_content_security_policy() {
         assert_eq!(host_source("q1.example:7101").as_deref(), Some("q1.example:7101"));
         for address in ["[::1]:7101", "q_1:7101", "q; script-src *:7101"] {
             assert_eq!(host_source(address).as_deref(), Some("*:7101"), "{address}");

@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_of_one_graph_has_its_events_only() {
+    fn a_graph_filter_drops_all_other_events() {
         let events = [event(7, Some("g")), event(7, Some("h")), event(8, None)];
         assert_eq!(written(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", events[0].json()));
         assert_eq!(written(events.iter(), Some("x")), "");

@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_problem_names_its_type_and_every_fault_with_its_place() {
+    fn a_problem_document_has_its_type_and_every_error_with_its_position() {
         let fault = |path: &str, position| Fault { path: path.into(), position, message: "is wrong".into() };
         let problem = Problem::invalid(vec![fault("nodes.a", Some((3, 5))), fault("", None)]);
         let document: serde_json::Value = serde_json::from_str(&problem.document()).expect("it is JSON");
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_worth_a_retry_says_when() {
+    fn only_retryable_problems_have_a_retry_after_header() {
         let response = Problem::overloaded("too much").into_response();
         assert_eq!(response.status(), StatusCode::TOO_MANY_REQUESTS);
         assert_eq!(response.headers()[header::RETRY_AFTER], "1");
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_queen_that_does_not_lead_says_so() {
+    fn only_the_no_leader_problem_has_the_not_leading_header() {
         assert!(Problem::no_leader().into_response().headers().contains_key(NOT_LEADING));
         assert!(!Problem::outcome_unknown().into_response().headers().contains_key(NOT_LEADING));
     }

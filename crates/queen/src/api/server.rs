@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_head_that_comes_byte_by_byte_does_not_hold_its_connection() {
+    async fn slowly_sent_request_headers_time_out() {
         let (mut near, _stop, conversation) = begun();
         let began = Instant::now();
         while near.write_all(b"G").await.is_ok() && !conversation.is_finished() {
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_head_without_end_is_refused() {
+    async fn oversized_request_headers_are_rejected() {
         let (mut near, _stop, conversation) = begun();
         let sent =
             near.write_all(format!("GET / HTTP/1.1\r\nx: {}", "x".repeat(2 * MAX_BUFFER_BYTES)).as_bytes()).await;
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stop_ends_what_is_idle_at_once_and_what_is_late_in_time() {
+    async fn shutdown_closes_idle_connections_at_once_and_busy_ones_after_a_timeout() {
         for (path, bound) in [("/", Duration::ZERO), ("/slow", FINISH_WITHIN)] {
             let (mut near, stop, conversation) = begun();
             near.write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").as_bytes()).await.expect("it is read");

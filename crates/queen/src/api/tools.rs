@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_may_stand_in_the_address_only() {
+    fn the_manifest_name_defaults_to_the_name_in_the_url() {
         let named = read("resize", r#"{"name": "resize", "cost_class": "cpu"}"#);
         assert_eq!(named, read("resize", r#"{"cost_class": "cpu"}"#));
         assert_eq!(named.map(|manifest| manifest.name.to_string()), Ok("resize".into()));
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_of_a_manifest_have_paths() {
+    fn manifest_errors_name_their_fields() {
         let paths = |body| {
             let problem = read("resize", body).expect_err("it has faults");
             assert_eq!(problem.kind, Kind::Invalid);

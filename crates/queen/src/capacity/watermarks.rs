@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_growing_state_is_warned_of_then_refused_then_held() {
+    fn a_growing_state_warns_then_refuses_submissions_then_holds_assignments() {
         let levels = [Normal, Warn, RefuseSubmissions, HoldAssignments];
         let memory = Resources { state_limit_bytes: Some(default_state_limit(528 * MIB)), ..Resources::default() };
         assert_eq!([80, 100, 125, 126].map(|mib| memory_pressure(&memory, state(mib))), levels);

@@ -26,7 +26,7 @@ fn faults(overrides: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn what_is_left_out_has_its_default() {
+fn omitted_keys_get_their_defaults() {
     let config = parse(MINIMAL, &[]).expect("it is complete");
     assert_eq!(config.scheduler, SchedulerConfig::default());
     assert_eq!(config.policy(), Policy::default());
@@ -48,7 +48,7 @@ fn what_is_left_out_has_its_default() {
 }
 
 #[test]
-fn a_queen_listens_where_the_members_are_told_that_it_is_unless_it_is_told_otherwise() {
+fn listen_addresses_default_to_the_entry_in_initial_members() {
     let listens = |text: &str, overrides: &[(&str, &str)]| {
         let config = parse(text, overrides).expect("it is complete");
         (config.http, config.raft.address)
@@ -67,7 +67,7 @@ fn a_queen_listens_where_the_members_are_told_that_it_is_unless_it_is_told_other
 }
 
 #[test]
-fn every_value_can_be_set_from_outside() {
+fn overrides_set_values_of_every_type() {
     let overrides = [
         ("raft.heartbeat", "20ms"),
         ("lease.ttl", "30s"),
@@ -84,7 +84,7 @@ fn every_value_can_be_set_from_outside() {
 }
 
 #[test]
-fn what_is_printed_is_read_as_the_same() {
+fn a_printed_configuration_round_trips() {
     for config in [QueenConfig::example(), parse(MINIMAL, &[("lease.ttl", "17s"), ("insecure", "true")]).expect("fine")]
     {
         assert_eq!(QueenConfig::parse(&config.print(), &[]), Ok(config));
@@ -92,7 +92,7 @@ fn what_is_printed_is_read_as_the_same() {
 }
 
 #[test]
-fn what_is_printed_tells_meaning_default_and_bounds() {
+fn a_printed_configuration_shows_descriptions_defaults_and_bounds() {
     let text = QueenConfig::example().print();
     let expected = "# Interval between checks for deadlines, backoff and lost foragers. (default \"250ms\"; from 10ms to 10s)\ntick = \"250ms\"\n";
     assert!(text.contains(expected), "{text}");
@@ -127,7 +127,7 @@ fn unknown_keys_are_refused() {
 }
 
 #[test]
-fn values_out_of_bounds_are_told_with_the_bounds() {
+fn out_of_range_errors_state_the_bounds() {
     assert_eq!(faults(&[("scheduler.tick", "1ms")]), ["scheduler.tick is 1ms, but must be from 10ms to 10s"]);
     assert_eq!(faults(&[("lease.drift_percent", "90")]), ["lease.drift_percent is 90, but must be from 0 to 50"]);
     assert_eq!(
@@ -137,7 +137,7 @@ fn values_out_of_bounds_are_told_with_the_bounds() {
 }
 
 #[test]
-fn relations_name_both_values_and_are_told_together() {
+fn all_conflicts_between_settings_are_reported_with_both_values() {
     let told = faults(&[("raft.heartbeat", "100ms"), ("lease.ttl", "2s"), ("limits.result_bytes", "1MiB")]);
     assert_eq!(told.len(), 3, "{told:?}");
     assert!(
@@ -148,7 +148,7 @@ fn relations_name_both_values_and_are_told_together() {
 }
 
 #[test]
-fn members_must_be_told_apart() {
+fn initial_members_must_be_unique_and_match_this_queen() {
     let members = |list: &str| faults(&[("initial_members", list)]);
     let told = members(r#"[{id = 1, http = "a:1", raft = "a:2"}]"#);
     assert!(told[0].starts_with("initial_members does not list this queen, whose id is 2"), "{told:?}");
@@ -160,7 +160,7 @@ fn members_must_be_told_apart() {
 }
 
 #[test]
-fn a_queen_that_joins_says_where_it_is_and_whom_it_joins() {
+fn join_needs_addresses_of_other_queens_and_excludes_initial_members() {
     let from = MINIMAL.find("initial_members").expect("it has some");
     let text = format!("{}join = [\"127.0.0.1:7201\"]\n", &MINIMAL[..from]);
     let config = parse(&text, &[]).expect("it is complete");
@@ -179,7 +179,7 @@ fn a_queen_that_joins_says_where_it_is_and_whom_it_joins() {
 }
 
 #[test]
-fn addresses_that_others_reach_need_to_be_called_insecure() {
+fn non_loopback_addresses_without_tls_require_insecure() {
     let open = [("http", "0.0.0.0:7102"), ("raft.address", "10.0.0.2:7202")];
     let told = faults(&open);
     assert_eq!(told.len(), 2, "{told:?}");
@@ -190,7 +190,7 @@ fn addresses_that_others_reach_need_to_be_called_insecure() {
 }
 
 #[test]
-fn an_error_lists_every_fault_on_its_own_line() {
+fn each_configuration_error_is_printed_on_its_own_line() {
     let invalid = InvalidConfig(vec!["one".into(), "two".into()]);
     assert_eq!(invalid.to_string(), "invalid configuration:\n  one\n  two");
 }

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_gets_what_comes_after_its_position() {
+    fn a_reader_gets_only_events_after_its_position() {
         let mut ring = Ring::new(LogIndex(10));
         ring.push(LogIndex(11), vec![event(11, "a"), event(11, "b")]);
         ring.push(LogIndex(13), vec![event(13, "c")]);
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ring_is_bounded_and_a_slow_reader_is_told() {
+    fn the_ring_evicts_old_events_and_a_slow_reader_gets_gone() {
         let mut ring = Ring::new(LogIndex(0));
         let mut slow = ring.after(LogIndex(0)).expect("it is kept");
         for index in 1..=MAX_EVENTS as u64 + 10 {
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_never_divides_an_entry() {
+    fn a_read_never_splits_the_events_of_an_entry() {
         let mut ring = Ring::new(LogIndex(0));
         let many = READ_EVENTS + 100;
         ring.push(LogIndex(1), (0..many).map(|_| event(1, "x")).collect());
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_gap_every_reader_is_told() {
+    fn a_gap_invalidates_existing_cursors() {
         let mut ring = Ring::new(LogIndex(0));
         let mut cursor = ring.after(LogIndex(0)).expect("it is kept");
         ring = ring.emptied(LogIndex(50));

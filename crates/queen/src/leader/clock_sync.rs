@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minority_of_wrong_clocks_cannot_exclude_the_right_time() {
+    fn the_majority_bounds_contain_the_right_time_despite_a_minority_of_wrong_clocks() {
         for (readings, bounds) in [
             (&[100, 101, 9_999][..], Some((101, 101))),
             (&[100, 101, 1], Some((100, 100))),

@@ -227,7 +227,7 @@ mod tests {
     use crate::leader::convert;
 
     #[test]
-    fn reports_that_say_the_same_of_neighbours_are_one_command_and_each_is_confirmed() {
+    fn equal_results_of_adjacent_instances_share_a_command_and_are_all_confirmed() {
         let attempt = |index| AttemptRef { graph: GraphNo(1), node: NodeNo(2), index, fence: Fence(9) };
         let report = |forager, index, result: &str| Command::End {
             forager: ForagerNo(forager),
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_proposed_waits_in_its_order_and_decisions_are_made_anew() {
+    fn requeue_keeps_the_order_of_items_and_drops_planner_decisions() {
         let item = |forager, origin| Item { commands: vec![Command::Drain { forager: ForagerNo(forager) }], origin };
         let lose = Command::Lose { forager: ForagerNo(9), incarnation: Incarnation(1) };
         let mut proposals = Proposals::default();

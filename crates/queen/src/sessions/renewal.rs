@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_is_dropped_if_a_renewal_raced_with_it() {
+    fn a_permit_is_not_revoked_for_silence_if_a_renewal_raced_with_it() {
         let (renewals, id, forager) = (Renewals::default(), SessionId(1), ForagerNo(2));
         let heartbeat = Heartbeat { epoch_seen: Epoch(1), sequence: 1, load: Load::default(), running_digest: 0 };
         let ack = HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(9) };

@@ -123,7 +123,7 @@ async fn unknown_paths_other_methods_and_stale_reads_need_a_token_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_certificate_grants_only_the_statuses_that_members_ask_each_other_for() {
+async fn a_member_certificate_grants_access_only_to_peer_status_routes() {
     let cluster = Cluster::with_auth(THREE, &[]).await;
     let members = cluster.client().cluster().await.expect("it responds").members;
     assert!(members.iter().all(|member| member.reachable), "{members:?}");

@@ -57,7 +57,7 @@ async fn concurrent_uploads_cannot_exceed_the_quota() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_is_short_of_disk_warns_then_refuses_then_holds() {
+async fn low_disk_on_a_follower_warns_then_refuses_submissions_then_holds_assignments() {
     let cluster = Cluster::of(3, &[("lease.ttl", "1m"), ("lease.heartbeat", "20s")]).await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
@@ -86,7 +86,7 @@ async fn a_follower_that_is_short_of_disk_warns_then_refuses_then_holds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_queen_that_is_stopped_does_not_block_the_others() {
+async fn a_stopped_queen_with_a_full_disk_does_not_block_submissions() {
     let mut cluster = Cluster::of(3, &[]).await;
     set_free(&cluster, 3, 0);
     raised(&cluster, 1, AlarmName::LowDisk, Some(3)).await;

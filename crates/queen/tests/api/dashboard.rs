@@ -35,7 +35,7 @@ async fn succeed(forager: &mut Forager, result: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_origin_gets_preflights_and_errors_and_no_other_origin_does() {
+async fn only_member_origins_get_cors_headers_on_preflights_and_errors() {
     let cluster = Cluster::with_auth(THREE, &[]).await;
     let member = format!("http://{}", http(2));
     for (request, status) in [(Request::options("/v1/graphs"), 204), (Request::get("/v1/graphs"), 401)] {
@@ -52,7 +52,7 @@ async fn a_member_origin_gets_preflights_and_errors_and_no_other_origin_does() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_page_may_connect_to_the_members_only() {
+async fn the_content_security_policy_allows_connections_only_to_members() {
     let cluster = Cluster::of(2, &[]).await;
     for (accepted, encoding) in [("gzip, br", Some("gzip")), ("br", None)] {
         let response = send(&cluster, 1, None, Request::get("/").header("accept-encoding", accepted)).await;
@@ -165,7 +165,7 @@ async fn structure_progress_and_timeline_describe_a_running_graph() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeline_with_too_many_attempts_has_their_load() {
+async fn a_timeline_with_too_many_attempts_is_summarized_as_load() {
     let cluster = Cluster::of(1, &[]).await;
     let slots = u32::try_from(Timeline::MAX_ATTEMPTS).expect("it is small") + 1;
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots, ..hello("f") }).await;

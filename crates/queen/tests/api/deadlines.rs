@@ -14,7 +14,7 @@ fn soon(cluster: &Cluster, millis: u64) -> WallTime {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ten_thousand_nodes_expire_once_each_by_the_clock_of_the_cluster() {
+async fn ten_thousand_nodes_each_expire_once_at_their_deadline() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let deadline = soon(&cluster, 3_000);
@@ -45,7 +45,7 @@ async fn ten_thousand_nodes_expire_once_each_by_the_clock_of_the_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_graph_that_cannot_keep_its_deadline_by_its_own_time_outs_is_told_so_and_taken() {
+async fn a_graph_whose_timeouts_exceed_its_deadline_is_accepted_with_a_warning() {
     let cluster = Cluster::of(1, &[]).await;
     let deadline = soon(&cluster, 3_600_000);
     let document = format!(

@@ -51,7 +51,7 @@ async fn a_drill_needs_feature_level_2() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn faults_never_take_more_than_a_minority() {
+async fn a_fault_that_would_break_the_quorum_is_refused() {
     for (queens, tolerated) in [(1, 0), (2, 0), (3, 1), (5, 2)] {
         let cluster = in_drill(queens, ENABLED).await;
         for queen in 1..=tolerated {
@@ -65,7 +65,7 @@ async fn faults_never_take_more_than_a_minority() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_must_fit_the_drill_the_process_the_term_and_the_lease() {
+async fn a_fault_needs_a_running_drill_the_current_process_and_term_and_a_safe_duration() {
     let cluster = in_drill(3, ENABLED).await;
     let valid = request(&cluster, 1, FaultKind::Kill).await;
     assert_eq!(valid.duration_ms, 4_000);

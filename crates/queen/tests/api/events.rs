@@ -41,7 +41,7 @@ async fn events_of_a_graph_come_in_log_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_queens_tell_the_same_from_the_same_position() {
+async fn all_queens_stream_the_same_events_from_the_same_position() {
     let cluster = Cluster::of(3, &[]).await;
     let client = cluster.client();
     let start = client.cluster().await.expect("it answers").applied_index;
@@ -58,7 +58,7 @@ async fn all_queens_tell_the_same_from_the_same_position() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_position_that_is_gone_is_said_so() {
+async fn a_position_from_before_a_restart_returns_410_gone() {
     let mut cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
     cluster.stop(1).await;
@@ -71,7 +71,7 @@ async fn a_position_that_is_gone_is_said_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_goes_on_at_another_queen() {
+async fn a_stream_resumes_on_another_queen_when_its_queen_stops() {
     let mut cluster = Cluster::of(3, &[]).await;
     let first = cluster.followers().await[0];
     let others: Vec<usize> = (1..=3).filter(|id| *id != first).collect();
@@ -96,7 +96,7 @@ async fn a_stream_goes_on_at_another_queen() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_with_nothing_to_tell_says_where_it_is_whatever_others_do() {
+async fn an_idle_stream_reports_its_position_while_other_graphs_are_busy() {
     let cluster = Cluster::of(1, &[]).await;
     let start = cluster.client().cluster().await.expect("it answers").applied_index;
     let mut stream = cluster.client().events(Some(start), Some("quiet"));
@@ -119,7 +119,7 @@ async fn a_stream_with_nothing_to_tell_says_where_it_is_whatever_others_do() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_that_lost_the_others_ends_its_streams_and_begins_none() {
+async fn an_isolated_queen_closes_its_streams_and_refuses_new_ones() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     let start = cluster.client().cluster().await.expect("it answers").applied_index;

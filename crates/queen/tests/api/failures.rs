@@ -14,7 +14,7 @@ use crate::forager::{Forager, hello};
 const GRAPH: &str = r#"{"id": "late", "nodes": {"a": {"tool": "echo"}}}"#;
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_has_the_leader_answer() {
+async fn a_follower_forwards_requests_to_the_leader() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
     let client = cluster.client_of(&[follower]);
@@ -39,7 +39,7 @@ async fn a_forwarded_request_is_not_forwarded_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_go_on_after_the_leader_is_gone() {
+async fn requests_succeed_after_the_leader_stops() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.stop(leader).await;
@@ -48,7 +48,7 @@ async fn requests_go_on_after_the_leader_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_majority_submissions_are_refused_in_time() {
+async fn submissions_fail_quickly_without_a_quorum() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.client().transfer(Some(3)).await.expect("queen 3 takes over");
     cluster.submit("g").await;
@@ -66,7 +66,7 @@ async fn without_a_majority_submissions_are_refused_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_falls_silent_towards_clients_does_not_hold_them() {
+async fn a_request_forwarded_to_an_unresponsive_leader_fails_quickly() {
     let cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.network.silence(&http(leader));
@@ -85,7 +85,7 @@ async fn leadership_is_handed_over_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_to_hand_over_that_is_sent_again_moves_nothing() {
+async fn a_repeated_transfer_request_moves_leadership_only_once() {
     let cluster = Cluster::of(3, &[]).await;
     let former = cluster.leader().await;
     let term = async || cluster.client().cluster().await.expect("it answers").term;
@@ -103,7 +103,7 @@ async fn a_request_to_hand_over_that_is_sent_again_moves_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_tells_foragers_of_a_new_leader_unasked() {
+async fn a_follower_announces_a_new_leader_to_its_foragers() {
     let cluster = Cluster::of(3, &[]).await;
     let former = cluster.leader().await;
     let next = (1..=3).find(|queen| *queen != former).expect("there are three");
@@ -152,7 +152,7 @@ async fn a_stale_read_needs_no_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_queen_costs_a_client_only_a_moment() {
+async fn a_client_quickly_skips_an_unresponsive_queen() {
     let cluster = Cluster::of(3, &[]).await;
     let (leader, silent) = (cluster.leader().await, cluster.followers().await[0]);
     cluster.network.silence(&http(silent));

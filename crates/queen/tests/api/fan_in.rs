@@ -75,7 +75,7 @@ async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_failure_at_level_1_names_the_upgrade_and_the_setting() {
+async fn oversized_arguments_at_level_1_fail_with_an_upgrade_hint() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
     fan_in(&cluster).await;
     let reason = cluster.client().graph("g").await.expect("it exists").troubles[0].reason.clone().expect("it failed");

@@ -27,7 +27,7 @@ async fn heard_ms_ago(cluster: &Cluster) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_heartbeat_is_answered_with_a_lease_of_the_incarnation() {
+async fn only_a_registered_forager_gets_a_lease_for_its_heartbeat() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let (ack, _) = forager.beat().await;
@@ -39,7 +39,7 @@ async fn a_heartbeat_is_answered_with_a_lease_of_the_incarnation() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_suspension_that_is_too_short_to_matter_shortens_leases_all_the_same() {
+async fn a_brief_suspension_of_the_leader_shortens_the_leases_it_grants() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.clocks.suspend(400);
@@ -48,7 +48,7 @@ async fn a_suspension_that_is_too_short_to_matter_shortens_leases_all_the_same()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_machine_was_suspended_gives_up_office() {
+async fn a_leader_steps_down_after_its_machine_was_suspended() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.clocks.suspend(1_000);
@@ -64,7 +64,7 @@ async fn a_leader_whose_machine_was_suspended_gives_up_office() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn for_as_long_as_a_leader_stood_still_nobody_was_silent() {
+async fn a_leader_stall_extends_heartbeat_deadlines() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     forager.beat().await;

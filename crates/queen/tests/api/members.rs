@@ -53,7 +53,7 @@ async fn a_queen_is_added_promoted_and_removed_through_any_queen() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_changed_is_refused_with_its_reason() {
+async fn invalid_membership_changes_are_refused_with_the_matching_problem() {
     let mut cluster = Cluster::of(2, &[]).await;
     let client = cluster.client();
     let kind = |answer| refused(answer).map(|_| ()).map_err(|problem| (problem.status, problem.kind().to_owned()));
@@ -94,7 +94,7 @@ async fn a_queen_that_joins_is_not_ready_before_it_is_a_member() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn foragers_are_told_of_queens_that_come_and_go() {
+async fn foragers_receive_the_member_list_after_each_membership_change() {
     let mut cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let new = cluster.join().await;

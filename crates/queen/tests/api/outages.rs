@@ -74,7 +74,7 @@ async fn a_silent_forager_gets_no_lease_until_its_mark_is_cleared() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn most_of_a_long_wait_for_a_rate_is_committed_for_the_next_leader() {
+async fn the_progress_of_a_long_rate_limit_wait_is_committed_periodically() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let mut echo = client.tool_definition("echo").await.expect("it is built in");

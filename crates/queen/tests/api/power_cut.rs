@@ -47,7 +47,7 @@ async fn becomes(cluster: &Cluster, node: &str, state: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_may_have_started_before_is_of_unknown_fate_and_not_never_started() {
+async fn unreported_attempts_count_as_interrupted_after_a_forager_reboot() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;
     cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
@@ -65,7 +65,7 @@ async fn what_may_have_started_before_is_of_unknown_fate_and_not_never_started()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_forager_that_kept_its_journal_says_itself_what_never_started() {
+async fn unstarted_attempts_are_resent_to_a_forager_that_kept_its_journal() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;
     cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
@@ -101,7 +101,7 @@ async fn level_after_first_start(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_killed_during_its_first_start_gets_its_level() {
+async fn a_cluster_killed_during_its_first_start_still_reaches_the_latest_feature_level() {
     for levels in [&[FeatureLevel::LATEST][..], &[FeatureLevel::LATEST; 3]] {
         for steps in [0].into_iter().chain((0..).map(|power| 1 << power)) {
             let (level, was_raised) = level_after_first_start(levels, steps, levels).await;

@@ -30,7 +30,7 @@ async fn graphs_are_listed_page_by_page() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_are_listed_as_wholes_and_by_state_as_instances() {
+async fn a_node_list_expands_arrays_only_when_filtered_by_state() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     let wholes = client.nodes("g", &Page::first()).await.expect("it is answered");
@@ -46,7 +46,7 @@ async fn nodes_are_listed_as_wholes_and_by_state_as_instances() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_is_shown_with_what_it_needs() {
+async fn a_node_is_shown_with_its_arguments_and_dependencies() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     let a = client.node("g", "a").await.expect("it is there");
@@ -61,7 +61,7 @@ async fn a_node_is_shown_with_what_it_needs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_instance_is_explained() {
+async fn explain_returns_the_reason_why_an_instance_waits() {
     let cluster = cluster_with_graph().await;
     let explained = cluster.client().explain("g", "b").await.expect("it is there");
     assert_eq!((explained.reason.as_str(), explained.state.as_str()), ("waits_for", "waiting"));
@@ -74,7 +74,7 @@ async fn an_instance_is_explained() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_there_is_said_so() {
+async fn unknown_resources_return_404_and_a_missing_result_returns_409() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     for path in [
@@ -94,7 +94,7 @@ async fn what_is_not_there_is_said_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_understood_is_refused() {
+async fn malformed_requests_return_400_and_an_unneeded_decision_returns_409() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     for path in [
@@ -114,7 +114,7 @@ async fn what_cannot_be_understood_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_answer_tells_its_index() {
+async fn every_response_has_a_log_index_header() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     let mut last = 0;
@@ -128,7 +128,7 @@ async fn every_answer_tells_its_index() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn metrics_tell_what_is_ready() {
+async fn metrics_report_leadership_ready_nodes_and_free_slots() {
     let cluster = cluster_with_graph().await;
     let text = read(&cluster.client(), "/metrics").await.expect("it is there").text();
     for line in ["antfarm_is_leader 1\n", "antfarm_ready_nodes{class=\"io\"} 6\n", "antfarm_slots{state=\"free\"} 0\n"]

@@ -25,7 +25,7 @@ async fn is_dismissed(forager: &mut Forager) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent() {
+async fn a_second_process_gets_a_forager_name_only_after_the_lease_expires() {
     let cluster = Cluster::of(1, &SHORT_LEASE).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let mut second = Forager::connect(&cluster).await;
@@ -54,7 +54,7 @@ async fn a_name_that_is_heard_is_refused_to_another_process_until_it_is_silent()
 }
 
 #[tokio::test(start_paused = true)]
-async fn with_the_journal_another_process_takes_over_at_once_and_the_first_gets_nothing_more() {
+async fn a_process_with_the_journal_takes_over_at_once_and_detaches_the_old_session() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
@@ -73,7 +73,7 @@ async fn with_the_journal_another_process_takes_over_at_once_and_the_first_gets_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_gets_nothing_that_is_meant_for_an_incarnation_that_said_hello_and_went() {
+async fn a_superseded_session_is_detached_even_if_its_successor_has_disconnected() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
     first.beat().await;
@@ -90,7 +90,7 @@ async fn a_session_gets_nothing_that_is_meant_for_an_incarnation_that_said_hello
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_that_was_never_answered_has_the_incarnation_that_it_was_given() {
+async fn a_process_that_missed_its_welcome_keeps_its_incarnation_on_reconnect() {
     let cluster = Cluster::of(1, &[]).await;
     let of_it = || Hello { process: Some(7), ..hello("f") };
     let (first, incarnation) = Forager::registered(&cluster, of_it()).await;
@@ -105,7 +105,7 @@ async fn a_process_that_was_never_answered_has_the_incarnation_that_it_was_given
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_forager_holds_unstarted_is_sent_again_or_taken_back() {
+async fn unstarted_attempts_in_a_hello_are_resent_if_open_and_cancelled_if_unknown() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;

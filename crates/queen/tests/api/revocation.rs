@@ -16,7 +16,7 @@ async fn is_turned_away(forager: &mut Forager) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_queen_closes_its_sessions_and_its_attempts_outlast_its_lease() {
+async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_after_its_lease() {
     let cluster = Cluster::of(3, &[]).await;
     let (mut at_leader, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let mut at_follower = Forager::connect_to(&cluster, cluster.followers().await[0]).await;

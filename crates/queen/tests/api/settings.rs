@@ -47,7 +47,7 @@ async fn a_rolling_restart_with_a_shorter_lease_waits_out_the_old_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leaders_file_takes_effect_only_with_a_majority() {
+async fn changed_settings_take_effect_only_when_a_majority_of_voters_has_them() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.restart_with(1, |config| config.lease.ttl = Span::from_secs(60)).await;
     make_leader(&cluster, 1).await;

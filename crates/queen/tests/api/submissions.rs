@@ -11,7 +11,7 @@ const GRAPH: &str =
     r#"{"id": "g", "nodes": {"a": {"tool": "echo"}, "b": {"tool": "echo", "args": {"x": {"$ref": "a"}}}}}"#;
 
 #[tokio::test(start_paused = true)]
-async fn the_same_graph_again_is_the_same_submission() {
+async fn resubmitting_an_identical_graph_is_idempotent() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let first = client.submit(GRAPH, "application/json").await.expect("it is valid");
@@ -30,7 +30,7 @@ async fn another_graph_under_the_same_id_is_a_conflict() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_faults_are_told_with_their_places() {
+async fn an_invalid_graph_reports_every_error_with_its_path_and_line() {
     let cluster = Cluster::of(1, &[]).await;
     let yaml = "id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [nobody]}\n";
     let problem = refused(cluster.client().submit(yaml, "application/yaml").await).expect_err("it has faults");
@@ -41,7 +41,7 @@ async fn all_faults_are_told_with_their_places() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lines_are_a_graph_too() {
+async fn a_graph_can_be_submitted_as_ndjson() {
     let cluster = Cluster::of(1, &[]).await;
     let lines = "{\"id\": \"lines\"}\n{\"id\": \"a\", \"tool\": \"echo\"}\n{\"id\": \"b\", \"tool\": \"echo\", \"after\": [\"a\"]}\n";
     let submitted = cluster.client().submit(lines, "application/x-ndjson").await.expect("it is valid");
@@ -49,7 +49,7 @@ async fn lines_are_a_graph_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_graph_larger_than_an_entry_appears_whole() {
+async fn a_graph_larger_than_a_log_entry_is_stored_completely() {
     let cluster = Cluster::of(1, &[("limits.entry_bytes", "64KiB"), ("limits.result_bytes", "1KiB")]).await;
     let nodes: Vec<String> =
         (0..5_000).map(|n| format!("\"node-{n}\": {{\"tool\": \"echo\", \"args\": \"{}\"}}", "x".repeat(50))).collect();
@@ -130,7 +130,7 @@ async fn a_graph_is_paused_resumed_cancelled_and_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_same_graph_after_retention_is_answered_with_its_final_state_even_without_its_tool() {
+async fn resubmitting_a_removed_graph_returns_its_final_state_even_if_its_tool_is_deleted() {
     let cluster = Cluster::of(1, &[("retention.finished", "1s")]).await;
     let client = cluster.client();
     let manifest = Manifest::new(Name::new("mine").expect("a name"), CostClass::Io);

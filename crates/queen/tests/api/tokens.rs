@@ -61,7 +61,7 @@ async fn a_follower_that_lags_accepts_a_new_token_and_the_leader_refuses_a_revok
 }
 
 #[tokio::test(start_paused = true)]
-async fn open_streams_and_waiting_reads_end_with_their_token() {
+async fn open_streams_and_waiting_reads_fail_when_their_token_expires_or_is_revoked() {
     let cluster = Cluster::with_auth(THREE, &[]).await;
     cluster.submit("g").await;
     for (queen, ttl) in [(1, None), (2, None), (3, None), (1, Some(Span(3_000))), (2, Some(Span(3_000)))] {
@@ -126,7 +126,7 @@ async fn at_level_1_only_the_bootstrap_token_exists() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_without_authentication_vouches_for_no_unknown_token() {
+async fn a_leader_with_authentication_off_still_checks_tokens_for_followers() {
     let mut cluster = Cluster::of(3, &[]).await;
     let secret = create(&cluster, "early", TokenRole::Read, None).await;
     let follower = cluster.followers().await[0];

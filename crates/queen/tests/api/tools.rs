@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::cluster::{Cluster, read, refused};
 
 #[tokio::test(start_paused = true)]
-async fn a_manifest_is_declared_changed_and_withdrawn() {
+async fn a_manifest_can_be_created_updated_and_deleted() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let mut manifest = ManifestDocument::from(&Manifest::new(Name::new("score").expect("a name"), CostClass::Model));
@@ -28,7 +28,7 @@ async fn a_manifest_is_declared_changed_and_withdrawn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tool_in_use_cannot_be_withdrawn() {
+async fn a_tool_in_use_cannot_be_deleted() {
     let cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
     let problem = refused(cluster.client().delete_tool("echo").await).expect_err("a graph uses it");

@@ -17,7 +17,7 @@ async fn check<T: Serialize + DeserializeOwned>(cluster: &Cluster, path: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_views_of_the_client_are_those_of_the_queens() {
+async fn client_views_round_trip_every_field_of_queen_responses() {
     let cluster = Cluster::of(1, &[]).await;
     let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "args": {"x": 1}}, "fan": {"tool": "echo", "array": {"count": 2}}}}"#;
     cluster.client().submit(graph, "application/json").await.expect("it is valid");

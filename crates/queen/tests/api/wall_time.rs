@@ -32,7 +32,7 @@ async fn cluster_time_follows_the_clocks_a_year_ahead_and_back_without_ending_re
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_leader_rewinds_before_its_first_write() {
+async fn a_new_leader_rewinds_cluster_time_before_its_first_write() {
     let mut cluster = Cluster::of(1, &[]).await;
     cluster.clocks.set_wall_error(YEAR_MS);
     assert_eq!(error_secs(&cluster, "ahead").await, 0);

@@ -39,7 +39,7 @@ async fn reason_in(cluster: &Cluster, node: &str, state: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_missing_pointer() {
+async fn the_failure_reason_for_a_missing_json_pointer_is_reworded() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, attempt) = start(&cluster).await;
     let result = JsonText::new("{}".to_owned()).expect("it is JSON");
@@ -49,7 +49,7 @@ async fn a_missing_pointer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_irrevocable_attempt_returned_after_its_start() {
+async fn the_reason_for_an_attempt_returned_after_its_start_is_reworded() {
     let cluster = Cluster::of(1, &[]).await;
     let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };

@@ -1,4 +1,4 @@
-//! What a graph demands of placement: `max_parallel` and `requires`.
+//! A graph's scheduling constraints: `max_parallel` and `requires`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The digest by which two submissions of a graph are found to be equal.
+//! The digest that decides whether two submissions are the same graph.
 
 use sha2::{Digest, Sha256};
 
@@ -7,10 +7,10 @@ use crate::{
 };
 
 impl Graph {
-    /// SHA-256 over the compiled graph. Documents that differ only in language, spaces or defaults have the same.
+    /// SHA-256 of the compiled graph. Documents that differ only in format, whitespace or defaults have equal digests.
     ///
-    /// The form is fixed: digests are stored and compared between versions. Every part has its length before it or a
-    /// length of its own, so no two graphs have the same form.
+    /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
+    /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
         // A new field must leave the digest unchanged while it has its default value.
         let Self { id, on_failure, on_deadline, nodes } = self;

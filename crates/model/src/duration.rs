@@ -1,4 +1,4 @@
-//! Durations as people write them.
+//! Parses and formats human-readable durations.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use serde::de::{Deserializer, Error, Visitor};
 use crate::Span;
 use crate::time::UNITS;
 
-/// Characters of a wrong text that its error repeats.
+/// The most characters of invalid input that an error quotes.
 const LONGEST_QUOTE: usize = 64;
 
 /// A text that is not a [`Span`]. The message gives the reason.
@@ -55,7 +55,7 @@ impl fmt::Display for InvalidSpan {
 fn read(text: &str) -> Result<Span, Reason> {
     let text = text.trim();
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    // jiff limits the number of digits, which this form never did.
+    // Plain `NUMBER UNIT` is parsed here, because jiff limits the number of digits.
     let milliseconds = match UNITS.iter().find(|(name, _)| *name == unit && !number.is_empty()) {
         Some((_, factor)) => number.parse().unwrap_or(u64::MAX).saturating_mul(*factor),
         None => read_with_jiff(text)?,

@@ -1,13 +1,13 @@
-//! A fault in a document, by its place.
+//! An error in a document, with its location.
 
 use std::fmt;
 
-/// One fault in a document. All faults of a document are reported at once.
+/// One error in a document. All errors of a document are reported together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// Where, as a path (`nodes.fetch.args.url`, `nodes[3].after[0]`); empty for the whole document.
+    /// The path of the value (`nodes.fetch.args.url`, `nodes[3].after[0]`); empty for the whole document.
     pub path: String,
-    /// Line and column in the text, both from 1, where they are known.
+    /// The 1-based line and column in the text, if known.
     pub position: Option<(u32, u32)>,
     /// What is wrong, and what would be right.
     pub message: String,

@@ -1,4 +1,4 @@
-//! The feature level, which tells what a cluster may write.
+//! The feature level, which determines what a cluster may write.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Hostile bytes for documents and the small texts in them.
+//! Fuzz targets for documents and for the names, times and pointers in them.
 
 mod as_yaml;
 
@@ -9,16 +9,16 @@ use crate::{Fault, Graph, InstanceName, Limits, Manifest, Name, Span, WallTime, 
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
 const GROWTH: usize = 3;
 
-/// All faults that are told, with their paths and messages.
+/// Memory for all reported errors, with their paths and messages.
 const FAULTS_BYTES: usize = document::MAX_FAULTS * (2 << 10);
 
 /// The tokens that the YAML parser keeps while it looks for the colon of a key, 1,024 characters ahead.
 const LOOK_AHEAD_BYTES: usize = 640 << 10;
 
-/// A graph with everything that graphs have.
+/// A sample graph that uses a wide range of fields.
 const GRAPH: &str = r#"{"id": "g", "on_failure": "continue", "on_deadline": "skip_successors",
   "defaults": {"timeout": "10m", "retries": 2}, "nodes": {
   "fetch": {"tool": "http", "args": {"url": "x\u00e4\n", "n": [1, -2.5e3, true, null]}, "retries": 3,
@@ -92,18 +92,18 @@ fn graph(bytes: &[u8]) -> Option<Graph> {
     told(document::graph(bytes, &limits(bytes)))
 }
 
-/// Aliases and parameters get a small budget, so that the bound on memory still says something about the rest.
+/// Aliases and parameters get a small budget, so that the memory bound stays meaningful for the rest.
 fn limits(bytes: &[u8]) -> Limits {
     let small = Limits { nodes: 100, graph_bytes: 64 << 10, ..Limits::default() };
     if document::may_expand(bytes) { small } else { Limits::default() }
 }
 
-/// The value; or nothing, after its faults were written out, one after the other.
+/// Returns the value, or formats each error and returns `None`.
 fn told<T>(read: Result<T, Vec<Fault>>) -> Option<T> {
     read.inspect_err(|faults| faults.iter().for_each(|fault| drop(fault.to_string()))).ok()
 }
 
-/// A graph keeps what those rely on who use it, and survives being written, also in the other language.
+/// Asserts that a graph keeps its invariants, and round-trips through both JSON and YAML.
 fn is_sound(bytes: &[u8], graph: &Graph) {
     assert_eq!(graph.check_sound(), Ok(()));
     let json = graph.to_json();
@@ -187,7 +187,7 @@ fn json_as_both_readers_read_it() {
         );
 }
 
-/// The values of a tree, without their places.
+/// The values of a tree, without their positions.
 fn values(tree: &Tree<'_>) -> String {
     let text = |text: &str| format!("{text:?}");
     match &tree.value {

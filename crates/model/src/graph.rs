@@ -1,4 +1,4 @@
-//! A task graph as it is submitted, checked and compiled: names of nodes have become numbers.
+//! A validated, compiled task graph, in which nodes refer to each other by number.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::{Name, NodeNo, Span, WallTime};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnFailure {
-    /// The graph fails: what runs is cancelled, what waits is skipped.
+    /// The graph fails: running nodes are cancelled and waiting nodes are skipped.
     #[default]
     FailGraph,
     /// Only the successors of the failed node are skipped.
@@ -21,7 +21,7 @@ pub enum OnFailure {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnDeadline {
-    /// The graph expires: what runs is cancelled, what waits is skipped.
+    /// The graph expires: running nodes are cancelled and waiting nodes are skipped.
     #[default]
     FailGraph,
     /// The successors of the expired node are skipped; the graph expires at its end.
@@ -50,7 +50,7 @@ pub struct Node {
     pub id: Name,
     /// The tool that it calls.
     pub tool: Name,
-    /// What the tool is given.
+    /// The tool's arguments.
     pub args: Args,
     /// Nodes that must have succeeded before, without duplicates; those of `args.references` are not repeated here.
     pub after: Vec<Dependency>,
@@ -58,9 +58,9 @@ pub struct Node {
     pub deadline: Option<WallTime>,
     /// Before this moment the node is not ready.
     pub not_before: Option<WallTime>,
-    /// The longest run of an attempt; the manifest's, if none.
+    /// The time limit of an attempt. `None` uses the manifest's.
     pub timeout: Option<Span>,
-    /// Further tries after the first; the manifest's, if none.
+    /// The number of retries after the first attempt. `None` uses the manifest's.
     pub retries: Option<u32>,
     /// The only forager that may run it.
     pub pin: Option<Name>,
@@ -80,24 +80,24 @@ impl Node {
 pub struct Dependency {
     /// The node.
     pub node: NodeNo,
-    /// The instance; all of them, if none.
+    /// The instance, or `None` for all of them.
     pub index: Option<u32>,
 }
 
 impl Dependency {
-    /// The whole node, whichever instance this is.
+    /// The dependency on all instances of the same node.
     #[must_use]
     pub const fn all(self) -> Self {
         Self { node: self.node, index: None }
     }
 }
 
-/// Arguments as canonical JSON (no spaces; keys in document order) with the places of the references in it.
+/// Arguments as canonical JSON (no whitespace, keys in document order), with the offsets of their references.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Args {
-    /// The JSON text. Where a reference stands, there is `null`.
+    /// The JSON text, with `null` in place of each reference.
     pub json: Arc<str>,
-    /// The references, by rising `at`.
+    /// The references, sorted by `at`.
     pub references: Vec<Reference>,
 }
 
@@ -106,8 +106,8 @@ pub struct Args {
 pub struct Reference {
     /// The byte offset in `json` of the `null` that the result replaces.
     pub at: u32,
-    /// Whose result. A reference to an array node without an index is the list of its results.
+    /// The source of the result. A reference to an array node without an index yields the list of its results.
     pub of: Dependency,
-    /// The part of the result, as an RFC 6901 JSON pointer (`/rows/0`); the whole, if none.
+    /// The part of the result, as an RFC 6901 JSON pointer (`/rows/0`), or `None` for all of it.
     pub pointer: Option<Arc<str>>,
 }

@@ -1,4 +1,4 @@
-//! Names for people and dense numbers for machines.
+//! Validated names, and the numeric ids that replace them internally.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ macro_rules! number {
 }
 
 number!(
-    /// A submission, numbered in the order in which it was accepted. Never used twice.
+    /// A submission, numbered in order of acceptance. Never reused.
     GraphNo(u64)
 );
 number!(
@@ -33,19 +33,20 @@ number!(
     ForagerNo(u32)
 );
 number!(
-    /// A tool's name, numbered in the order in which it was first heard of.
+    /// A tool's name, numbered in order of first appearance.
     ToolNo(u32)
 );
 number!(
-    /// One registration of a forager. Never used twice in a cluster; rises.
+    /// One registration of a forager. It increases, and is never reused in a cluster.
     Incarnation(u64)
 );
 number!(
-    /// The Raft term, when it is given to foragers; the generation stands in the upper 16 bits.
+    /// The Raft term as sent to foragers, with the generation in the upper 16 bits.
     Epoch(u64)
 );
 number!(
-    /// The log index of the entry that made an assignment; rises for every instance. The generation stands in the upper 16 bits.
+    /// The log index of the entry that made an assignment, with the generation in the upper 16 bits. It increases with
+    /// each attempt of an instance.
     Fence(u64)
 );
 number!(
@@ -53,16 +54,16 @@ number!(
     LogIndex(u64)
 );
 number!(
-    /// The id of a member of the Raft configuration. Never used twice in a cluster.
+    /// The id of a member of the Raft configuration. Never reused in a cluster.
     MemberId(u64)
 );
 
-/// A name that people give: `[A-Za-z0-9][A-Za-z0-9._-]{0,127}`.
+/// A user-chosen name: `[A-Za-z0-9][A-Za-z0-9._-]{0,127}`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Name(Arc<str>);
 
-/// Why a text is no [`Name`].
+/// Why a text is not a valid [`Name`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
     /// The text is empty.
@@ -71,7 +72,7 @@ pub enum InvalidName {
     /// The text has more than 128 characters.
     #[error("a name has at most 128 characters; this one has {0}")]
     TooLong(usize),
-    /// The first character is no letter or digit.
+    /// The first character is not a letter or digit.
     #[error("a name begins with a letter or a digit (A-Z, a-z, 0-9), not with {0:?}")]
     BadStart(char),
     /// A later character is not allowed.
@@ -83,7 +84,7 @@ impl Name {
     /// The longest name, in characters.
     pub const MAX_LENGTH: usize = 128;
 
-    /// Checks a text.
+    /// Validates `text` as a name.
     pub fn new(text: &str) -> Result<Self, InvalidName> {
         let first = text.chars().next().ok_or(InvalidName::Empty)?;
         if !first.is_ascii_alphanumeric() {

@@ -1,4 +1,4 @@
-//! What people call a node or one instance of an array node: `fan`, `fan[3]`.
+//! The name of a node or of one instance of an array node: `fan`, `fan[3]`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,17 +10,17 @@ use crate::{InvalidName, Name};
 pub struct InstanceName {
     /// The node.
     pub node: Name,
-    /// The instance; the whole node, if none.
+    /// The instance, or `None` for the whole node.
     pub index: Option<u32>,
 }
 
-/// Why a text is no [`InstanceName`].
+/// Why a text is not a valid [`InstanceName`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidInstanceName {
-    /// The part before the index is no name.
+    /// The part before the index is not a valid name.
     #[error(transparent)]
     Name(#[from] InvalidName),
-    /// What follows the name is no index.
+    /// The part after the name is not a valid index.
     #[error(
         "an index is a whole number in brackets after the name, without leading zeros and below 4294967296, such as fan[3]"
     )]

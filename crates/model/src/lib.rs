@@ -1,7 +1,7 @@
-//! Values of the domain and their validation: ids, time, task graphs, tool manifests, limits.
+//! Domain types and their validation: ids, time, task graphs, tool manifests and limits.
 //!
-//! Pure: no clock, socket, disk, thread or random number. Everything that arrives from outside becomes one of these
-//! types or a list of [`Fault`]s that names every fault by its path.
+//! The crate is pure: it uses no clock, socket, disk, thread or random number. External input is parsed into one of
+//! these types, or into a list of [`Fault`]s that locates every error by its path.
 
 mod constraints;
 mod digest;

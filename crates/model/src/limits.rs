@@ -1,13 +1,13 @@
-//! Bounds of what is accepted from outside.
+//! Size limits on external input.
 
 use serde::{Deserialize, Serialize};
 
-/// How large things may be. Every one is a refusal with its name when it is exceeded.
+/// Size limits. Input that exceeds one is refused with an error that names the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     /// The text of a graph, in bytes.
     pub graph_bytes: u64,
-    /// Nodes of a graph; its instances count ten to the node.
+    /// The nodes of a graph. It may have ten times as many instances.
     pub nodes: u32,
     /// A Raft entry, in bytes.
     pub entry_bytes: u32,
@@ -30,7 +30,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Instances that a graph may have in all.
+    /// The most instances that a graph may have in total.
     pub fn instances(&self) -> u64 {
         u64::from(self.nodes) * 10
     }

@@ -1,4 +1,4 @@
-//! What a tool's manifest says: how dear it is, and what its repetition does.
+//! Tool manifests: cost class, effect class, timeout and retries.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Name, SHELL_TOOL, Span};
 
-/// How dear a tool is; each class has a queue of its own.
+/// The kind of resource that a tool mainly uses. Each class has its own queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CostClass {
@@ -43,7 +43,7 @@ impl fmt::Display for CostClass {
     }
 }
 
-/// What running a tool twice would do; decides what happens when an attempt's fate is unknown.
+/// Whether a tool is safe to repeat. It decides what happens when an attempt's outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EffectClass {
@@ -54,7 +54,7 @@ pub enum EffectClass {
     /// A write whose target can check the fence: reissued only when its forager is lost.
     #[default]
     Guarded,
-    /// A payment, a mail: never reissued by itself.
+    /// An effect such as a payment or an email: never reissued automatically.
     Irrevocable,
 }
 
@@ -86,7 +86,7 @@ impl fmt::Display for EffectClass {
 pub struct Backoff {
     /// The wait after the first failure.
     pub initial: Span,
-    /// By how much each further wait is longer, in percent; 200 doubles it.
+    /// The multiplier for each further wait, in percent; 200 doubles it.
     pub factor_percent: u32,
     /// The longest wait.
     pub max: Span,
@@ -118,25 +118,25 @@ impl Backoff {
 /// The description of a tool. A tool without one is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// What nodes call it.
+    /// The name that nodes use for the tool.
     pub name: Name,
-    /// How dear it is.
+    /// The cost class, which selects the queue.
     pub cost_class: CostClass,
-    /// What its repetition does.
+    /// Whether the tool is safe to repeat.
     pub effects: EffectClass,
-    /// The longest run of an attempt, unless the node says another.
+    /// The time limit of an attempt, unless the node overrides it.
     pub timeout: Span,
-    /// Further tries after the first, unless the node says another number.
+    /// The number of retries after the first attempt, unless the node overrides it.
     pub retries: u32,
-    /// The wait between tries.
+    /// The wait between attempts.
     pub backoff: Backoff,
 }
 
 impl Manifest {
-    /// The longest run of an attempt, where a manifest does not say another.
+    /// The timeout of a manifest that specifies none.
     pub const DEFAULT_TIMEOUT: Span = Span::from_secs(600);
 
-    /// Further tries after the first, where a manifest does not say another number.
+    /// The retry count of a manifest that specifies none.
     pub const DEFAULT_RETRIES: u32 = 2;
 
     /// A manifest with the defaults: `guarded`, 10 minutes, 2 retries, back-off from 1 s, doubling, to 1 minute.

@@ -1,4 +1,4 @@
-//! JSON pointers (RFC 6901) into JSON text, without a tree of values.
+//! Evaluates JSON pointers (RFC 6901) on JSON text without building a tree.
 
 mod index;
 
@@ -10,13 +10,13 @@ use serde_json::value::RawValue;
 
 pub use index::PointerIndex;
 
-/// Steps that a pointer may have.
+/// The most steps that a pointer may have.
 pub const MAX_STEPS: usize = 64;
 
-/// Why a text is no pointer.
+/// Why a text is not a valid pointer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPointer {
-    /// A pointer that is not empty begins with a slash.
+    /// The pointer is not empty and does not begin with a slash.
     #[error("a JSON pointer begins with '/', as in /rows/0")]
     NoSlash,
     /// A tilde is not followed by 0 or 1.
@@ -27,7 +27,7 @@ pub enum InvalidPointer {
     TooLong,
 }
 
-/// Checks the form of a pointer.
+/// Checks the syntax of a pointer.
 pub fn check(pointer: &str) -> Result<(), InvalidPointer> {
     if !pointer.is_empty() && !pointer.starts_with('/') {
         return Err(InvalidPointer::NoSlash);
@@ -38,9 +38,9 @@ pub fn check(pointer: &str) -> Result<(), InvalidPointer> {
     if pointer.split('/').skip(1).count() > MAX_STEPS { Err(InvalidPointer::TooLong) } else { Ok(()) }
 }
 
-/// The part of a JSON text that a pointer names, as it stands there; nothing if there is none, or if the text is no JSON.
+/// The slice of `json` that `pointer` selects. Returns `None` if there is no such part or the JSON is invalid.
 ///
-/// Of equal keys in one object the last counts, as most readers of JSON have it. Takes time linear in the text.
+/// If an object has duplicate keys, the last one wins, as in most JSON parsers. Takes time linear in the text.
 pub fn find<'a>(json: &'a str, pointer: &str) -> Option<&'a str> {
     if pointer.is_empty() {
         return Some(json.trim_ascii());
@@ -74,7 +74,7 @@ fn unescape(step: &str) -> Cow<'_, str> {
     if step.contains('~') { Cow::Owned(step.replace("~1", "/").replace("~0", "~")) } else { Cow::Borrowed(step) }
 }
 
-/// The steps still to go, at least one, without the first slash.
+/// The remaining steps, at least one, without the leading slash.
 struct Steps<'p>(&'p str);
 
 impl Steps<'_> {

@@ -9,7 +9,7 @@ pub enum Order {
     /// The earliest deadline, then submission order.
     #[default]
     Deadline,
-    /// One of the graph with the fewest open attempts in the class.
+    /// An instance of the graph with the fewest open attempts in the class.
     Fair,
 }
 

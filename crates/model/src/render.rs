@@ -1,4 +1,4 @@
-//! Arguments with results in the places of their references.
+//! Renders arguments by replacing their references with results.
 
 use crate::pointer::PointerIndex;
 use crate::{Args, NodeNo, Reference, pointer};
@@ -49,15 +49,15 @@ pub enum RenderError {
         /// The instance.
         index: u32,
     },
-    /// The text would be longer than the bound.
+    /// The rendered text would exceed the limit.
     #[error("the arguments with their results take more than {limit} bytes; refer to smaller parts of the results")]
     TooLarge {
-        /// The bound, in bytes.
+        /// The limit, in bytes.
         limit: usize,
     },
 }
 
-/// The arguments as JSON text with every reference, by rising position in `json`, replaced by what it names. Never
+/// Returns `json` with every reference replaced by its value. The references must be sorted by position. Never
 /// allocates more than twice `max_bytes`.
 pub fn render(
     json: &str,
@@ -81,14 +81,14 @@ pub fn render(
 }
 
 impl Args {
-    /// The arguments as JSON text with every reference replaced by what it names, as [`render`] does it.
+    /// The arguments as JSON text with every reference replaced by its value; see [`render`].
     pub fn render(&self, results: &impl Results, max_bytes: usize) -> Result<String, RenderError> {
         render(&self.json, self.references.iter().cloned(), results, max_bytes)
     }
 }
 
 impl Reference {
-    /// What stands in [`Args::json`] in the place of a reference.
+    /// The text in [`Args::json`] that marks a reference.
     pub const PLACEHOLDER: &str = "null";
 
     /// Looks up the value without copying it. `number` is the reference's position, which errors report.

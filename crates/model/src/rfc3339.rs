@@ -1,4 +1,4 @@
-//! Moments on the wall clock as text: written as RFC 3339, and read in the usual forms that state an offset from UTC.
+//! Formats wall-clock times as RFC 3339, and parses the common forms that include a UTC offset.
 //!
 //! Names of time zones are not resolved, because the result would depend on the host's time zone database.
 
@@ -11,13 +11,13 @@ use jiff::fmt::temporal::Pieces;
 
 use crate::WallTime;
 
-/// Why a text is no [`WallTime`].
+/// Why a text is not a valid [`WallTime`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTime {
     /// The text is not a time, is ambiguous, or names a moment that does not exist.
     #[error("invalid time {0:?}: {reason}", reason = reason(.0))]
     Malformed(String),
-    /// The moment is earlier than the first that can be stated.
+    /// The time is before 1970.
     #[error("invalid time {0:?}: must not be before 1970")]
     BeforeEpoch(String),
 }
@@ -25,7 +25,7 @@ pub enum InvalidTime {
 impl FromStr for WallTime {
     type Err = InvalidTime;
 
-    /// Reads RFC 3339, ISO 8601 or RFC 2822 with an offset or `UTC`; what is finer than a millisecond is cut off.
+    /// Parses RFC 3339, ISO 8601 or RFC 2822 with an offset or `UTC`. Truncates to milliseconds.
     fn from_str(text: &str) -> Result<Self, InvalidTime> {
         let quoted = || text.chars().take(LONGEST_QUOTE).collect();
         let moment = read(text.trim()).ok_or_else(|| InvalidTime::Malformed(quoted()))?;
@@ -43,7 +43,7 @@ impl fmt::Display for WallTime {
     }
 }
 
-/// Characters of a wrong text that its error repeats.
+/// The most characters of invalid input that an error quotes.
 const LONGEST_QUOTE: usize = 64;
 
 const EXAMPLE: &str = "2026-12-01T06:00:00Z";

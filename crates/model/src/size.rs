@@ -1,4 +1,4 @@
-//! Sizes as people write them: `32MiB`, `1.5 GB`.
+//! Parses and formats human-readable sizes: `32MiB`, `1.5 GB`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize, Serializer};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Size(pub u64);
 
-/// Why a text is no [`Size`].
+/// Why a text is not a valid [`Size`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid size {0:?}: {reason}", reason = reason(.0))]
 pub struct InvalidSize(String);
 
-/// Bytes of the longest text that is read, and characters of a wrong one that its error repeats.
+/// The longest input that is parsed, in bytes, and the most characters that an error quotes.
 const LONGEST_TEXT: usize = 64;
 
 const UNITS: [(&str, u64); 4] = [("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];

@@ -1,4 +1,4 @@
-//! What the compiled form of a graph must keep, wherever its bytes come from.
+//! Checks the invariants of a compiled graph, such as one that was decoded from stored bytes.
 
 use crate::{Dependency, Graph, Node, NodeNo, Reference};
 
@@ -11,22 +11,22 @@ pub enum Unsound {
     /// There are more instances than can be numbered.
     #[error("the graph has more than {} instances", Graph::MAX_INSTANCES)]
     TooManyInstances,
-    /// A node depends on something that is not there.
+    /// A node depends on a node or instance that does not exist.
     #[error("node {0} depends on a node that does not exist")]
     Dependency(NodeNo),
-    /// A reference does not stand where the arguments have a place for it.
+    /// A reference's offset does not point to a placeholder in the arguments.
     #[error("the arguments of node {0} have no place for one of their references")]
     Reference(NodeNo),
-    /// Nodes wait for each other.
+    /// The dependencies contain a cycle.
     #[error("the dependencies form a cycle")]
     Cycle,
 }
 
 impl Graph {
-    /// Instances that a graph may have at most, whatever the configured limits say.
+    /// The hard limit on a graph's instances, regardless of configuration.
     pub const MAX_INSTANCES: u32 = 1 << 28;
 
-    /// Checks everything that those rely on who use a graph: a parsed one keeps it. O(n) in nodes and dependencies.
+    /// Checks the invariants that users of a graph rely on. Every parsed graph passes. O(n) in nodes and dependencies.
     pub fn check_sound(&self) -> Result<(), Unsound> {
         if self.nodes.is_empty() || self.nodes.iter().any(|node| node.instances() == 0) {
             return Err(Unsound::Empty);
@@ -82,7 +82,7 @@ impl Node {
     }
 }
 
-/// Whether each reference has a place of its own, in order.
+/// Whether the references are in order and each points to its own placeholder.
 fn places_exist(node: &Node) -> bool {
     let mut end = 0;
     node.args.references.iter().all(|reference| {

@@ -1,4 +1,4 @@
-//! Time as data: the two clocks of the replicated state, and lengths of time.
+//! Time as data: the two clocks of the replicated state, and durations.
 
 use std::fmt;
 
@@ -14,13 +14,13 @@ pub struct WallTime(pub u64);
 #[serde(transparent)]
 pub struct Elapsed(pub u64);
 
-/// A length of time in milliseconds. Written `250ms`, `10m`, `7d`; also read as `1h30m`, `1.5h`, `5 min` or `PT90M`.
+/// A duration in milliseconds. Written `250ms`, `10m`, `7d`; also read as `1h30m`, `1.5h`, `5 min` or `PT90M`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Span(pub u64);
 
 impl WallTime {
-    /// The moment `span` later; the last representable one if that is too far.
+    /// Adds `span`, saturating on overflow.
     #[must_use]
     pub fn plus(self, span: Span) -> Self {
         Self(self.0.saturating_add(span.0))
@@ -28,17 +28,17 @@ impl WallTime {
 }
 
 impl Elapsed {
-    /// The last moment that the counter reaches, after some hundred million years. A span later is later still, so what is
-    /// put off is never due at once.
+    /// The highest value that the counter reaches, after hundreds of millions of years. It leaves room to add a span,
+    /// so a postponed event is never due immediately.
     pub const LAST: Self = Self(u64::MAX / 2);
 
-    /// The moment `span` later; the last representable one if that is too far.
+    /// Adds `span`, saturating on overflow.
     #[must_use]
     pub fn plus(self, span: Span) -> Self {
         Self(self.0.saturating_add(span.0))
     }
 
-    /// How long ago `earlier` was; nothing if it is not earlier.
+    /// The time since `earlier`, or zero if that is not earlier.
     #[must_use]
     pub fn since(self, earlier: Self) -> Span {
         Span(self.0.saturating_sub(earlier.0))
@@ -49,15 +49,15 @@ pub(crate) const UNITS: [(&str, u64); 5] =
     [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
 impl Span {
-    /// The longest length of time that a document may state: ten years.
+    /// The longest duration that a document may specify: ten years.
     pub const MAX: Self = Self(3_650 * 86_400_000);
 
-    /// That many seconds.
+    /// A duration of `seconds` seconds.
     pub const fn from_secs(seconds: u64) -> Self {
         Self(seconds * 1_000)
     }
 
-    /// The same as the standard library's type.
+    /// Converts to the standard library's `Duration`.
     pub const fn to_std(self) -> std::time::Duration {
         std::time::Duration::from_millis(self.0)
     }

@@ -1,14 +1,14 @@
-//! What speaks against a graph that is valid: deadlines that its own time-outs do not leave time for.
+//! Warnings about a valid graph: deadlines that its own timeouts could make it miss.
 
 use crate::{Fault, Graph, Node, Span, WallTime};
 
 impl Graph {
-    /// Warnings that are told of one graph.
+    /// The most warnings that are reported for one graph.
     pub const MAX_WARNINGS: usize = 20;
 
-    /// The deadlines that the graph may miss by what it declares itself, at most [`Graph::MAX_WARNINGS`] of them: when
-    /// every attempt takes as long as its declared time-out allows, and none has to be repeated. A node without a time-out
-    /// of its own counts as taking no time, and one with a deadline as settled by then. O(nodes and dependencies).
+    /// Returns up to [`Graph::MAX_WARNINGS`] deadlines that the graph misses if every attempt uses its whole timeout
+    /// and none is retried. A node without its own timeout takes no time, and a node with a deadline ends by then.
+    /// O(nodes and dependencies).
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
         if self.nodes.iter().all(|node| node.deadline.is_none()) {
             return Vec::new();
@@ -22,11 +22,11 @@ impl Graph {
     }
 }
 
-/// By when each node has ended if everything takes as long as it may.
+/// The worst-case end time of each node.
 struct LatestEnds(Vec<Option<WallTime>>);
 
 impl LatestEnds {
-    /// A search in depth, with the recursion on the heap.
+    /// Computes them by depth-first search with an explicit stack.
     fn of(nodes: &[Node], now: WallTime) -> Self {
         let mut latest = Self(vec![None; nodes.len()]);
         let mut entered = vec![false; nodes.len()];
@@ -52,7 +52,7 @@ impl LatestEnds {
         latest
     }
 
-    /// By when everything that a node waits for has ended, and its own time has come.
+    /// The worst-case start time of a node: after its dependencies and its `not_before`.
     fn start(&self, node: &Node, now: WallTime) -> WallTime {
         let ended = dependencies(node).filter_map(|dependency| self.0[dependency]);
         ended.chain(node.not_before).fold(now, WallTime::max)

@@ -24,7 +24,7 @@ pub struct Control {
     pub when: When,
     /// The list that has an instance for each item.
     pub for_each: Option<ForEach>,
-    /// The values that the scheduler puts into the arguments, by rising position.
+    /// The values that the scheduler puts into the arguments, sorted by offset.
     pub placeholders: Vec<Placeholder>,
     /// The deadline, counted from the submission or the latest retry.
     pub deadline: Option<Span>,
@@ -51,7 +51,7 @@ pub enum ForEach {
     List(Vec<Arc<str>>),
     /// A list in a result. The node depends on `of`, and becomes an array when the list is known.
     Result {
-        /// Whose result.
+        /// The node or instance whose result holds the list.
         of: Dependency,
         /// The JSON pointer to the list; empty for the whole result.
         pointer: Arc<str>,

@@ -1,19 +1,19 @@
-//! How much of a document is read: bytes, values, depth, and what aliases and parameters add.
+//! Limits on a document: its bytes, values and depth, and what aliases and parameters may add.
 
 use crate::{Fault, Limits};
 
 use super::{Position, Tree, Value, faults};
 
-/// Levels of lists and maps inside each other.
+/// The maximum nesting depth of lists and maps.
 pub const MAX_DEPTH: usize = 64;
 
-/// Values (keys apart) of a document for each node that a graph may have.
+/// How many values (not counting keys) a document may have for each node that the limits allow.
 pub const VALUES_PER_NODE: u64 = 8;
 
 /// Values that aliases may add to a document. Parameters may add as many again.
 const MAX_COPIED_VALUES: u64 = 500_000;
 
-/// Bytes of keys and scalars that they may add.
+/// Bytes of keys and scalars that aliases may add. Parameters may add as many again.
 const MAX_COPIED_BYTES: u64 = 32 << 20;
 
 /// Whether a document may use aliases or parameters, so that its size does not predict the cost of reading it.
@@ -105,12 +105,12 @@ impl Bounds {
     }
 }
 
-/// The fault of a value with more than [`MAX_DEPTH`] lists and maps around it.
+/// The error for a value nested more than [`MAX_DEPTH`] levels deep.
 pub(super) fn too_deep(position: Position) -> Fault {
     at(position, format!("lists and maps are nested more than {MAX_DEPTH} deep; flatten the document"))
 }
 
-/// The bytes as text without a byte order mark, if they are few enough and UTF-8.
+/// Checks that the bytes are UTF-8 and within the size limit, and strips a byte order mark.
 pub(super) fn text<'a>(bytes: &'a [u8], limits: &Limits) -> Result<&'a str, Fault> {
     if bytes.len() as u64 > limits.graph_bytes {
         let (length, limit) = (bytes.len(), limits.graph_bytes);
@@ -131,12 +131,12 @@ pub(super) fn text<'a>(bytes: &'a [u8], limits: &Limits) -> Result<&'a str, Faul
     }
 }
 
-/// A fault of the text, not of a value in it.
+/// An error in the text itself, which has a position but no path.
 pub(super) fn at(position: Position, message: String) -> Fault {
     Fault { position: Some(position), ..faults::whole(message) }
 }
 
-/// Line and column, both from 1. A document is never so long that they do not fit, unless its limits say so.
+/// Converts a 1-based line and column. Both fit in a `u32` unless the limits allow a huge document.
 pub(super) fn position(line: usize, column: usize) -> Position {
     let fit = |number| u32::try_from(number).unwrap_or(u32::MAX);
     (fit(line), fit(column))

@@ -1,4 +1,4 @@
-//! Duplicate keys: every one is a fault, and the first one counts.
+//! Reports each duplicate key as an error, and keeps the first occurrence.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use super::path::Path;
 use super::quote::quote;
 use super::{Key, Tree};
 
-/// Maps up to this length are compared key by key with each other.
+/// Maps up to this length are checked by comparing all pairs of keys.
 const SMALL: usize = 8;
 
-/// Removes entries whose key stands earlier in the map, each with a fault.
+/// Removes and reports each entry whose key occurs earlier in the map.
 pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>, faults: &mut Faults) {
     let first_of = find(entries);
     if first_of.is_empty() {

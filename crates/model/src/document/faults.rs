@@ -1,16 +1,16 @@
-//! The faults of one document, collected within a bound.
+//! Collects a bounded number of errors for one document.
 
 use crate::Fault;
 
 use super::{Position, path::Path};
 
-/// Faults of a document that are told one by one; what is beyond is only counted.
+/// The most errors that are reported individually. Further ones are only counted.
 pub const MAX_FAULTS: usize = 100;
 
-/// Bytes of a path that are told; a longer one is cut, and its fault has a position in any case.
+/// Longer paths are truncated. The error's position still locates the value.
 const LONGEST_PATH_BYTES: usize = 512;
 
-/// Collects faults. Messages beyond [`MAX_FAULTS`] are never made.
+/// Collects errors. Messages beyond [`MAX_FAULTS`] are never formatted.
 #[derive(Default)]
 pub(super) struct Faults {
     kept: Vec<Fault>,
@@ -34,12 +34,12 @@ impl Faults {
         self.kept.len() + self.more
     }
 
-    /// Whether further faults are only counted.
+    /// Whether further errors are only counted.
     pub(super) fn is_full(&self) -> bool {
         self.kept.len() == MAX_FAULTS
     }
 
-    /// The faults in the order of the document.
+    /// Returns the errors in document order.
     pub(super) fn finish(mut self) -> Vec<Fault> {
         self.kept.sort_by_key(|fault| fault.position);
         if self.more > 0 {
@@ -61,7 +61,7 @@ fn shown(path: &Path<'_>) -> String {
     format!("{}…", &whole[..whole.floor_char_boundary(LONGEST_PATH_BYTES)])
 }
 
-/// The fault of a document as a whole.
+/// An error about the document as a whole.
 pub(super) fn whole(message: String) -> Fault {
     Fault { path: String::new(), position: None, message }
 }

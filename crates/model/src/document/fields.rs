@@ -6,7 +6,7 @@ use super::place::Place;
 use super::quote::quote;
 use super::{Key, Tree, Value, suggestion};
 
-/// What other schedulers call a field.
+/// Other schedulers' names for our fields, used in suggestions.
 const SYNONYMS: [(&[&str], &str); 9] = [
     (&["depends_on", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
@@ -19,14 +19,14 @@ const SYNONYMS: [(&[&str], &str); 9] = [
     (&["labels", "runs_on", "node_selector", "constraints"], "requires"),
 ];
 
-/// The fields of a map. All keys are known ones; the others were faults.
+/// The fields of a map. Unknown keys have already been reported as errors.
 pub(super) struct Fields<'t, 'p> {
     place: Place<'t, 'p>,
     entries: &'t [(Key<'t>, Tree<'t>)],
 }
 
 impl<'t, 'p> Fields<'t, 'p> {
-    /// Reads a map that has no other keys than `known`.
+    /// Reads a map, and reports each key that is not in `known`.
     pub(super) fn read(place: Place<'t, 'p>, known: &[&str], faults: &mut Faults) -> Option<Self> {
         let Value::Map(entries) = &place.tree.value else {
             place.wrong_type(faults, &format!("a map with {}", known.join(", ")));
@@ -50,7 +50,7 @@ impl<'t, 'p> Fields<'t, 'p> {
         Some(Self { place, entries })
     }
 
-    /// Reads a field that may be absent.
+    /// Reads an optional field.
     pub(super) fn optional<T>(
         &self,
         field: &str,
@@ -61,7 +61,7 @@ impl<'t, 'p> Fields<'t, 'p> {
         read(Place { tree, path: &Path::Key(self.place.path, field) }, faults)
     }
 
-    /// Reads a field that must be there.
+    /// Reads a required field.
     pub(super) fn required<T>(
         &self,
         field: &str,

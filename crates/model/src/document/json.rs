@@ -1,4 +1,4 @@
-//! JSON (RFC 8259), strictly, into a [`Tree`].
+//! A strict JSON (RFC 8259) parser that produces a [`Tree`].
 
 use std::borrow::Cow;
 
@@ -8,10 +8,10 @@ use super::path::Path;
 use super::read::{Reading, Stop};
 use super::{Key, Position, Tree, Value, duplicates, json_string};
 
-/// What is accepted besides RFC 8259.
+/// Which extensions to RFC 8259 are accepted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
-    /// Nothing.
+    /// No extensions.
     Strict,
     /// Trailing commas and `#` comments: the parts of YAML that cannot turn a typing error into a value.
     Tolerant,
@@ -26,7 +26,7 @@ pub(super) fn read(text: &str, mut bounds: Bounds, dialect: Dialect) -> Result<R
     Ok(Reading { tree, faults, is_sound: true })
 }
 
-/// Reads a text that is one JSON value and a part of a document: at `path`, `depth` levels deep, on line `line`.
+/// Reads one JSON value that is part of a larger document: at `path`, `depth` levels deep, on line `line`.
 pub(super) fn read_value<'a>(
     text: &'a str,
     path: &Path<'_>,
@@ -43,7 +43,7 @@ struct Reader<'a, 'r> {
     at: usize,
     line: usize,
     line_start: usize,
-    /// Bytes of this line that only continue a character.
+    /// UTF-8 continuation bytes so far in this line, which do not count as columns.
     wide: usize,
     dialect: Dialect,
     bounds: &'r mut Bounds,
@@ -192,7 +192,7 @@ impl<'a> Reader<'a, '_> {
         }
     }
 
-    /// Moves on within a line, counting characters.
+    /// Advances to `end` within the current line, and keeps the column in characters.
     fn advance(&mut self, end: usize) {
         let passed = &self.text.as_bytes()[self.at..end];
         self.wide += passed.iter().filter(|byte| *byte & 0xC0 == 0x80).count();

@@ -1,15 +1,15 @@
-//! The strings and numbers of JSON, read and written.
+//! Reads and writes JSON strings, and scans JSON numbers.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Where a string is wrong, and why.
+/// The offset and the cause of a syntax error.
 pub(super) struct Wrong {
     pub(super) at: usize,
     pub(super) message: &'static str,
 }
 
-/// Reads the string whose opening quote stands at `start`. Gives its text and where it ends, behind the closing quote.
+/// Reads the string whose opening quote is at `start`. Returns its text and the offset after the closing quote.
 pub(super) fn read(text: &str, start: usize) -> Result<(Cow<'_, str>, usize), Wrong> {
     let begin = start + 1;
     let mut end = plain_end(text, begin)?;
@@ -28,7 +28,7 @@ pub(super) fn read(text: &str, start: usize) -> Result<(Cow<'_, str>, usize), Wr
     }
 }
 
-/// Where the next quote or backslash stands.
+/// The offset of the next quote or backslash.
 fn plain_end(text: &str, begin: usize) -> Result<usize, Wrong> {
     let special = |byte: &u8| matches!(byte, b'"' | b'\\' | 0..0x20);
     let Some(length) = text.as_bytes()[begin..].iter().position(special) else {
@@ -44,7 +44,7 @@ fn plain_end(text: &str, begin: usize) -> Result<usize, Wrong> {
     Ok(at)
 }
 
-/// Reads the escape whose backslash stands at `at`. Gives its character and where it ends.
+/// Reads the escape whose backslash is at `at`. Returns its character and its end offset.
 fn escape(text: &str, at: usize) -> Result<(char, usize), Wrong> {
     let character = match text.as_bytes().get(at + 1) {
         Some(byte @ (b'"' | b'\\' | b'/')) => char::from(*byte),
@@ -64,7 +64,7 @@ fn escape(text: &str, at: usize) -> Result<(char, usize), Wrong> {
     Ok((character, at + 2))
 }
 
-/// Reads `\uXXXX`, or two of them that form a pair of surrogates.
+/// Reads `\uXXXX`, or two of them that form a surrogate pair.
 fn unicode(text: &str, at: usize) -> Result<(char, usize), Wrong> {
     let unit = |at: usize| {
         let digits = text.get(at..at + 6).and_then(|escape| escape.strip_prefix("\\u"))?;
@@ -80,7 +80,7 @@ fn unicode(text: &str, at: usize) -> Result<(char, usize), Wrong> {
     pair.map(|character| (character, at + 12)).ok_or(Wrong { at, message: "unpaired surrogate in a string" })
 }
 
-/// Where the number that begins at `start` ends.
+/// The end offset of the number that begins at `start`.
 pub(super) fn number(text: &str, start: usize) -> Result<usize, Wrong> {
     let bytes = text.as_bytes();
     let digits = |from: usize| match bytes[from..].iter().take_while(|byte| byte.is_ascii_digit()).count() {
@@ -102,14 +102,14 @@ pub(super) fn number(text: &str, start: usize) -> Result<usize, Wrong> {
     Ok(end)
 }
 
-/// A text as a JSON string.
+/// Encodes `text` as a JSON string.
 pub fn json_string(text: &str) -> String {
     let mut json = String::new();
     write(&mut json, text);
     json
 }
 
-/// Appends a text as a JSON string; only what must be escaped is.
+/// Appends `text` as a JSON string, escaping only what JSON requires.
 pub(super) fn write(json: &mut String, text: &str) {
     json.push('"');
     let mut rest = text;

@@ -6,43 +6,43 @@ use crate::{Backoff, CostClass, EffectClass, Fault, InvalidSpan, Manifest, Name,
 
 use super::MAX_RETRIES;
 
-/// A manifest as people write it. Types and unknown fields are checked by serde, values by the conversion to [`Manifest`].
+/// An unvalidated manifest. serde checks types and unknown fields; the conversion to [`Manifest`] checks values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ManifestDocument {
-    /// What nodes call the tool.
+    /// The name that nodes use for the tool.
     pub name: String,
-    /// How dear it is.
+    /// The cost class, which selects the queue.
     pub cost_class: CostClass,
-    /// What its repetition does.
+    /// Whether the tool is safe to repeat.
     #[serde(default)]
     pub effects: EffectClass,
-    /// The longest run of an attempt, such as `10m`.
+    /// The time limit of an attempt, such as `10m`.
     #[serde(default = "default_timeout", deserialize_with = "Span::deserialize_text")]
     pub timeout: String,
-    /// Further tries after the first.
+    /// The number of retries after the first attempt.
     #[serde(default = "default_retries")]
     pub retries: u32,
-    /// The wait between tries.
+    /// The wait between attempts.
     #[serde(default)]
     pub backoff: BackoffDocument,
 }
 
-/// A back-off as people write it.
+/// An unvalidated backoff.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackoffDocument {
     /// The wait after the first failure, such as `1s`.
     #[serde(deserialize_with = "Span::deserialize_text")]
     pub initial: String,
-    /// By how much each further wait is longer, in percent.
+    /// The multiplier for each further wait, in percent; 200 doubles it.
     pub factor_percent: u32,
     /// The longest wait, such as `1m`.
     #[serde(deserialize_with = "Span::deserialize_text")]
     pub max: String,
 }
 
-/// The factors that a back-off may have, in percent: waits never shrink, and grow at most tenfold.
+/// The allowed backoff factors, in percent: waits never shrink, and grow at most tenfold.
 const FACTORS_PERCENT: std::ops::RangeInclusive<u32> = 100..=1_000;
 
 fn default_timeout() -> String {
@@ -139,7 +139,7 @@ pub fn disconnect_grace(text: Option<&str>, effects: EffectClass) -> Result<Opti
     }
 }
 
-/// Why a length of time is no time-out and no wait.
+/// Why a text is not a valid timeout or wait.
 #[derive(Debug, thiserror::Error)]
 enum WrongSpan {
     #[error(transparent)]

@@ -1,4 +1,4 @@
-//! Documents from outside: text becomes a bounded [`Tree`] with positions, and the tree becomes checked values.
+//! Parses untrusted documents into a bounded [`Tree`] with positions, and compiles the tree to checked values.
 //!
 //! ```text
 //!  bytes ── json / yaml / ndjson ──► Tree ── expansion ──► Tree ── graph/ ──► Graph
@@ -6,8 +6,8 @@
 //!                └───────── Fault, Fault, … ◄────┴───────────────────┘      all of them, by path
 //! ```
 //!
-//! Typed deserialisation stops at the first fault; this does not. Every reader is bounded in bytes, values and depth
-//! before it allocates.
+//! Unlike typed deserialization, it reports all errors, not only the first. Every reader checks its limits on bytes,
+//! values and depth before it allocates.
 
 mod bounds;
 mod duplicates;

@@ -10,7 +10,7 @@ use super::path::Path;
 use super::read::{Reading, Stop};
 use super::{Key, Tree, Value, json};
 
-/// Reads the lines into the tree of the same graph in one piece. Blank lines count for nothing.
+/// Reads the lines into the tree that the equivalent JSON document would have. Blank lines are ignored.
 pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Reading<'a>, Fault> {
     let text = bounds::text(bytes, limits)?;
     let mut lines = text.split('\n').zip(1..).filter(|(line, _)| !line.trim_ascii().is_empty());
@@ -57,7 +57,7 @@ struct Reader {
 }
 
 impl Reader {
-    /// Reads a line; nothing if it is no JSON, which is a fault and does not stop.
+    /// Parses a line. For invalid JSON, records an error and returns `None`, so that reading continues.
     fn line<'a>(
         &mut self,
         text: &'a str,

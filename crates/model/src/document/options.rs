@@ -8,7 +8,7 @@ use crate::Name;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReadOptions {
-    /// The language of the text.
+    /// The format of the text.
     pub format: Format,
     /// Replaces the document's id, which may then be absent.
     pub id: Option<Name>,
@@ -18,7 +18,7 @@ pub struct ReadOptions {
     pub params: BTreeMap<String, String>,
 }
 
-/// The language of a document.
+/// The format of a document.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Format {

@@ -22,7 +22,7 @@ const REQUIRED_KEY: &str = "$required";
 /// The start of the message about a required parameter.
 pub(super) const REQUIRED: &str = "is required and has no value";
 
-/// Names that a message lists.
+/// The most names that a message lists.
 const MAX_LISTED: usize = 20;
 
 /// The parameters of one submission. One whose declaration or value is invalid has `None`, and an error was reported.

@@ -1,8 +1,9 @@
-//! The path of a value in its document, built on the stack and written only when there is a fault.
+//! The path of a value in its document. It is built on the stack and formatted only for an error.
 
 use std::fmt;
 
-/// `nodes.fetch.args.url`, `nodes[3].after[0]`; a key that is no plain word is quoted: `args["a b"]`.
+/// A path such as `nodes.fetch.args.url` or `nodes[3].after[0]`. Keys that are not plain words are quoted: `args["a
+/// b"]`.
 #[derive(Clone, Copy)]
 pub(super) enum Path<'p> {
     /// The whole document.
@@ -13,7 +14,7 @@ pub(super) enum Path<'p> {
     Index(&'p Self, usize),
 }
 
-/// Characters of a key that are shown; as long as a name may be.
+/// The most characters of a key that are shown, which is enough for any valid name.
 const LONGEST_KEY: usize = crate::Name::MAX_LENGTH;
 
 impl fmt::Display for Path<'_> {

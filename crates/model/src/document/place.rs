@@ -1,4 +1,4 @@
-//! A value at its place, read as one of the types that documents have.
+//! Typed readers for a value at a known path in a document.
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;
@@ -9,7 +9,7 @@ use super::path::Path;
 use super::quote::quote;
 use super::{Tree, Value, suggestion};
 
-/// A value and its path. Each reader gives the value, or nothing and a fault.
+/// A value and its path. Each reader returns the value, or records an error and returns `None`.
 #[derive(Clone, Copy)]
 pub(super) struct Place<'t, 'p> {
     pub(super) tree: &'t Tree<'t>,
@@ -66,12 +66,12 @@ impl<'t> Place<'t, '_> {
     }
 }
 
-/// Bytes of a text that has a form of its own: a name, a time, a length of time.
+/// The longest name, time or duration that is parsed, in bytes.
 const LONGEST_TEXT: usize = 256;
 
-/// Reads a string that has a form of its own.
+/// Parses a string with `FromStr`.
 pub(super) fn parsed<T: FromStr<Err: Display>>(place: Place<'_, '_>, faults: &mut Faults) -> Option<T> {
-    // Quotes would not help a number that is no valid text either, such as a duration without a unit.
+    // Do not suggest quotes for a number that would be invalid as a string too, such as a duration without a unit.
     if let Value::Number(text) = &place.tree.value
         && let Err(why) = text.parse::<T>()
     {

@@ -1,9 +1,9 @@
-//! Texts of a document inside messages.
+//! Quotes text from a document in error messages.
 
-/// Characters of a text that a message repeats.
+/// The most characters of a text that a message quotes.
 pub(super) const LONGEST_QUOTE: usize = 64;
 
-/// The text in quotes, its unprintable characters escaped, cut after `longest` characters.
+/// Quotes `text`, escapes unprintable characters and truncates it to `longest` characters.
 pub(super) fn quoted(text: &str, longest: usize) -> String {
     match text.char_indices().nth(longest) {
         Some((end, _)) => format!("{:?}…", &text[..end]),
@@ -11,7 +11,7 @@ pub(super) fn quoted(text: &str, longest: usize) -> String {
     }
 }
 
-/// As [`quoted`], cut after [`LONGEST_QUOTE`] characters.
+/// Like [`quoted`], truncated to [`LONGEST_QUOTE`] characters.
 pub(super) fn quote(text: &str) -> String {
     quoted(text, LONGEST_QUOTE)
 }

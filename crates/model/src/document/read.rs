@@ -1,4 +1,4 @@
-//! A document in JSON or YAML, whichever it is.
+//! Selects the parser for a document: JSON, YAML or NDJSON.
 
 use crate::{Fault, Limits};
 
@@ -11,15 +11,15 @@ use super::{Format, Tree, json, ndjson, yaml};
 pub(super) struct Reading<'a> {
     /// The tree. With duplicate keys, the first ones are in it.
     pub(super) tree: Tree<'a>,
-    /// What is wrong with the text.
+    /// The errors in the text.
     pub(super) faults: Faults,
-    /// Whether the tree says what its author meant, so that it is worth checking.
+    /// Whether the tree faithfully represents the text, so that checking it yields meaningful errors.
     pub(super) is_sound: bool,
 }
 
 /// Why a document could not be read to its end.
 pub(super) enum Stop {
-    /// The text is not in the language.
+    /// The text has a syntax error.
     Syntax(Fault),
     /// The text is too large.
     Bound(Fault),
@@ -36,7 +36,7 @@ impl Stop {
 /// Reads a JSON or YAML document, as [`Format::Detect`] does.
 ///
 /// JSON is RFC 8259. YAML is 1.2 with its core schema and merge keys: one document, and only numbers that JSON has too.
-/// The faults are those of the text: syntax, duplicate keys, bounds.
+/// Reports only errors in the text: syntax, duplicate keys and exceeded limits.
 pub fn parse<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Tree<'a>, Vec<Fault>> {
     let reading = read(bytes, limits, Format::Detect).map_err(|fault| vec![fault])?;
     if reading.faults.is_empty() { Ok(reading.tree) } else { Err(reading.faults.finish()) }

@@ -1,9 +1,9 @@
-//! What somebody may have meant who wrote an unknown word.
+//! Suggests a known word for a misspelled one.
 
-/// Longer words are never near to each other.
+/// Longer words get no suggestion.
 const LONGEST_WORD: usize = 32;
 
-/// The nearest of the known words, if it is near: one slip for each three characters.
+/// The closest known word, if it is within one edit per three characters.
 pub(super) fn nearest<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     if word.len() > LONGEST_WORD {
         return None;
@@ -14,13 +14,13 @@ pub(super) fn nearest<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) 
     (slips <= word.len().div_ceil(3).min(word.len() / 2)).then_some(nearest)
 }
 
-/// The end of a message about an unknown word: `; did you mean "x"?` with the nearest of the known words, or nothing.
+/// The suffix for a message about an unknown word: `; did you mean "x"?`, or empty if no known word is close.
 pub fn ending<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> String {
     nearest(word, known).map_or_else(String::new, |known| format!("; did you mean {known:?}?"))
 }
 
-/// Insertions, deletions, replacements and swaps of neighbours that turn one word into the other
-/// (the optimal string alignment distance), over bytes without regard to case.
+/// The optimal string alignment distance over bytes, ignoring case: the number of insertions, deletions, substitutions
+/// and adjacent swaps that turn one word into the other.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b) = (a.to_ascii_lowercase().into_bytes(), b.to_ascii_lowercase().into_bytes());
     let mut before_last = vec![0; b.len() + 1];

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::json_string;
 
-/// Line and column of a place in a text, both from 1; columns count characters.
+/// A line and a column, both 1-based. Columns count characters.
 pub type Position = (u32, u32);
 
 /// A value and where it begins. Its depth is at most [`MAX_DEPTH`](super::MAX_DEPTH), so it may be walked recursively.
@@ -16,7 +16,7 @@ pub struct Tree<'a> {
     pub position: Position,
 }
 
-/// What JSON can say.
+/// A value of the JSON data model.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value<'a> {
     /// `null`.
@@ -73,7 +73,7 @@ impl Tree<'_> {
 }
 
 impl Value<'_> {
-    /// What it is, with its article, as messages say it.
+    /// The type's name with its article, for error messages.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Self::Null => "null",

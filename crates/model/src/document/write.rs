@@ -1,4 +1,4 @@
-//! A [`Graph`] back as a document.
+//! Serializes a [`Graph`] as a JSON document.
 
 use std::fmt::{Display, Write as _};
 
@@ -8,7 +8,7 @@ use super::graph::run;
 use super::{json_string, literal};
 
 impl Graph {
-    /// The graph as a JSON document, from which [`graph`](super::graph()) makes an equal one.
+    /// The graph as a JSON document that [`graph`](super::graph()) parses to an equal graph.
     pub fn to_json(&self) -> String {
         let mut json = String::from("{\"id\":");
         json_string::write(&mut json, self.id.as_str());
@@ -102,7 +102,7 @@ impl Graph {
         copy(json, done, args.json.len());
     }
 
-    /// What people call a dependency.
+    /// The name of a dependency, such as `fan` or `fan[3]`.
     pub fn instance_name(&self, dependency: Dependency) -> InstanceName {
         InstanceName { node: self.nodes[dependency.node.0 as usize].id.clone(), index: dependency.index }
     }

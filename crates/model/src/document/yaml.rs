@@ -1,4 +1,5 @@
-//! YAML 1.2 into a [`Tree`]: the values that JSON has too, with aliases and merge keys expanded within a budget.
+//! Parses YAML 1.2 into a [`Tree`]. Accepts only values that JSON has, and expands aliases and merge keys within a
+//! budget.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use super::quote::quote;
 use super::read::{Reading, Stop};
 use super::{Key, Position, Tree, Value, duplicates, yaml_merge, yaml_scalar};
 
-/// Characters of a key that is not marked with `?`, as YAML has it.
+/// YAML's limit on the characters of a key that is not marked with `?`.
 const LONGEST_SIMPLE_KEY: usize = 1024;
 
 /// What `!!` stands for in a tag.
@@ -64,7 +65,7 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Reading<'_>
     }
 }
 
-/// The scanner's own bounds; one level deeper than ours, so that ours speak first.
+/// The parser's options. Its depth limits exceed ours, so that our error is the one reported.
 fn options(is_strict: bool) -> Options {
     granit_parser::options! {
         strict_indentation: is_strict,
@@ -216,7 +217,7 @@ impl<'a> Reader<'a> {
         Ok(Value::Map(entries))
     }
 
-    /// Reads a key, which must be a string; a faulty one gets a text that says what it is.
+    /// Reads a key, which must be a string. Any other key is reported and replaced by a placeholder text.
     fn key(&mut self, event: Event<'a>, span: &Span, path: &Path<'_>, depth: usize) -> Result<Cow<'a, str>, Stop> {
         let position = start(span);
         if let Event::Scalar(text, style, 0, None) = &event {
@@ -237,7 +238,7 @@ impl<'a> Reader<'a> {
         Ok(Cow::Owned(format!("key at {}:{}", position.0, position.1)))
     }
 
-    /// A fault after which the tree no longer says what was meant.
+    /// Records an error after which the tree does not faithfully represent the text.
     fn refuse(&mut self, path: &Path<'_>, position: Position, message: impl FnOnce() -> String) {
         self.is_sound = false;
         self.faults.add(path, position, message);

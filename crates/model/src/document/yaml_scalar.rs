@@ -1,4 +1,4 @@
-//! What a plain scalar of YAML means, by the core schema of YAML 1.2.
+//! Resolves plain YAML scalars by the core schema of YAML 1.2.
 
 use std::borrow::Cow;
 
@@ -48,7 +48,7 @@ pub(super) fn differs_in_1_1(text: &str) -> bool {
     is_number || ["yes", "no", "on", "off"].iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
-/// The scalar as a JSON number, if it is a number; why it cannot be one, if JSON has no such number.
+/// The scalar as a JSON number, or `None` if it is not a number. Fails for a number that JSON cannot represent.
 fn number(text: &str) -> Result<Option<String>, &'static str> {
     if !text.starts_with(|c: char| matches!(c, '0'..='9' | '+' | '-' | '.')) {
         return Ok(None);
@@ -82,7 +82,7 @@ fn number(text: &str) -> Result<Option<String>, &'static str> {
     }))
 }
 
-/// Numbers of YAML that JSON does not have.
+/// Rejects YAML numbers that JSON cannot represent.
 fn refuse_foreign(text: &str, unsigned: &str) -> Result<(), &'static str> {
     if matches!(unsigned, ".inf" | ".Inf" | ".INF") || matches!(text, ".nan" | ".NaN" | ".NAN") {
         return Err("JSON has no infinite numbers and no NaN; quote it to make it a string");

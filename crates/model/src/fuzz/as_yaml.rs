@@ -11,7 +11,7 @@ pub(super) fn written(tree: &Tree<'_>) -> String {
     yaml
 }
 
-/// Writes a value behind whatever stands on its line, its parts on lines of their own.
+/// Appends a value to the current line, with its children on their own lines.
 fn write(yaml: &mut String, tree: &Tree<'_>, indent: usize) {
     match &tree.value {
         Value::Null => yaml.push_str(" null\n"),
@@ -35,7 +35,7 @@ fn write(yaml: &mut String, tree: &Tree<'_>, indent: usize) {
         Value::Map(entries) => {
             yaml.push('\n');
             for (key, value) in entries {
-                // A key behind a question mark may have any length.
+                // A key after a question mark may have any length.
                 yaml.extend(std::iter::repeat_n(' ', indent));
                 yaml.push_str("? ");
                 quote(yaml, &key.text);

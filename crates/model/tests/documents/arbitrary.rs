@@ -1,4 +1,4 @@
-//! Any bytes, and any JSON: nothing panics, and the readers agree with others.
+//! Property tests: no input causes a panic, and the parsers agree with `serde_json`.
 
 use antfarm_model::{Graph, Limits, WallTime, document, pointer};
 use proptest::prelude::*;
@@ -24,7 +24,7 @@ fn any_json() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Texts made of what has a meaning in JSON and YAML.
+/// Texts made of JSON and YAML syntax characters.
 fn any_syntax() -> impl Strategy<Value = String> {
     let pieces = [
         "{", "}", "[", "]", ":", ": ", ",", "- ", "? ", "\"", "'", "\\", "\\u", "d800", "\n", "\n  ", "\r\n", "\t",
@@ -86,7 +86,7 @@ proptest! {
 
     #[test]
     fn both_readers_accept_the_same_json(text in any_syntax()) {
-        // What is no JSON may be YAML, so only one direction can be seen from here.
+        // Invalid JSON may be valid YAML, so only one direction can be checked.
         if serde_json::from_str::<&serde_json::value::RawValue>(&text).is_ok() {
             let read = document::parse(text.as_bytes(), &Limits::default());
             prop_assert!(read.is_ok() || super::lines(&read.expect_err("not read")).contains("duplicate key"));

@@ -1,4 +1,4 @@
-//! Graphs that are refused, and how it is said.
+//! Invalid graphs and their error messages.
 
 use antfarm_model::{Limits, document};
 use expect_test::expect;

@@ -1,4 +1,4 @@
-//! Which reader a text gets.
+//! How the parser for a document is selected.
 
 use antfarm_model::Limits;
 use antfarm_model::document::{self, Format, ReadOptions};

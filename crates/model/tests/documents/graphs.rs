@@ -1,4 +1,4 @@
-//! Graphs that are accepted, and what they become.
+//! Valid graphs and their compiled form.
 
 use antfarm_model::document::{graph_with_id, parse};
 use antfarm_model::{Dependency, Graph, Limits, Name, NodeNo, OnDeadline, OnFailure, Span, WallTime, document};

@@ -1,4 +1,4 @@
-//! JSON, strictly.
+//! The strict JSON parser.
 
 use antfarm_model::Limits;
 use antfarm_model::document;

@@ -1,4 +1,4 @@
-//! Documents as large as the limits let them be.
+//! Documents as large as the limits allow.
 
 use std::fmt::Write as _;
 

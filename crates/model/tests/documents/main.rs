@@ -1,4 +1,4 @@
-//! Specs of documents: what is accepted, what is a fault, and how the faults read.
+//! Tests of document parsing: valid input, invalid input and error messages.
 
 #![expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them where it updates a text")]
 
@@ -27,7 +27,7 @@ fn accept(text: &str) -> Graph {
     document::graph(text.as_bytes(), &Limits::default()).unwrap_or_else(|faults| panic!("{}", lines(&faults)))
 }
 
-/// Holds the faults of a graph against what is expected.
+/// Compares a graph's errors with `expected`.
 fn check(text: &str, expected: &Expect) {
     match document::graph(text.as_bytes(), &Limits::default()) {
         Ok(graph) => panic!("accepted: {graph:?}"),
@@ -35,7 +35,7 @@ fn check(text: &str, expected: &Expect) {
     }
 }
 
-/// Holds a tree, written as JSON, or its faults against what is expected.
+/// Compares a tree, written as JSON, or its errors with `expected`.
 fn check_tree(bytes: &[u8], expected: &Expect) {
     match document::parse(bytes, &Limits::default()) {
         Ok(tree) => expected.assert_eq(&json(&tree)),

@@ -1,4 +1,4 @@
-//! Large graphs, a node per line.
+//! Graphs in NDJSON, with one node per line.
 
 use antfarm_model::{Limits, document};
 use expect_test::{Expect, expect};

@@ -1,4 +1,4 @@
-//! A graph that cannot keep its deadlines by its own time-outs is told so.
+//! Warnings for a graph whose timeouts could make it miss a deadline.
 
 use antfarm_model::{Graph, Limits, WallTime, document};
 use expect_test::{Expect, expect};

@@ -1,4 +1,4 @@
-//! YAML: the part of it that says what JSON can say.
+//! The YAML parser, which accepts only values that JSON can represent.
 
 use antfarm_model::{Limits, document};
 use expect_test::expect;

@@ -1,4 +1,4 @@
-//! Arguments of a document become canonical JSON with the places of their references.
+//! Compiles a node's arguments to canonical JSON and records the offsets of their references.
 
 use crate::document::faults::Faults;
 use crate::document::path::Path;
@@ -11,7 +11,7 @@ use super::reference::Reader;
 
 const REFERENCE_KEY: &str = "$ref";
 
-/// A key that stands for a variable in this graph, and whether the node at hand has that variable.
+/// A key that denotes a variable in this graph, and whether the current node has that variable.
 pub(super) type Special = (&'static str, Variable, bool);
 
 /// Writes the arguments of one node.

@@ -37,7 +37,7 @@ impl Moment {
         if let Ok(moment) = text.parse().map(Self::At).or_else(|_| text.parse().map(Self::After)) {
             return Some(moment);
         }
-        // The error comes from the reader of the form that the text resembles.
+        // Report the error of the parser for the form that the text resembles.
         match text.trim_start().split_once(|c: char| !c.is_ascii_digit()) {
             Some(("", _)) if !text.contains(':') => {
                 place.fault(faults, || format!("must be {EXPECTED}, not {}", quote(text)));

@@ -1,4 +1,4 @@
-//! Cycles among the dependencies: one is told for every group of nodes that wait for each other.
+//! Detects dependency cycles, and reports one for each strongly connected component.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,10 +8,10 @@ use crate::{Name, Node};
 
 use super::declared::Declarations;
 
-/// Nodes of a cycle that are named.
+/// The most nodes of a cycle that its error names.
 const NAMED_NODES: usize = 10;
 
-/// Adds a fault for every strongly connected component of more than one node.
+/// Reports an error for every strongly connected component of more than one node.
 pub(super) fn check(nodes: &[Node], declared: &Declarations<'_, '_>, faults: &mut Faults) {
     for component in components(nodes) {
         let position = declared.nodes[component[0]].position;
@@ -30,7 +30,7 @@ fn dependencies(node: &Node) -> impl Iterator<Item = usize> {
 /// A node that the search has reached.
 #[derive(Clone, Copy)]
 struct Reached {
-    /// The earliest node, by order of arrival, that it is known to lead back to.
+    /// Tarjan's low-link: the earliest visited node that is known to be reachable from this one.
     low: usize,
     /// Whether its component is still open.
     is_open: bool,
@@ -38,7 +38,7 @@ struct Reached {
 
 /// The strongly connected components of more than one node, each in submission order.
 ///
-/// Tarjan, «Depth-first search and linear graph algorithms», 1972, with the recursion on the heap.
+/// Uses Tarjan's algorithm ("Depth-first search and linear graph algorithms", 1972) with an explicit stack.
 fn components(nodes: &[Node]) -> Vec<Vec<usize>> {
     let mut found = Vec::new();
     let mut reached: Vec<Option<Reached>> = vec![None; nodes.len()];
@@ -91,7 +91,7 @@ fn lower(reached: &mut Option<Reached>, low: usize) {
     }
 }
 
-/// A shortest cycle through the first node of a component, from that node on, each node before the one that it waits for.
+/// A shortest cycle through the component's first node. It starts there, and each node depends on the next.
 fn cycle(nodes: &[Node], component: &[usize]) -> Vec<usize> {
     let first = component[0];
     let mut came_from = BTreeMap::new();

@@ -11,14 +11,14 @@ use crate::{Limits, NodeNo};
 use crate::document::fields::Fields;
 use crate::document::quote::quote;
 
-/// Graphs up to this many nodes get suggestions for unknown names; in larger ones looking for them would take too long.
+/// Graphs up to this many nodes get suggestions for unknown names. In larger ones the search would be too slow.
 const SUGGESTION_NODES: usize = 1_000;
 
-/// A node as others see it.
+/// What other nodes need to know about a node to refer to it.
 pub(super) struct Declared<'t> {
-    /// The name as it stands in the document, which may be no valid one. None if there is none, which was a fault.
+    /// The name as written, which may be invalid. `None` if it is missing, which has been reported.
     pub(super) name: Option<&'t str>,
-    /// Where the name stands.
+    /// The position of the name.
     pub(super) position: Position,
     /// Its fields.
     pub(super) tree: &'t Tree<'t>,
@@ -29,11 +29,11 @@ pub(super) struct Declared<'t> {
 /// How many instances a node has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Size {
-    /// It is no array.
+    /// Not an array.
     Plain,
-    /// It is an array of that many.
+    /// An array of this many instances.
     Array(u32),
-    /// It is an array whose count is faulty.
+    /// An array whose count is invalid.
     Unclear,
     /// It has `for_each` with a reference, or with an empty list.
     Dynamic,
@@ -44,7 +44,7 @@ pub(super) struct Declarations<'t, 'p> {
     pub(super) nodes: Vec<Declared<'t>>,
     by_name: BTreeMap<&'t str, NodeNo>,
     path: &'p Path<'p>,
-    /// Whether the nodes are a list, with the names inside.
+    /// Whether `nodes` is a list of nodes with `id` rather than a map.
     is_list: bool,
 }
 
@@ -125,7 +125,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         let path = Path::Index(self.path, self.nodes.len());
         let id = match &tree.value {
             Value::Map(entries) => entries.iter().find(|(key, _)| key.text == "id"),
-            // That it is no map is told when it is compiled.
+            // Compiling the node reports that it is not a map.
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::List(_) => {
                 return self.add(None, tree.position, tree, limits, faults);
             }

@@ -1,7 +1,8 @@
-//! A document becomes a checked [`Graph`]: names become numbers, and every fault is told.
+//! Compiles a document to a checked [`Graph`]: resolves names to numbers and reports every error.
 //!
-//! First all nodes are declared (name, number, size), then each is compiled against the declarations, since a node may
-//! refer to a later one; then the whole is checked for cycles. Takes time linear in the document, but for sorting names.
+//! The first pass declares all nodes (name, number, size), since a node may refer to a later one. The second compiles
+//! each node against the declarations, and the last checks for cycles. The time is linear in the size of the document,
+//! except for sorting names.
 
 mod args;
 mod control;
@@ -23,7 +24,7 @@ use super::{Format, MAX_LIMIT, ReadOptions, Tree, expansion, read};
 use declared::Declarations;
 use node::{Compiled, Compiler};
 
-/// The most further tries that a node or a manifest may ask for.
+/// The most retries that a node or a manifest may specify.
 pub const MAX_RETRIES: u32 = 1_000;
 
 /// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
@@ -76,7 +77,7 @@ fn plain(Workflow { graph, controls, constraints }: Workflow) -> Result<Graph, V
     Err(vec![Fault { path, position: None, message: format!("{problem}; read this document with `graph_with`") }])
 }
 
-/// The expanded tree, with the faults that do not prevent compiling it.
+/// The expanded tree, with the errors that do not prevent compiling it.
 fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<(Tree<'a>, Faults), Vec<Fault>> {
     let read::Reading { mut tree, mut faults, is_sound } =
         read::read(bytes, limits, options.format).map_err(|fault| vec![fault])?;
@@ -126,7 +127,7 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> R
     }
 }
 
-/// What a node has that does not say otherwise.
+/// The values for fields that a node omits.
 #[derive(Default, Clone, Copy)]
 struct Defaults {
     timeout: Option<Span>,
@@ -143,7 +144,7 @@ impl Defaults {
     }
 }
 
-/// Reads a time-out, which is longer than nothing.
+/// Reads a timeout, which must be greater than zero.
 fn timeout(place: Place<'_, '_>, faults: &mut Faults) -> Option<Span> {
     let span = parsed::<Span>(place, faults)?;
     if span.0 == 0 {
@@ -153,7 +154,7 @@ fn timeout(place: Place<'_, '_>, faults: &mut Faults) -> Option<Span> {
     Some(span)
 }
 
-/// Reads a number of further tries.
+/// Reads a retry count.
 fn retries(place: Place<'_, '_>, faults: &mut Faults) -> Option<u32> {
     place.whole_number(0..=MAX_RETRIES, faults)
 }

@@ -1,4 +1,4 @@
-//! One node of a document becomes a [`Node`].
+//! Compiles one node of a document to a [`Node`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,10 +38,10 @@ const FIELDS: [&str; 15] = [
     "requires",
 ];
 
-/// A node, stored, takes at most this part of a Raft entry, so that a graph can travel in chunks of whole nodes.
+/// A stored node may take at most 1/N of a Raft entry, so that a graph can be replicated in chunks of whole nodes.
 const NODES_PER_ENTRY: usize = 2;
 
-/// The nodes of a graph, and what only some of them have.
+/// The nodes of a graph, with the controls and labels of those that have any.
 pub(super) struct Compiled {
     pub(super) nodes: Vec<Node>,
     pub(super) controls: BTreeMap<NodeNo, Control>,
@@ -50,7 +50,7 @@ pub(super) struct Compiled {
 
 /// Compiles the nodes of a graph.
 ///
-/// What is faulty gets a stand-in, so that the rest can be checked; a graph with faults never leaves this module.
+/// Invalid values get placeholders, so that the rest can be checked. A graph with errors never leaves this module.
 pub(super) struct Compiler<'c, 't, 'p> {
     declared: &'c Declarations<'t, 'p>,
     defaults: Defaults,
@@ -93,10 +93,10 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         }
     }
 
-    /// All nodes; or nothing, if there are so many faults that nobody asks how the nodes depend on each other.
+    /// Compiles all nodes. Returns `None` if the error limit was reached, which skips the dependency checks.
     pub(super) fn nodes(mut self) -> Option<Compiled> {
         let declared = self.declared;
-        // A node is many times larger than the two bytes that a faulty one may have, so faulty ones get no room at once.
+        // An invalid node can be two bytes of text, far less than a `Node`, so preallocate only for valid input.
         let is_sound =
             self.faults.is_empty() && declared.nodes.iter().all(|node| matches!(node.tree.value, Value::Map(_)));
         let mut nodes = Vec::with_capacity(if is_sound { declared.nodes.len() } else { 0 });
@@ -169,7 +169,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         node
     }
 
-    /// The node as it is when it says nothing.
+    /// A node with the default for every field.
     fn without_fields(&mut self, this: &Declared<'_>, path: &Path<'_>) -> Node {
         Node {
             id: self.id(this, path),
@@ -235,7 +235,7 @@ fn after(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults: &mut Faults) 
     Some(items.iter().enumerate().filter_map(read).collect())
 }
 
-/// Sorted, without what is said twice or is said by `references` already.
+/// Sorts `after`, and removes duplicates and the dependencies that `references` already imply.
 fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<Dependency> {
     if after.is_empty() {
         return after;
@@ -244,7 +244,7 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
     said.sort_unstable();
     after.sort_unstable();
     after.dedup();
-    // A whole node sorts before its instances, and says what they say.
+    // A whole node sorts before its instances, and implies them.
     let mut whole = None;
     after.retain(|one| {
         let is_new = whole != Some(one.node);
@@ -256,7 +256,7 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
     after
 }
 
-/// What a node takes at most when it is stored.
+/// An upper bound of a node's stored size.
 fn stored_bytes(node: &Node) -> usize {
     const FIXED: usize = 64;
     const NUMBERS: usize = 24;

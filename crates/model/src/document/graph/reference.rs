@@ -36,7 +36,7 @@ impl Reader<'_, '_, '_> {
 
     /// Resolves `fan` or `fan[3]`.
     pub(super) fn dependency(self, place: Place<'_, '_>, text: &str, faults: &mut Faults) -> Option<Dependency> {
-        // Most names are those of nodes as they stand, and need not be checked once more.
+        // Most texts are exactly the name of a declared node, and need no parsing.
         let (node, index) = match self.declared.find(text) {
             Some(node) => (node, None),
             None => self.parse(place, text, faults)?,

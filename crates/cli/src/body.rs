@@ -1,8 +1,8 @@
-//! A document's tree as the body of a request: JSON, or one node per line.
+//! Serializes a document's tree as a request body, in JSON or NDJSON.
 
 use antfarm_model::document::{Key, Tree, Value};
 
-/// A tree as JSON; maps and numbers stay as they stand.
+/// A tree as JSON. Maps keep their order and numbers their digits.
 pub(crate) fn json(tree: &Tree<'_>) -> String {
     let mut text = String::new();
     tree.write_json(&mut text);
@@ -34,7 +34,7 @@ pub(crate) fn ndjson(tree: &Tree<'_>) -> String {
     text
 }
 
-/// A node of a map as a node of a list.
+/// Converts a node from map form to list form by adding its key as `id`.
 fn with_id<'a>(name: &Key<'a>, node: &Tree<'a>) -> Tree<'a> {
     let (mut node, position) = (node.clone(), name.position);
     if let Value::Map(entries) = &mut node.value {

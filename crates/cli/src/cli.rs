@@ -1,4 +1,4 @@
-//! The command line as a whole: what every command has, and which command runs.
+//! The top-level command line: global options and dispatch to subcommands.
 
 use antfarm_bench::Bench;
 pub(crate) use antfarm_cli_support::Global;
@@ -62,18 +62,18 @@ enum Command {
 }
 
 impl Cli {
-    /// The command line of this process. One that makes no sense, or asks for help, ends the process.
+    /// Parses this process's arguments. Exits on a usage error or a request for help.
     pub(crate) fn read() -> Self {
         let matches = help::grouped(Self::command()).get_matches();
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 
-    /// Where it writes.
+    /// The console that the global options select.
     pub(crate) fn console(&self) -> Console {
         Console::new(self.global.json, self.global.quiet)
     }
 
-    /// Runs the command to its end.
+    /// Runs the selected command.
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<Exit> {
         let global = &self.global;
         match &self.command {

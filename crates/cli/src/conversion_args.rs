@@ -1,4 +1,4 @@
-//! The options that say how a file becomes a graph.
+//! The options for converting a workflow file to a graph.
 
 use antfarm_model::Name;
 use anyhow::Context;
@@ -9,10 +9,10 @@ use crate::exit::Stop;
 use crate::graph_file::Format;
 use crate::wfformat::Conversion;
 
-/// The tool that takes the time of a task.
+/// The built-in tool that simulates a task's runtime.
 const SLEEP: &str = "sleep";
 
-/// Where the help lists these options.
+/// The help heading for these options.
 const WORKFLOWS: &str = "Workflow conversion";
 
 /// How a file becomes a graph.

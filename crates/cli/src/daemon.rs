@@ -1,4 +1,4 @@
-//! What both daemons have in common: their options, their log, their threads, and the end of their parent.
+//! Code shared by the queen and forager daemons: options, configuration, threads and exiting with the parent.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ use crate::log::LogArgs;
 use crate::source::Source;
 use crate::{home, toml_lines};
 
-/// For this long a daemon may tidy up after its parent is gone; then the process ends, whatever it does.
+/// How long a daemon may take to shut down after its parent exits. Then the process exits unconditionally.
 const ORPHAN_GRACE: Duration = Duration::from_secs(6);
 
 /// The options of a daemon.
@@ -40,9 +40,9 @@ pub(crate) struct DaemonArgs {
     exit_with_parent: bool,
 }
 
-/// The text of a configuration, with what wins over it.
+/// The text of a configuration, with its overrides.
 pub(crate) struct ConfigText {
-    /// Where it stands, for messages.
+    /// The name of its source, for messages.
     pub(crate) name: String,
     pub(crate) text: String,
     pub(crate) overrides: Vec<(String, String)>,
@@ -60,17 +60,17 @@ impl DaemonArgs {
         mark.context("cannot identify the parent process in /proc").map(Some)
     }
 
-    /// Done when the parent is gone, if that is to be watched.
+    /// With `--exit-with-parent`, starts watching standard input, which closes when the parent exits.
     pub(crate) fn orphaned(&self) -> Orphaned {
         if !self.exit_with_parent {
             return Orphaned(None);
         }
         let (sender, receiver) = oneshot::channel();
-        // A thread of its own: the process must end even if its runtime hangs.
+        // Use a separate thread, so that the process exits even if its runtime hangs.
         std::thread::spawn(move || {
             let mut byte = [0];
             while matches!(std::io::stdin().read(&mut byte), Ok(1)) {}
-            let _ = sender.send(()); // nobody waits when the daemon stops already
+            let _ = sender.send(()); // the receiver is gone if the daemon is already stopping
             std::thread::sleep(ORPHAN_GRACE);
             std::process::exit(Exit::Failed.code().into());
         });
@@ -84,7 +84,7 @@ impl ConfigText {
         Ok(Self { name, text, overrides: overrides.to_vec() })
     }
 
-    /// The text with the overrides in it.
+    /// The text with the overrides applied.
     pub(crate) fn overridden(&self) -> anyhow::Result<String> {
         if self.overrides.is_empty() {
             return Ok(self.text.clone());
@@ -161,7 +161,7 @@ impl ConfigText {
         toml_lines::locate(&self.text, message, &self.overrides)
     }
 
-    /// The error of a text that is no configuration.
+    /// The error for an invalid configuration.
     pub(crate) fn faulty(&self, why: &dyn std::fmt::Display) -> anyhow::Error {
         Stop::usage(format!("{}: {why}", self.name))
     }
@@ -197,7 +197,7 @@ pub(crate) fn uncovered_address(config: &QueenConfig, options: &QueenOptions) ->
     ))
 }
 
-/// Puts a value at a key (`class_slots.model`). What is no TOML value is taken as text.
+/// Sets a dotted key (`class_slots.model`). A value that is not valid TOML is taken as a string.
 fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
     let parsed = format!("value = {value}").parse::<Table>().ok().and_then(|mut one| one.remove("value"));
     let (tables, last) = key.rsplit_once('.').map_or((None, key), |(tables, last)| (Some(tables), last));
@@ -210,22 +210,22 @@ fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Tells when the parent is gone.
+/// Signals that the parent process has exited.
 pub(crate) struct Orphaned(Option<oneshot::Receiver<()>>);
 
 impl Orphaned {
-    /// Waits until the parent is gone; for ever, if nobody watches it.
+    /// Waits until the parent has exited. Never returns if the parent is not watched.
     pub(crate) async fn wait(&mut self) {
         match &mut self.0 {
             Some(receiver) => {
-                let _ = receiver.await; // the watcher only ends by telling
+                let _ = receiver.await; // the watcher always sends before it ends
             }
             None => std::future::pending().await,
         }
     }
 }
 
-/// Raises the number of files and sockets that this process may have open as far as it may itself, and tells it.
+/// Raises the soft open-file limit to the hard limit, and returns the resulting limit.
 pub(crate) fn raise_open_files() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
@@ -233,11 +233,11 @@ pub(crate) fn raise_open_files() -> u64 {
     now.unwrap_or(u64::MAX)
 }
 
-/// The threads of a queen's consensus. The state machine may hold up one, a snapshot another; the third goes on. Each more
-/// is one more that wakes up for nothing.
+/// The number of consensus threads. The state machine may block one and a snapshot another, which leaves one free. More
+/// would only add wake-ups.
 const CONSENSUS_THREADS: usize = 3;
 
-/// Threads of their own for consensus: nothing else that a queen does delays a heartbeat or a vote.
+/// A dedicated runtime for consensus, so that a queen's other work cannot delay a heartbeat or a vote.
 pub(crate) struct ConsensusThreads(Option<Runtime>);
 
 impl ConsensusThreads {

@@ -1,4 +1,4 @@
-//! What became of a graph, as a sentence and as an exit status.
+//! Maps a finished graph to a summary and an exit status.
 
 use antfarm_client::views::{GraphView, MaskedResults, TroubleView};
 use antfarm_model::WallTime;
@@ -16,7 +16,7 @@ pub(crate) struct Finished {
     pub(crate) masked_results: Option<MaskedResults>,
 }
 
-/// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each trouble. Ends with a line break.
+/// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each problem. Ends with a line break.
 pub(crate) fn sentence(Finished { graph, masked_results }: &Finished) -> String {
     let nodes = &graph.nodes;
     let others = [
@@ -68,7 +68,7 @@ pub(crate) fn seconds(graph: &GraphView) -> Option<f64> {
     Some(end.0.saturating_sub(begin.0) as f64 / 1_000.0)
 }
 
-/// The exit status of graphs that ended.
+/// The worst exit status among finished graphs.
 pub(crate) fn worst<'g>(graphs: impl IntoIterator<Item = &'g GraphView>) -> Exit {
     let succeeded = graphs.into_iter().all(|graph| graph.state == "succeeded");
     if succeeded { Exit::Done } else { Exit::Failed }

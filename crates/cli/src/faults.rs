@@ -1,11 +1,11 @@
-//! Faults that a queen found in what it was sent, told by their places in the file that the user wrote.
+//! Maps the errors that a queen found in a request to positions in the user's file.
 
 use antfarm_client::{ClientError, Fault};
 use antfarm_model::document::{Position, Tree, Value};
 
 use crate::exit::Stop;
 
-/// What people are told when a queen refused a file: each fault with its line in that file, where `tree` has one.
+/// The error for a file that a queen refused. Each validation error gets its line in the file, if `tree` has one.
 pub(crate) fn told(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> anyhow::Error {
     let ClientError::Refused(problem) = &error else { return error.into() };
     if problem.faults.is_empty() {
@@ -21,7 +21,7 @@ pub(crate) fn told(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> a
     Stop::refused(format!("{file} was not submitted: the cluster found errors in it{lines}"))
 }
 
-/// Where a path (`nodes.a.after[0]`) leads; as far as it goes, if it leads further than the tree.
+/// The position of the value at `path` (`nodes.a.after[0]`), or of its closest ancestor in the tree.
 pub(crate) fn position(tree: &Tree<'_>, path: &str) -> Option<Position> {
     match step(tree, path) {
         Some((next, rest)) => position(next, rest).or(Some(next.position)),
@@ -29,8 +29,8 @@ pub(crate) fn position(tree: &Tree<'_>, path: &str) -> Option<Position> {
     }
 }
 
-/// The value that the first step of a path leads to, and the steps behind it. Keys may contain dots: the longest that fits
-/// is meant.
+/// Follows the first step of a path, and returns the value and the remaining steps. Keys may contain dots, so the
+/// longest matching key wins.
 fn step<'t>(tree: &'t Tree<'t>, path: &'t str) -> Option<(&'t Tree<'t>, &'t str)> {
     match &tree.value {
         Value::Map(entries) => {

@@ -1,4 +1,4 @@
-//! Hostile bytes for the files that people give.
+//! Fuzz targets for tools files and workflow files.
 
 use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Name, document};
@@ -29,7 +29,7 @@ fn files_of_tools() {
             "retries = 5000",
             "\\u0000",
         ])
-        // What TOML's reader takes for each byte: its tokens, its tree and the texts in it.
+        // The TOML parser's memory per input byte: its tokens, its tree and the strings in it.
         .takes(400)
         .dense(|elements| format!("a = [{}]", "1,".repeat(elements)).into())
         .dense(|elements| format!("tools = {{ {} }}", "a = 1,".repeat(elements)).into())
@@ -40,7 +40,7 @@ fn files_of_tools() {
 fn workflows_of_others() {
     let conversion = Conversion {
         id: None,
-        time_scale: 0.0, // tasks without a time are sound, too
+        time_scale: 0.0, // accepts tasks without a runtime
         tool: Name::new("sleep").expect("a name"),
         args: Map::new(),
     };
@@ -63,7 +63,7 @@ fn workflows_of_others() {
                 conversion.convert(bytes).ok()
             },
             |_, json| {
-                // What is wrong with the order or the names of tasks, the graph's own reader tells.
+                // Check only the syntax. The graph compiler reports invalid dependencies and names.
                 if let Err(faults) = document::parse(json.as_bytes(), &Limits::default()) {
                     panic!("it is no JSON: {faults:?}");
                 }

@@ -1,4 +1,4 @@
-//! A file becomes a graph that can be submitted: format, id, faults, body.
+//! Loads a graph file for submission: selects its format and id, validates it and builds the request body.
 
 use std::path::Path;
 
@@ -12,10 +12,10 @@ use crate::source::{self, Source};
 use crate::wfformat::{self, Conversion};
 use crate::{body, faults, hints, words};
 
-/// Graphs whose JSON is longer than this travel as one node per line.
+/// Graphs whose JSON is longer than this are sent as NDJSON.
 const NDJSON_FROM_BYTES: usize = 8 << 20;
 
-/// How large a graph may be before the cluster is asked, whose own limits may be anything below.
+/// Generous limits for local validation. The cluster applies its own, which may be lower.
 const LOCAL_LIMITS: Limits = Limits {
     graph_bytes: 256 << 20,
     nodes: 10_000_000,
@@ -37,24 +37,24 @@ pub(crate) enum Format {
 
 /// A graph that is ready to be submitted.
 pub(crate) struct Submission {
-    /// The graph, checked.
+    /// The validated graph.
     pub(crate) graph: Graph,
     /// Its `max_parallel` and `requires`.
     pub(crate) constraints: Constraints,
-    /// The file, as messages call it.
+    /// The file's name in messages.
     pub(crate) file: String,
-    /// What stood in the file; nothing if it was converted, since then its lines are not those of the graph.
+    /// The file's content. `None` for a converted workflow, whose lines do not correspond to the graph.
     text: Option<Vec<u8>>,
     /// How the text was read.
     options: ReadOptions,
-    /// What the cluster is sent.
+    /// The request body.
     body: String,
     /// Whether the body has one node per line.
     is_ndjson: bool,
 }
 
 impl Submission {
-    /// Reads and checks a file. `conversion` says how a workflow becomes a graph, and which id a graph gets.
+    /// Reads and validates a file. `conversion` controls how a workflow is converted, and can set the graph's id.
     pub(crate) fn read(
         path: &Path,
         format: Format,
@@ -81,7 +81,7 @@ impl Submission {
         Ok(Self { text: Some(source.bytes), ..checked })
     }
 
-    /// Hands it in. A retry is safe, and is made. Faults that the cluster finds are told by their lines in the file.
+    /// Submits the graph, with retries, which are safe. Errors from the cluster get their lines in the file.
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<Submitted> {
         let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
         client.submit(self.body.clone(), kind).await.map_err(|error| {
@@ -90,7 +90,7 @@ impl Submission {
         })
     }
 
-    /// Nodes and, where array nodes make them more, instances.
+    /// The node count, and the instance count if it differs.
     pub(crate) fn sizes(&self) -> String {
         words::sizes(
             self.graph.nodes.len() as u64,
@@ -98,7 +98,7 @@ impl Submission {
         )
     }
 
-    /// What people are told once it is handed in.
+    /// The message that confirms the submission.
     pub(crate) fn told(&self, answer: &Submitted) -> String {
         let id = self.graph.id.as_str();
         if answer.new {
@@ -131,7 +131,7 @@ impl Submission {
     }
 }
 
-/// A workflow is called as its file is; standard input has no name of its own.
+/// A workflow's default id is its file stem. Standard input has none.
 fn stem(path: &Path) -> Option<Name> {
     let stem = path.file_stem().filter(|_| path.as_os_str() != "-")?;
     Name::new(&wfformat::sanitised(&stem.to_string_lossy())).ok()

@@ -1,4 +1,4 @@
-//! What to do next: commands that lead on from how a graph stands.
+//! Suggests the next commands for a graph, depending on its state.
 
 use antfarm_client::views::GraphView;
 
@@ -7,7 +7,7 @@ use crate::table;
 /// An id has at most this many characters.
 const MOST_ID: usize = 128;
 
-/// Lines with the commands that lead on from here, as they can be pasted; nothing, if there is nothing to do but wait.
+/// Suggested commands, one per line and ready to paste. Empty if the user can only wait.
 pub(crate) fn of(graph: &GraphView) -> String {
     let (id, nodes) = (&graph.id, &graph.nodes);
     let mut hints = Vec::new();
@@ -34,7 +34,7 @@ pub(crate) fn of(graph: &GraphView) -> String {
 
 /// The next id of a series: `nightly`, `nightly-2`, `nightly-3`.
 pub(crate) fn next_id(id: &str) -> String {
-    // More than one figure may be a part of a date.
+    // A suffix of several digits may be part of a date.
     let numbered = id.rsplit_once('-').filter(|(_, number)| number.len() == 1 && *number != "0");
     let next = match numbered.and_then(|(name, number)| Some((name, number.parse::<u32>().ok()?))) {
         Some((name, number)) => format!("{name}-{}", number + 1),
@@ -43,7 +43,7 @@ pub(crate) fn next_id(id: &str) -> String {
     if next.len() > MOST_ID { "NEW-ID".to_owned() } else { next }
 }
 
-/// What a shell takes as `GRAPH/NODE`.
+/// `GRAPH/NODE`, quoted for a shell if necessary.
 pub(crate) fn path(graph: &str, node: &str) -> String {
     let path = format!("{graph}/{node}");
     if path.contains('[') { format!("'{path}'") } else { path }

@@ -1,21 +1,21 @@
-//! Memory in large pages, so that a queen that is killed is soon gone.
+//! Enables huge pages, so that peers notice a killed queen sooner.
 //!
-//! The kernel gives back the memory of a killed process before it closes its sockets, and only then the others learn that she
-//! is dead. In pages of 4 KiB that takes a tenth of a millisecond for each MiB: with some hundred MiB of state most of a
-//! failover. jemalloc asks for pages of 2 MiB only if it is told so when the process begins.
+//! The kernel frees a killed process's memory before it closes its sockets, and peers notice the death only then. With
+//! 4 KiB pages that takes 0.1 ms per MiB, which dominates a failover at a few hundred MiB of state. jemalloc uses 2 MiB
+//! pages only if it is configured to at process start.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-/// Where jemalloc looks for settings when a process begins.
+/// The variable from which jemalloc reads its settings at process start.
 const SETTINGS: &str = "_RJEM_MALLOC_CONF";
 
-/// Large pages, and two arenas in place of four for each processor: each has pages of its own, which an idle queen does not
-/// fill. With one of them threads wait for each other.
+/// Huge pages, and two arenas instead of four per CPU. Each arena has its own pages, which an idle queen does not fill,
+/// but a single arena causes contention.
 const LARGE: &str = "thp:always,narenas:2";
 
-/// Begins this process once more with memory in large pages, under the same number, with the same arguments. If somebody has
-/// set these settings, those count.
+/// Re-executes this process with huge pages enabled, keeping its pid and arguments. Does nothing if the variable is
+/// already set.
 pub(crate) fn use_them() {
     if std::env::var_os(SETTINGS).is_some() {
         return;
@@ -24,6 +24,6 @@ pub(crate) fn use_them() {
     let mut arguments = std::env::args_os();
     let mut again = Command::new(program);
     again.arg0(arguments.next().unwrap_or_default()).args(arguments).env(SETTINGS, LARGE);
-    // Returns only if it fails: then the queen runs as she is, and only her end takes longer.
+    // `exec` returns only on failure. The queen then runs with normal pages, which only slows a failover.
     let _ = again.exec();
 }

@@ -1,4 +1,4 @@
-//! The binary `antfarm`: a cluster's daemons, and all that people do with it from a shell.
+//! The `antfarm` binary: the cluster's daemons and its command-line client.
 
 mod body;
 mod cli;
@@ -41,7 +41,7 @@ use antfarm_cli_support::{connection, console, escape, exit, interrupts, table};
 use cli::Cli;
 use exit::Exit;
 
-/// Faster than the system's where many threads take and give small pieces (docs/decisions/0008-jemalloc.md).
+/// Faster than the system allocator for small allocations from many threads (docs/decisions/0008-jemalloc.md).
 #[cfg(not(test))] // tests count what decoders take, by an allocator of their own
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
         }
     }
     antfarm_planted::plant_from_environment();
-    let cli = Cli::read(); // ends with exit status 2 by itself
+    let cli = Cli::read(); // exits with status 2 on a usage error
     let console = cli.console();
     match cli.run(&console) {
         Ok(exit) => exit.into(),

@@ -1,4 +1,4 @@
-//! Whether the programs of tools are there, before nodes fail because they are not.
+//! Checks that tools' programs are executable before any node needs them.
 
 use std::env;
 use std::path::Path;
@@ -8,7 +8,7 @@ use rustix::fs::{Access, access};
 
 use crate::tools_file::{Tool, faulty};
 
-/// Checks that every program can be run on this machine; tells of all that cannot. `name` is the file of the tools.
+/// Checks that every program can run on this machine, and reports all that cannot. `name` is the tools file.
 pub(crate) fn can_be_run(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
     let mut faults = Vec::new();
     for Tool { manifest, command, options, .. } in tools {

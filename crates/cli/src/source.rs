@@ -1,4 +1,4 @@
-//! Files that the user names, `-` for standard input among them.
+//! Reads input files, where `-` means standard input.
 
 use std::fs::File;
 use std::io::Read;
@@ -6,17 +6,17 @@ use std::path::Path;
 
 use crate::exit::Stop;
 
-/// The longest file that is read, in bytes; far more than a cluster takes.
+/// The largest file that is read, in bytes; far more than a cluster accepts.
 const MAX_FILE_BYTES: u64 = 256 << 20;
 
-/// How messages call standard input.
+/// The name of standard input in messages.
 pub(crate) const STANDARD_INPUT: &str = "standard input";
 
 /// A file that was read.
 pub(crate) struct Source {
-    /// How messages call it.
+    /// Its name in messages.
     pub(crate) name: String,
-    /// What stands in it.
+    /// Its content.
     pub(crate) bytes: Vec<u8>,
 }
 
@@ -38,7 +38,7 @@ impl Source {
         Ok(Self { name, bytes })
     }
 
-    /// Reads a file of text.
+    /// Reads a text file, and returns its name and content.
     pub(crate) fn read_text(path: &Path) -> anyhow::Result<(String, String)> {
         let Self { name, bytes } = Self::read(path)?;
         match String::from_utf8(bytes) {

@@ -1,4 +1,4 @@
-//! A file of tools: the manifest of each, and the command that runs it.
+//! Reads a tools file, which has each tool's manifest and command.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,14 +13,14 @@ use crate::exit::Stop;
 use crate::source::Source;
 use crate::{home, toml_lines};
 
-/// What a file of tools looks like, for those whose file does not.
+/// An example that is shown with errors in a tools file.
 const EXAMPLE: &str = r#"a tool looks like this:
   [tools.shout]
   command = ["tr", "a-z", "A-Z"]   # a program and its arguments; ./NAME stands beside this file
   cost_class = "cpu"               # or "io", "model"
   effects = "pure"                 # or "idempotent", "guarded", "irrevocable""#;
 
-/// What may stand in the file: one manifest, or tools by name.
+/// The content of the file: one manifest, or tools by name.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ToolsDocument {
@@ -78,8 +78,8 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
     Ok(tools)
 }
 
-/// The path of a program that is called by its place beside the file (`./count`), since attempts run elsewhere. Absolute
-/// paths stay as they are, and so do names, which are looked for in PATH when they run.
+/// Resolves a relative program path (`./count`) against the file's directory, since attempts run elsewhere. Absolute
+/// paths are unchanged, and so are bare names, which are looked up in `PATH` when they run.
 fn beside(folder: &Path, program: &str) -> Result<String, String> {
     if !program.contains('/') || program.starts_with('/') {
         return Ok(program.to_owned());
@@ -181,7 +181,7 @@ fn located(name: &str, text: &str, errors: &[String]) -> anyhow::Error {
     faulty(name, &errors.iter().map(|error| toml_lines::locate(text, error, &[])).collect::<Vec<_>>())
 }
 
-/// The error of a file that is no file of tools.
+/// The error for an invalid tools file.
 pub(crate) fn faulty(name: &str, faults: &[String]) -> anyhow::Error {
     Stop::usage(format!("{name} is not a valid tools file:\n  {}", faults.join("\n").trim_end().replace('\n', "\n  ")))
 }

@@ -1,4 +1,4 @@
-//! Watches graphs to their end, and shows how far they are.
+//! Waits for graphs to finish, and shows their progress.
 
 use std::fmt::Write as _;
 
@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep_until};
 use crate::console::Console;
 use crate::fate::Finished;
 
-/// Cells of a bar.
+/// The width of the progress bar.
 const BAR_CELLS: u64 = 24;
 
-/// Waits until a graph ends. An election meanwhile only takes a little longer.
+/// Waits until a graph ends. An election only delays the wait.
 pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
     let graph = each_seen(watch, console, true, |_, _| Ok(())).await?;
     Ok(finished(graph, client, console).await)
@@ -31,8 +31,8 @@ pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Consol
     Finished { graph, masked_results }
 }
 
-/// Waits until a graph ends, and hands on what is seen meanwhile, each time with the graph as it is then. Where lines cannot be written
-/// over, what is handed on may tell enough: `plain` says whether lines of progress are wanted all the same.
+/// Waits until a graph ends, and calls `hand_on` with each update and the current graph. Progress is always shown on a
+/// terminal, and elsewhere only if `plain` is set.
 pub(crate) async fn each_seen(
     mut watch: GraphWatch,
     console: &Console,
@@ -44,7 +44,7 @@ pub(crate) async fn each_seen(
     let mut drawn_at = Instant::now();
     loop {
         tokio::select! {
-            biased; // else a flood of changes would keep the old line there
+            biased; // otherwise a flood of changes could starve the redraw
             () = at(draw_at) => {
                 console.progress(&line(watch.graph(), console.is_terminal()));
                 (draw_at, drawn_at) = (None, Instant::now());
@@ -62,7 +62,7 @@ pub(crate) async fn each_seen(
     Ok(watch.graph().clone())
 }
 
-/// Waits until then; for ever without a time.
+/// Sleeps until `time`, or forever if it is `None`.
 async fn at(time: Option<Instant>) {
     match time {
         Some(time) => sleep_until(time).await,
@@ -70,7 +70,7 @@ async fn at(time: Option<Instant>) {
     }
 }
 
-/// How far a graph is, in a line.
+/// A graph's progress line.
 fn line(graph: &GraphView, bar: bool) -> String {
     let nodes = &graph.nodes;
     let ended = nodes.succeeded + nodes.failed + nodes.expired + nodes.cancelled + nodes.skipped;
@@ -81,7 +81,7 @@ fn line(graph: &GraphView, bar: bool) -> String {
         let empty = usize::try_from(BAR_CELLS - cells).unwrap_or(0);
         text = format!("[{}{}] ", "#".repeat(filled), "-".repeat(empty));
     }
-    let _ = write!(text, "{}: {ended} of {} nodes ended", graph.id, nodes.total); // a String takes all
+    let _ = write!(text, "{}: {ended} of {} nodes ended", graph.id, nodes.total); // cannot fail
     let states = [
         (nodes.running, "running"),
         (nodes.ready + nodes.assigned, "ready"),
@@ -90,7 +90,7 @@ fn line(graph: &GraphView, bar: bool) -> String {
         (nodes.needs_decision, "in need of a decision (`antfarm node decide`)"),
     ];
     for (count, what) in states.iter().filter(|(count, _)| *count > 0) {
-        let _ = write!(text, ", {count} {what}"); // a String takes all
+        let _ = write!(text, ", {count} {what}"); // cannot fail
     }
     if graph.state == "paused" {
         text.push_str(", paused");

@@ -1,4 +1,4 @@
-//! Numbers with the words that they count.
+//! Formats counts, states and labels for messages.
 
 /// `1 node`, `2 nodes`.
 pub(crate) fn count(number: u64, what: &str) -> String {
@@ -6,7 +6,7 @@ pub(crate) fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{plural}")
 }
 
-/// `4 nodes`, and where array nodes make them more: `4 nodes, 163 instances`.
+/// `4 nodes`, or `4 nodes, 163 instances` if the counts differ.
 pub(crate) fn sizes(nodes: u64, instances: u64) -> String {
     let nodes_text = count(nodes, "node");
     if instances == nodes { nodes_text } else { format!("{nodes_text}, {}", count(instances, "instance")) }

@@ -78,12 +78,12 @@ impl Check {
     }
 }
 
-/// A graph without faults.
+/// The summary of a valid graph.
 #[derive(Debug, PartialEq)]
 struct Sound {
     nodes: usize,
     instances: u64,
-    /// What speaks against it all the same.
+    /// Problems that do not make it invalid.
     warnings: Vec<Fault>,
 }
 
@@ -98,7 +98,7 @@ impl Sound {
 }
 
 pub(crate) fn now() -> WallTime {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // a clock before 1970 warns of nothing
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // a clock before 1970 counts as 1970
     WallTime(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 

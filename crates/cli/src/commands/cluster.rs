@@ -1,4 +1,4 @@
-//! `antfarm cluster`: the queens of a cluster, and who of them leads.
+//! `antfarm cluster`: status, leadership and membership of the queens.
 
 mod backup;
 mod decide;
@@ -24,10 +24,10 @@ use crate::daemon;
 use crate::exit::Exit;
 use crate::table::{self, Table};
 
-/// How often `status --all` looks before it says who is behind…
+/// How many times `status --all` polls before it reports lagging members.
 const LOOKS: usize = 10;
 
-/// … and what it waits between two looks.
+/// The interval between those polls.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// Create, manage, back up and restore a cluster
@@ -167,7 +167,7 @@ impl Status {
     }
 }
 
-/// How far the cluster is. A queen that has just come back may not know it yet, so the others count, too.
+/// The highest index known to be committed. A restarted queen may lag, so all members' applied indexes count too.
 fn committed(cluster: &ClusterView) -> u64 {
     let applied = cluster.members.iter().filter_map(|member| member.applied_index);
     applied.fold(cluster.commit_index, u64::max)

@@ -1,4 +1,4 @@
-//! `antfarm completions`: what a shell needs to complete command lines.
+//! `antfarm completions`: prints a shell's completion script.
 
 use clap::{Args, CommandFactory};
 use clap_complete::{Shell, generate};

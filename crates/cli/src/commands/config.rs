@@ -1,4 +1,4 @@
-//! `antfarm config`: what the daemons can be told, and whether a file tells it right.
+//! `antfarm config`: prints and validates the daemons' configurations.
 
 use std::path::{Path, PathBuf};
 
@@ -68,7 +68,7 @@ enum Role {
     Forager,
 }
 
-/// A forager's configuration to begin with.
+/// The template of a forager's configuration.
 const FORAGER: &str = r#"# Name of this forager. Must be unique in the cluster.
 name = "forager-1"
 # Name of the cluster that this forager belongs to. Unset means the first one that it joins.
@@ -172,7 +172,7 @@ impl Config {
 }
 
 impl Role {
-    /// A configuration as text: of a file, once it was found to be sound, or one to begin with.
+    /// Validates `file` and returns its configuration as text. Without a file, returns the template.
     fn print(self, file: Option<&Path>, overrides: &[(String, String)]) -> anyhow::Result<String> {
         let text = file.map(|file| ConfigText::read(file, overrides)).transpose()?;
         match (self, text) {

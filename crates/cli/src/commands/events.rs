@@ -1,4 +1,4 @@
-//! `antfarm events`: what happens in a cluster, in the order in which it happened.
+//! `antfarm events`: prints a cluster's events in log order.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(crate) struct Events {
     graph: Option<String>,
 }
 
-/// Without --follow, the stream has told all once nothing came for so long.
+/// Without `--follow`, the command ends when no event has arrived for this long.
 const SILENCE: Duration = Duration::from_millis(700);
 
 impl Events {

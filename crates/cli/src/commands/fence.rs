@@ -102,7 +102,8 @@ impl Fence {
         Key::new(&bytes).map_err(|why| Stop::usage(why.to_string()))
     }
 
-    /// Returns only if it fails. A process that lets go of the lock without having run anything is harmless.
+    /// Executes the command in place of this process, and returns only on failure. Releasing the lock then is harmless,
+    /// since nothing ran.
     fn become_command(&self, lock: &KeyLock) -> anyhow::Error {
         let Some((program, arguments)) = self.command.split_first() else {
             return Stop::usage("there is no command");

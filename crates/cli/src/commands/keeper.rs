@@ -1,4 +1,4 @@
-//! `antfarm keeper` and `antfarm sentry`: the processes between a forager and its programs. People do not call them.
+//! `antfarm keeper` and `antfarm sentry`: internal commands for the processes between a forager and its programs.
 
 use std::path::PathBuf;
 
@@ -43,8 +43,8 @@ pub(crate) struct Sentry {
     _folder: PathBuf,
 }
 
-/// Whether a keeper has started this process. There is one for each run of a program, so it spares itself the reading of a
-/// command line.
+/// Whether a keeper started this process as a sentry. One starts for every program run, so it skips the full
+/// command-line parser.
 pub(crate) fn is_sentry() -> bool {
     std::env::args_os().nth(1).is_some_and(|name| name == "sentry") && std::env::var_os(SENTRY_VARIABLE).is_some()
 }
@@ -62,7 +62,7 @@ impl Keeper {
             let env = Env::new(SystemEnvironment::current());
             run_keeper(env, self.data.clone(), self.exit_with).await
         });
-        // What is still under way ends with the process.
+        // Do not wait for unfinished tasks; they end with the process.
         runtime.shutdown_background();
         ended?;
         Ok(Exit::Done)

@@ -1,4 +1,4 @@
-//! `antfarm queen run`: the daemon that decides.
+//! `antfarm queen run`: runs a replica of the scheduler.
 
 use std::sync::Arc;
 
@@ -18,13 +18,13 @@ use crate::huge_pages;
 use crate::interrupts::Interrupts;
 use crate::process_fault;
 
-/// Files and sockets that a queen has beside the connections of clients and foragers: her log, snapshots, peers.
+/// File descriptors reserved for the log, snapshots and peers, besides those for clients and foragers.
 const OTHER_FILES: u64 = 256;
 
-/// A request may be passed on to the leader over a connection of its own.
+/// A request may be forwarded to the leader over a second connection.
 const FILES_PER_CONNECTION: u64 = 2;
 
-/// Connections that are taken however few files may be open.
+/// The open-file limit never lowers the connection limit below this.
 const FEWEST_CONNECTIONS: u32 = 64;
 
 /// Run a queen: a replica of the control plane
@@ -80,7 +80,7 @@ impl Run {
     }
 }
 
-/// So many connections that enough files can be opened beside them: strangers must not keep a queen from her own disk.
+/// Caps `connections` to fit the open-file limit, so that clients cannot use up the descriptors that storage needs.
 fn affordable(connections: u32) -> u32 {
     let files = daemon::raise_open_files();
     let most = files.saturating_sub(OTHER_FILES) / FILES_PER_CONNECTION;
@@ -118,7 +118,8 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     tokio::select! {
         () = until_restart(run, &queen) => restart = true,
         failure = queen.failed() => {
-            // That was wanted: whoever starts queens again need not start this one.
+            // Removal from the cluster is intentional. Exit with status 0, so that a supervisor does not restart the
+            // queen.
             anyhow::ensure!(failure == Failure::Removed, "the queen stopped: {failure}");
             tracing::warn!("{failure}");
             return Ok(Exit::Done);

@@ -1,4 +1,4 @@
-//! `antfarm submit`: hands graphs in, and waits for them if asked to.
+//! `antfarm submit`: submits graphs, and optionally waits for them.
 
 use std::path::PathBuf;
 
@@ -49,7 +49,7 @@ impl Submit {
         connection::with(global, async |client| self.submit_all(&client, console).await)
     }
 
-    /// A file that fails does not keep the others back.
+    /// A file that fails does not prevent the others from being submitted.
     async fn submit_all(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut worst = Exit::Done;
         let mut documents = Vec::new();

@@ -1,4 +1,4 @@
-//! `antfarm version`: which build this is.
+//! `antfarm version`: prints the version of this build.
 
 use clap::Args;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Tells where everything of a development cluster is.
+//! Prints the addresses, pids and logs of a development cluster.
 
 use antfarm_cli_support::cluster_dir::quoted;
 use antfarm_cli_support::local_cluster::child::Spec;
@@ -9,7 +9,7 @@ use crate::console::Console;
 use crate::table::Table;
 use antfarm_cli_support::local_cluster::supervise::Pids;
 
-/// What is where.
+/// The processes and layout of a development cluster.
 pub(super) struct Cluster<'a> {
     pub(super) layout: &'a Layout,
     pub(super) queens: &'a [Spec],
@@ -18,7 +18,7 @@ pub(super) struct Cluster<'a> {
 }
 
 impl Cluster<'_> {
-    /// Tells where everything is: as the result, if nothing else will be.
+    /// Prints the overview: as the command's result if `is_result`, and otherwise to standard error.
     pub(super) fn announce(&self, console: &Console, is_result: bool) -> anyhow::Result<()> {
         let (table, dir, dashboard) = (self.table(), self.layout.dir.display(), self.dashboard());
         let text = format!("{table}data and logs are in {dir}\nthe dashboard is at {dashboard}\n{}", self.hint());
@@ -46,7 +46,7 @@ impl Cluster<'_> {
         table.render()
     }
 
-    /// What other commands must be told to find this cluster, if it is not where they look.
+    /// How to point other commands at this cluster. Empty if their defaults find it.
     fn hint(&self) -> String {
         if self.layout.secure {
             let file = quoted(&self.layout.files().client_env().to_string_lossy());

@@ -1,4 +1,4 @@
-//! `antfarm dev --exec`: runs graphs on the new cluster, and sums them up.
+//! `antfarm dev --exec`: runs graphs on the new cluster, and prints a summary of each.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -18,26 +18,26 @@ use crate::table::shortened;
 use crate::tools_file::Tool;
 use crate::watch;
 
-/// A new cluster has a leader within this time, or never.
+/// How long to wait for the new cluster's first leader.
 const LEADER_WITHIN: Duration = Duration::from_secs(30);
-/// After so long without a leader people are told.
+/// How long to wait for a leader before printing a notice.
 const UNUSUAL: Duration = Duration::from_secs(3);
-/// How often a cluster without a leader is asked again.
+/// The interval between retries while there is no leader.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
-/// Last nodes whose results are shown, and characters of each.
+/// The most final nodes whose results are shown, and the most characters of each result.
 const MAX_RESULTS: usize = 5;
 const MOST_RESULT: usize = 2_000;
 
-/// What to do about a graph that did not succeed, whose cluster is about to be gone.
+/// Advice on debugging an unsuccessful graph, since its cluster is about to be removed.
 const LOOK_CLOSER: &str = "\
   look closer: start the same cluster without --exec, submit the graph from another terminal, and ask
   `antfarm node explain GRAPH/NODE` and `antfarm node logs GRAPH/NODE`";
 
-/// Instances up to which attempts are counted.
+/// Attempts are counted only for graphs with at most this many instances.
 const MAX_COUNTED: u32 = 20_000;
 
-/// Declares the tools, once somebody leads.
+/// Declares the tools as soon as the cluster has a leader.
 pub(super) async fn apply_tools(
     client: &Client,
     tools: &[Tool],
@@ -65,16 +65,16 @@ pub(super) async fn apply_tools(
     Ok(())
 }
 
-/// What can be told when no queen came to lead; the logs may be gone in a moment.
+/// The error for a cluster that elected no leader. It quotes the logs, because they may be deleted next.
 fn no_leader(queens: &[Spec]) -> anyhow::Error {
     let mut text = format!("no leader after {} s; see the queens' logs", LEADER_WITHIN.as_secs());
     for queen in queens {
-        let _ = write!(text, "\n  the last lines of {}:{}", queen.log.display(), queen.last_lines()); // a String takes all
+        let _ = write!(text, "\n  the last lines of {}:{}", queen.log.display(), queen.last_lines()); // cannot fail
     }
     Stop::unknown(text)
 }
 
-/// Submits all graphs, waits for them in their order, and prints what came of each.
+/// Submits all graphs, waits for them in order, and prints the outcome of each.
 pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: &Console) -> anyhow::Result<Exit> {
     let mut submitted = Vec::new();
     for submission in &submissions {
@@ -107,12 +107,12 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
     Ok(fate)
 }
 
-/// What came of a graph.
+/// The outcome of a graph.
 struct Summary {
     finished: Finished,
-    /// How often a forager was asked; nothing, if there are too many instances to count.
+    /// The total number of attempts, or `None` if there are too many instances to count.
     attempts: Option<u64>,
-    /// Of the last nodes that have one, as JSON text.
+    /// The names and JSON results of the final nodes.
     results: Vec<(String, String)>,
 }
 
@@ -124,10 +124,10 @@ impl Summary {
             let rate = rate.map_or(String::new(), |seconds| {
                 format!(", {:.0} nodes/s", f64::from(self.finished.graph.nodes.succeeded) / seconds)
             });
-            let _ = writeln!(text, "  {attempts} attempts{rate}"); // a String takes all
+            let _ = writeln!(text, "  {attempts} attempts{rate}"); // cannot fail
         }
         for (node, result) in &self.results {
-            let _ = writeln!(text, "  {node}: {}", escape::indented(&shortened(result, MOST_RESULT))); // a String takes all
+            let _ = writeln!(text, "  {node}: {}", escape::indented(&shortened(result, MOST_RESULT))); // cannot fail
         }
         text
     }
@@ -160,8 +160,7 @@ async fn attempts(client: &Client, graph: &GraphView) -> anyhow::Result<Option<u
     Ok(Some(attempts))
 }
 
-/// The results of nodes that no other node waits for, where there are any: a node that did not succeed has none, and
-/// `null` tells nothing.
+/// The results of nodes without successors. Omits `null` results and nodes that did not succeed.
 async fn last_results(client: &Client, submission: &Submission) -> Vec<(String, String)> {
     let graph = &submission.graph;
     let mut is_last = vec![true; graph.nodes.len()];

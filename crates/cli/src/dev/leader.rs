@@ -1,4 +1,4 @@
-//! Tells who leads a development cluster, whenever that changes.
+//! Prints each leader change of a development cluster.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use antfarm_client::views::LeaderView;
 
 use antfarm_cli_support::local_cluster::supervise::Surroundings;
 
-/// How often the cluster is asked.
+/// The interval between polls of the cluster.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
 /// Runs until it is dropped.
 pub(super) async fn announce(client: Client, around: Surroundings) {
-    // A term has one leader, so a new leader has a higher one; a lower one is told by a queen that missed something.
+    // A term has one leader, so a new leader has a higher term. A lower term comes from a lagging queen.
     let mut known_term = 0;
     loop {
         if let Ok(LeaderView { leader: Some(leader), term }) = client.leader().await

@@ -1,8 +1,8 @@
 //! `antfarm dev`: a whole cluster as child processes on loopback.
 //!
 //! ```text
-//!  antfarm dev ──┬── antfarm queen run   × 3   each with a folder, a log and a pipe to us on its standard input:
-//!                └── antfarm forager run × 3   when we end, however we end, the pipe closes, and they end
+//!  antfarm dev ──┬── antfarm queen run   × 3   each has a directory, a log and a pipe on its standard input;
+//!                └── antfarm forager run × 3   however `dev` exits, the pipe closes and the child exits too
 //! ```
 
 mod announcement;
@@ -95,7 +95,7 @@ pub(crate) struct Dev {
 
 impl Dev {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
-        // Files first: whoever made a mistake in one should not have to wait for a cluster.
+        // Read the files first, so that their errors are reported without waiting for a cluster.
         let tools = self.tools.as_deref().map(tools_file::read).transpose()?.unwrap_or_default();
         if let Some(file) = &self.tools {
             programs::can_be_run(&file.display().to_string(), &tools)?;

@@ -1,4 +1,4 @@
-//! The folder as a whole: made once, entered with a key and a fence.
+//! Creates and opens a fence directory, and admits or refuses fences in it.
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -9,36 +9,36 @@ use antfarm_storage::{Disk, SystemDisk, write_atomically};
 
 use crate::fence::{Admission, FenceError, Key, KeyLock, register};
 
-/// The file by which a folder is known to be one of fences.
+/// The marker file that identifies a fence directory.
 pub(super) const MARK: &str = "antfarm-fences";
 
-/// Its first line. Another format of the folder has another number.
+/// The marker's first line, with the format version.
 const MARK_HEAD: &str = "antfarm fences 1\n";
 
-/// Its others, for people.
+/// The rest of the marker, for human readers.
 const MARK_REST: &str = "Each *.fence has the highest fence of one key. Do not edit them.\n";
 
-/// How often a lock that somebody else has is tried again.
+/// The interval between tries to take a held lock.
 const LOCK_POLL: Duration = Duration::from_millis(10);
 
-/// A folder of fences.
+/// An open fence directory.
 #[derive(Debug)]
 pub(crate) struct Fences {
     folder: PathBuf,
     disk: SystemDisk,
 }
 
-/// What came of a key and a fence.
+/// The result of presenting a fence for a key.
 #[derive(Debug)]
 pub(crate) enum Entry {
-    /// Admitted. Nothing else with this key is, until the lock is gone.
+    /// Admitted. No other fence for this key is admitted until the lock is released.
     Admitted(KeyLock),
-    /// An attempt came with this higher fence.
+    /// Refused, because this higher fence was admitted earlier.
     Stale(Fence),
 }
 
 impl Fences {
-    /// Makes the folder, durably. One that is there already stays as it is.
+    /// Creates the directory durably. An existing fence directory is left unchanged.
     pub(crate) fn init(folder: &Path) -> Result<(), FenceError> {
         let disk = SystemDisk;
         disk.create_folders(folder)?;
@@ -49,7 +49,7 @@ impl Fences {
         Ok(())
     }
 
-    /// Opens a folder that was made before.
+    /// Opens an initialized directory.
     pub(crate) fn open(folder: &Path) -> Result<Self, FenceError> {
         let mark = folder.join(MARK);
         match SystemDisk.read(&mark) {
@@ -62,8 +62,8 @@ impl Fences {
         }
     }
 
-    /// Admits a fence if no higher one was admitted before, or says which was. Waits for the lock of the key at most for
-    /// `wait`; a fence that is known to be stale is refused without waiting.
+    /// Admits `fence` unless a higher one was admitted before. Waits up to `wait` for the key's lock, but refuses a
+    /// fence that is already known to be stale without waiting.
     pub(crate) fn enter(&self, key: &Key, fence: Fence, wait: Span) -> Result<Entry, FenceError> {
         let record = self.folder.join(format!("{}.fence", key.file_stem()));
         let lock = self.folder.join(format!("{}.lock", key.file_stem()));

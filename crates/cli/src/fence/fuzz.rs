@@ -1,4 +1,4 @@
-//! Hostile bytes for the record of a fence.
+//! The fuzz target for fence records.
 
 use antfarm_fuzzing::Target;
 use antfarm_model::Fence;
@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use super::Key;
 use super::record::{decode, encode, hex};
 
-/// Gives a record the checksum that it should have.
+/// Repairs a record's checksum.
 fn mend(bytes: &mut Vec<u8>) {
     let end = bytes.windows(7).rposition(|window| window == b"sha256 ").unwrap_or(bytes.len());
     bytes.truncate(end);

@@ -1,4 +1,4 @@
-//! What a fence belongs to: any bytes, and the file names that stand for them.
+//! The key of a fence, which may be any bytes, and the file names derived from it.
 
 use std::fmt::{self, Write as _};
 
@@ -10,16 +10,16 @@ use crate::fence::record::hex;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Key(Vec<u8>);
 
-/// Why bytes are no key.
+/// The key is empty or too long.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a key has 1 to {most} bytes, and this one has {0}", most = Key::MAX_BYTES)]
 pub(crate) struct InvalidKey(usize);
 
 impl Key {
-    /// So long that a graph, a node and an index find room, and an address, too.
+    /// Enough for a graph name, a node name and an index, or for an address.
     pub(crate) const MAX_BYTES: usize = 1_024;
 
-    /// Takes any bytes but none, and not too many.
+    /// Accepts any 1 to `MAX_BYTES` bytes.
     pub(crate) fn new(bytes: &[u8]) -> Result<Self, InvalidKey> {
         if (1..=Self::MAX_BYTES).contains(&bytes.len()) {
             Ok(Self(bytes.to_vec()))
@@ -28,15 +28,15 @@ impl Key {
         }
     }
 
-    /// The first part of its files' names: a digest, because a key may be longer than a file name, differ from another
-    /// only in case, or hold `/` and `..`.
+    /// The stem of the key's file names. It is a digest, because a key may be longer than a file name, differ from
+    /// another only in case, or contain `/` and `..`.
     pub(super) fn file_stem(&self) -> String {
         hex(&Sha256::digest(&self.0))
     }
 }
 
-/// As in a record and in messages: what is no letter, digit or `-._/` stands as `%` and two digits, so that every key has
-/// exactly one form, on one line.
+/// The form used in records and messages. Bytes other than letters, digits and `-._/` are percent-encoded, so every key
+/// has exactly one form, on one line.
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for byte in &self.0 {

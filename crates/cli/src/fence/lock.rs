@@ -1,4 +1,4 @@
-//! The lock of a key: an advisory lock on a file that stays, which a command can inherit.
+//! The lock of a key: an advisory lock on a permanent file, which a command can inherit.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;
@@ -7,12 +7,12 @@ use std::path::Path;
 
 use rustix::io::{FdFlags, fcntl_setfd};
 
-/// The exclusive right to a key. It ends when no process has the open file any more, however that comes about.
+/// An exclusive lock on a key. It is released when the last process closes the file, even by crashing.
 #[derive(Debug)]
 pub(crate) struct KeyLock(File);
 
 impl KeyLock {
-    /// Takes the lock, unless somebody has it.
+    /// Takes the lock, or returns `None` if it is held.
     pub(super) fn try_take(path: &Path) -> io::Result<Option<Self>> {
         let file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
         match file.try_lock() {
@@ -22,7 +22,7 @@ impl KeyLock {
         }
     }
 
-    /// Leaves the lock to the program that this process becomes next, and to all that it starts.
+    /// Keeps the lock open across `exec`, so that the command and its descendants inherit it.
     pub(crate) fn hand_down(&self) -> io::Result<()> {
         Ok(fcntl_setfd(&self.0, FdFlags::empty())?)
     }
@@ -36,7 +36,7 @@ impl Drop for KeyLock {
     }
 }
 
-/// Whether the file still has its name. If somebody removed it between our opening and locking it, others lock another.
+/// Whether `path` still names `file`. If it was removed between our open and lock, others would lock a different file.
 fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     let ours = file.metadata()?;
     match std::fs::metadata(path) {

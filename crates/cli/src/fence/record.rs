@@ -1,4 +1,4 @@
-//! What stands in the file of a key: four lines that people can read, the last of which vouches for the others.
+//! The record file of a key: four lines of text, the last of which is a checksum of the others.
 
 use std::fmt::Write as _;
 
@@ -7,10 +7,10 @@ use sha2::{Digest, Sha256};
 
 use crate::fence::Key;
 
-/// The first line. Another format has another number.
+/// The first line, with the format version.
 const HEAD: &str = "antfarm fence 1";
 
-/// No record is longer: a key at three characters a byte, and the rest.
+/// The largest record: a fully percent-encoded key, plus the other lines.
 pub(super) const MAX_BYTES: usize = 3 * Key::MAX_BYTES + 256;
 
 /// The record of a key whose highest fence is `fence`.
@@ -20,7 +20,7 @@ pub(super) fn encode(key: &Key, fence: Fence) -> String {
     format!("{vouched}sha256 {digest}\n")
 }
 
-/// The fence of a record of this key, or what is wrong with it.
+/// Returns the fence in a record of `key`, or the reason why the record is invalid.
 pub(super) fn decode(key: &Key, bytes: &[u8]) -> Result<Fence, &'static str> {
     let text = std::str::from_utf8(bytes).map_err(|_| "it is not text")?;
     let mut lines = text.lines();
@@ -37,14 +37,14 @@ pub(super) fn decode(key: &Key, bytes: &[u8]) -> Result<Fence, &'static str> {
     if shown != key.to_string() {
         return Err("it is the record of another key");
     }
-    // Compared as a whole: so nothing can be added, left out or written in another way.
+    // Comparing the whole text rejects any addition, omission or alternative spelling.
     if encode(key, Fence(fence)) == text { Ok(Fence(fence)) } else { Err("its checksum is wrong") }
 }
 
 /// Bytes as hexadecimal digits.
 pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}"); // a String takes all
+        let _ = write!(text, "{byte:02x}"); // cannot fail
         text
     })
 }

@@ -1,4 +1,4 @@
-//! The record of one key on its disk: read, compare, raise.
+//! Reads, compares and raises the stored fence of one key.
 
 use std::path::Path;
 
@@ -7,16 +7,16 @@ use antfarm_storage::{Disk, write_atomically};
 
 use crate::fence::{FenceError, Key, record};
 
-/// The answer to a fence.
+/// Whether a fence was admitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Admission {
-    /// No attempt came with a higher fence, and this is durable.
+    /// No higher fence was admitted before, and the record is durable.
     Admitted,
-    /// An attempt came with this higher fence.
+    /// This higher fence was admitted earlier.
     Stale(Fence),
 }
 
-/// The highest fence that the record of a key has; nothing if there is no record.
+/// The highest admitted fence of a key, or `None` if it has no record.
 ///
 /// Needs no lock: a record is replaced as a whole.
 pub(super) fn highest(disk: &dyn Disk, path: &Path, key: &Key) -> Result<Option<Fence>, FenceError> {
@@ -37,14 +37,14 @@ pub(super) fn highest(disk: &dyn Disk, path: &Path, key: &Key) -> Result<Option<
     record::decode(key, &bytes[..length]).map(Some).map_err(damaged)
 }
 
-/// Compares a fence with the record, and raises the record to it. The caller has the lock of the key.
+/// Admits `fence` unless the record has a higher one, and updates the record. The caller must hold the key's lock.
 ///
-/// The same fence again is admitted: it is the same attempt, which may try its effect again.
+/// An equal fence is admitted: it belongs to the same attempt, which may retry its effect.
 pub(super) fn admit(disk: &dyn Disk, path: &Path, key: &Key, fence: Fence) -> Result<Admission, FenceError> {
     match highest(disk, path, key)? {
         Some(highest) if highest > fence => Ok(Admission::Stale(highest)),
         Some(highest) if highest == fence => {
-            // Whoever wrote it may have been killed before the new name of the file was durable.
+            // The writer may have been killed before its rename was durable.
             disk.sync_folder(path.parent().expect("a record stands in a folder"))?;
             Ok(Admission::Admitted)
         }

@@ -1,7 +1,7 @@
-//! What `--help` says beyond what stands at the commands themselves: a text for each command, and the overview.
+//! The long `--help` text of each command, and the command overview.
 //!
-//! Each command attaches the file here that is called as it is: examples that can be pasted, exit status, environment and
-//! what to see also. Tests hold every example to the real command line.
+//! Each command includes the file here that is named after it, with examples, exit statuses, environment variables and
+//! related commands. Tests parse every example with the real command-line parser.
 
 mod overview;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! As much of a shell's grammar as examples use: which calls of `antfarm` stand in a line.
+//! A minimal shell parser that extracts the `antfarm` invocations from an example line.
 
 /// The words of each call of `antfarm` in a line, without quotes, redirections and comments.
 pub(super) fn calls(line: &str) -> Vec<Vec<String>> {
@@ -33,7 +33,7 @@ struct Reader {
     words: Vec<String>,
     word: Option<String>,
     quote: Option<char>,
-    /// The next word is a file.
+    /// Whether the next word is the target of a redirection.
     is_redirection: bool,
 }
 

@@ -1,5 +1,4 @@
-//! Every command says what it is for and shows examples, and every example, here and in the pages, is a command line that
-//! this program takes.
+//! Checks that every command has a description and examples, and that every example in the help and the docs parses.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,10 +10,10 @@ use super::overview::GROUPS;
 use super::shell::calls;
 use crate::cli::Cli;
 
-/// What a terminal of eighty columns shows in one line.
+/// The longest line that fits an 80-column terminal.
 const MOST_COLUMNS: usize = 78;
 
-/// All commands that people see, with their paths (`antfarm graph show`).
+/// All visible commands, with their paths (`antfarm graph show`).
 fn commands() -> Vec<(String, Command)> {
     fn collect(command: &Command, path: &str, all: &mut Vec<(String, Command)>) {
         let path = format!("{path} {}", command.get_name()).trim_start().to_owned();
@@ -37,7 +36,7 @@ fn section<'t>(text: &'t str, title: &str) -> Vec<&'t str> {
     lines.take_while(|line| line.is_empty() || line.starts_with(' ')).filter(|line| !line.is_empty()).collect()
 }
 
-/// Nothing, if this program takes it. What a forager puts into the environment of tools is there.
+/// The parse error of an invocation, if any. Supplies the fence that a forager would set in the environment.
 fn fault(call: &[String]) -> Option<String> {
     let mut given = call.to_vec();
     if given.get(1).is_some_and(|command| command == "fence") && !call.iter().any(|word| word == "--init") {
@@ -151,7 +150,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// The files of a folder that end so, in their order.
+/// The files in a folder that have this extension, sorted.
 fn files(folder: &str, extension: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(root().join(folder)).expect("a folder can be read");
     let paths = entries.map(|entry| entry.expect("an entry can be read").path());

@@ -1,4 +1,4 @@
-//! A WfFormat 1.5 document as it stands in its file, and what makes it sound.
+//! Deserializes and validates a WfFormat 1.5 document.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 
 use super::Task;
 
-/// What we need of a document; all the rest of it is passed over.
+/// The fields that the conversion needs. All others are ignored.
 #[derive(Deserialize)]
 pub(super) struct Document {
     #[serde(default)]
@@ -49,7 +49,7 @@ struct ExecutedTask {
     runtime_s: Option<f64>,
 }
 
-/// Whether a text is such a document, by the fields that only they have.
+/// Detects a workflow by the fields that only this format has.
 pub(crate) fn is_wfformat(bytes: &[u8]) -> bool {
     #[derive(Deserialize)]
     struct Marks {
@@ -70,7 +70,7 @@ impl Document {
         &self.name
     }
 
-    /// The tasks in document order, or everything that is wrong with their links.
+    /// The tasks in document order, or all errors in their links.
     pub(super) fn tasks(&self) -> Result<Vec<Task<'_>>, Vec<String>> {
         let specified = &self.workflow.specification.tasks;
         let mut faults = Vec::new();
@@ -99,7 +99,7 @@ impl Document {
     }
 }
 
-/// Both ends of a link must tell of it, lest an order be lost silently.
+/// Checks that links name existing tasks, and that each child lists its parent, so that no edge is silently lost.
 fn check_links(task: &SpecifiedTask, parents_of: &BTreeMap<&str, BTreeSet<&str>>, faults: &mut Vec<String>) {
     for parent in &task.parents {
         if !parents_of.contains_key(parent.as_str()) {
@@ -117,7 +117,7 @@ fn check_links(task: &SpecifiedTask, parents_of: &BTreeMap<&str, BTreeSet<&str>>
     }
 }
 
-/// In their order, each once.
+/// Removes duplicates and keeps the order.
 fn distinct(names: &[String]) -> Vec<&str> {
     let mut seen = BTreeSet::new();
     names.iter().map(String::as_str).filter(|name| seen.insert(*name)).collect()

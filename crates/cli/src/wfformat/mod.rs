@@ -1,4 +1,4 @@
-//! WfCommons WfFormat 1.5 becomes a task graph: the same nodes and edges, each task a node that takes its recorded time.
+//! Converts WfCommons WfFormat 1.5 to a graph with the same edges, in which each node takes its task's recorded time.
 
 mod document;
 mod names;
@@ -16,13 +16,13 @@ pub(crate) use names::sanitised;
 /// How the tasks of a workflow become nodes.
 #[derive(Debug, Clone)]
 pub(crate) struct Conversion {
-    /// The id of the graph; the document's name, if none.
+    /// The id of the graph. `None` uses the document's name.
     pub(crate) id: Option<Name>,
     /// Recorded seconds are multiplied by this.
     pub(crate) time_scale: f64,
     /// The tool of every node.
     pub(crate) tool: Name,
-    /// Arguments of every node, beside `ms`; they win over it.
+    /// Extra arguments for every node. They can override `ms`.
     pub(crate) args: Map<String, Value>,
 }
 
@@ -30,7 +30,7 @@ impl Conversion {
     /// A recorded second becomes a millisecond.
     pub(crate) const DEFAULT_TIME_SCALE: f64 = 0.001;
 
-    /// The graph as JSON text, or everything that is wrong with the workflow.
+    /// The graph as JSON text, or all errors in the workflow.
     pub(crate) fn convert(&self, bytes: &[u8]) -> Result<String, Vec<String>> {
         let document = Document::read(bytes).map_err(|fault| vec![fault])?;
         let tasks = document.tasks()?;
@@ -55,7 +55,7 @@ impl Conversion {
         self.id.as_ref().map_or_else(|| names::sanitised(document.name()), ToString::to_string)
     }
 
-    /// How long a node takes. Without a time scale nobody asks how long the task took.
+    /// A node's duration in milliseconds. At time scale zero, the task needs no recorded runtime.
     fn ms(&self, runtime_s: Option<f64>) -> Result<u64, String> {
         const MOST_MS: f64 = 365.0 * 86_400_000.0;
         if self.time_scale == 0.0 {
@@ -78,7 +78,7 @@ impl Conversion {
         args.insert("ms".to_owned(), ms.into());
         args.extend(self.args.clone());
         let tool = quoted(self.tool.as_str());
-        let _ = write!(json, "{}:{{\"tool\":{tool},\"args\":{}", quoted(name), Value::Object(args)); // a String takes all
+        let _ = write!(json, "{}:{{\"tool\":{tool},\"args\":{}", quoted(name), Value::Object(args)); // cannot fail
         let parents: Vec<String> = parents.map(quoted).collect();
         if !parents.is_empty() {
             let _ = write!(json, ",\"after\":[{}]", parents.join(","));
@@ -90,7 +90,7 @@ impl Conversion {
     }
 }
 
-/// A node that takes long gets twice its time, where the built-in tools' own limit may be too short.
+/// Twice the node's duration, or `None` if the default timeout is at least that long.
 fn timeout_ms(ms: u64) -> Option<u64> {
     let doubled = ms.saturating_mul(2);
     (doubled > Manifest::DEFAULT_TIMEOUT.0).then_some(doubled)
@@ -100,7 +100,7 @@ fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }
 
-/// A task's id and what it waits for, with the recorded time.
+/// A task's id, parents and recorded runtime.
 struct Task<'d> {
     id: &'d str,
     parents: Vec<&'d str>,

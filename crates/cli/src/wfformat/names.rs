@@ -1,4 +1,4 @@
-//! Ids of tasks become names of nodes: valid, each once, and always the same.
+//! Derives valid, unique and deterministic node names from task ids.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use antfarm_model::Name;
 
 use super::Names;
 
-/// Names for ids. An id that is a valid name keeps it; another one is mended, and numbered where that is taken.
+/// Maps ids to names. A valid id is kept. Any other is sanitized, and numbered if the result is taken.
 pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
     let mut taken: BTreeSet<String> = ids.clone().filter(|id| Name::new(id).is_ok()).map(str::to_owned).collect();
     let mut names = Names::new();
@@ -18,7 +18,7 @@ pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
     names
 }
 
-/// The nearest valid name: other characters become `_`, and what is too long is cut off.
+/// Replaces invalid characters with `_`, and truncates to the length of a name.
 pub(crate) fn sanitised(text: &str) -> String {
     let mut name: String =
         text.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-') { c } else { '_' }).collect();

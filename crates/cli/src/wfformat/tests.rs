@@ -1,4 +1,4 @@
-//! Specs of the conversion, on a small document of our own and on a collection where there is one.
+//! Tests of the conversion, on a small sample and on a collection of real workflows if one is available.
 
 use antfarm_model::document;
 use antfarm_model::{Graph, Limits};

@@ -1,4 +1,4 @@
-//! `antfarm cluster add`, `promote` and `remove`: queens come and go, one change at a time.
+//! `antfarm cluster add`, `promote` and `remove`: membership changes, one at a time.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// How often a learner is looked at that is catching up.
+/// The interval between polls of a learner that is catching up.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Add a queen as a learner, and watch it catch up
@@ -112,7 +112,7 @@ impl Add {
         Ok(Exit::Done)
     }
 
-    /// Watches it catch up for a while.
+    /// Polls the new member until it has caught up or `patience` has passed.
     async fn watch(&self, client: &Client, patience: Duration, console: &Console) -> anyhow::Result<Standing> {
         let began = Instant::now();
         let mut goal = 0;
@@ -154,17 +154,17 @@ fn member(cluster: &ClusterView, id: u64) -> Option<&MemberView> {
     cluster.members.iter().find(|member| member.id == id)
 }
 
-/// How a queen stands that was added.
+/// The progress of a newly added queen.
 enum Standing {
-    /// It was promoted before.
+    /// It is already a voter.
     Votes,
     CaughtUp,
-    /// It has so many entries of those that were committed when it was added.
+    /// It has applied `has` of the `of` entries that were committed when it was added.
     Behind {
         has: u64,
         of: u64,
     },
-    /// Nobody answers where it should be.
+    /// It is unreachable at its address.
     Silent,
 }
 

@@ -1,4 +1,4 @@
-//! `antfarm forager`: the daemon, and what the cluster knows of such daemons.
+//! `antfarm forager`: runs the daemon, and inspects and manages registered foragers.
 
 mod change;
 mod list;

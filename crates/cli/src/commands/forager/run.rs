@@ -52,7 +52,7 @@ impl Run {
     }
 }
 
-/// How a forager is to end.
+/// What ends the forager.
 enum Ending {
     Itself,
     Drain,
@@ -105,7 +105,7 @@ async fn serve(
     Ok(Exit::Done)
 }
 
-/// Waits until the forager has ended, and says nothing more.
+/// Waits until the forager has stopped, which closes its status channel.
 async fn ended(mut status: watch::Receiver<Status>) {
     while status.changed().await.is_ok() {}
 }

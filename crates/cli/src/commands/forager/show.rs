@@ -1,4 +1,4 @@
-//! `antfarm forager show`: one forager, with what it was told to run.
+//! `antfarm forager show`: one forager and its assigned attempts.
 
 use antfarm_client::Client;
 use antfarm_client::api::ForagerState;
@@ -63,7 +63,7 @@ fn summary(ForagerDetails { forager, labels }: &ForagerDetails, revoked: Option<
     table::fields(&rows)
 }
 
-/// Why it gets nothing, or not everything, for a while, and the way out.
+/// Describes the forager's quarantines and backoffs, and how to lift a quarantine.
 fn against(forager: &ForagerView) -> Vec<String> {
     let way_out = format!("`antfarm forager undrain {}` ends it at once", forager.name);
     let quarantine = forager.quarantine.iter().map(|quarantine| {

@@ -9,7 +9,7 @@ use crate::exit::Exit;
 use crate::pages;
 use crate::table::Table;
 
-/// What a graph can be.
+/// The states of a graph.
 const GRAPH_STATES: [&str; 6] = ["running", "paused", "succeeded", "failed", "cancelled", "expired"];
 
 /// List graphs in submission order

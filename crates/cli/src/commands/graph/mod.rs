@@ -1,4 +1,4 @@
-//! `antfarm graph`: what was submitted, how far it is, and what came of it.
+//! `antfarm graph`: inspects and controls submitted graphs.
 
 mod change;
 mod list;

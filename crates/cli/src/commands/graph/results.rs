@@ -1,4 +1,4 @@
-//! `antfarm graph results`: what the nodes of a graph gave.
+//! `antfarm graph results`: prints the results of a graph's nodes.
 
 use antfarm_client::views::ResultView;
 use antfarm_client::{Client, Page};

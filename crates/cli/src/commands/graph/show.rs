@@ -14,10 +14,10 @@ use crate::pages;
 use crate::table::{self, Table};
 use crate::watch;
 
-/// Nodes that are shown at most; `--state` finds those that matter.
+/// The most nodes that are shown. `--state` narrows a longer list.
 const MAX_NODES: usize = 10_000;
 
-/// What an instance can be.
+/// The states of an instance.
 const NODE_STATES: [&str; 10] = [
     "waiting",
     "ready",
@@ -85,7 +85,7 @@ impl Show {
     }
 }
 
-/// Prints all but the end.
+/// Prints the graph and its events until it ends. The caller prints the final state.
 async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphView> {
     if watch.graph().finished_at.is_none() {
         console.result(watch.graph(), || summary(watch.graph(), None))?;

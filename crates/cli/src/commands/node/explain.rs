@@ -1,4 +1,4 @@
-//! `antfarm node explain`: why a node is where it is.
+//! `antfarm node explain`: why a node is in its current state.
 
 use antfarm_client::Client;
 use antfarm_client::api::InstanceState;

@@ -42,7 +42,7 @@ impl Node {
     }
 }
 
-/// What a user calls a node: `GRAPH/NODE`, or `GRAPH/NODE[3]` for one instance of an array node.
+/// A node on the command line: `GRAPH/NODE`, or `GRAPH/NODE[3]` for one instance of an array node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct NodePath {
     graph: String,

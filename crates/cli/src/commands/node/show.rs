@@ -1,4 +1,4 @@
-//! `antfarm node show`: all that is known of a node.
+//! `antfarm node show`: a node's details and attempts.
 
 use antfarm_client::Client;
 use antfarm_client::views::{AttemptPage, AttemptView, NodeDetails, OlderView};
@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::table::{self, Table, shortened};
 use crate::words;
 
-/// Characters of arguments and results that are shown to people.
+/// The most characters of arguments and results in text output.
 const MOST_JSON: usize = 2_000;
 
 /// Show a node: its state, arguments, result and attempts
@@ -119,7 +119,7 @@ fn ending(state: &str, manner: Option<&String>) -> String {
     manner.map_or_else(|| state.to_owned(), |manner| format!("{state} ({manner})"))
 }
 
-/// What somebody decided about an attempt, as a sentence.
+/// Describes the operator's decision about an attempt, if there is one.
 fn decision(attempt: &AttemptView) -> Option<String> {
     let decided = attempt.decided.as_ref()?;
     let (verdict, by, at, why) =

@@ -1,4 +1,4 @@
-//! No power cut, killed process or foreign file makes a record forget a fence that was admitted.
+//! An admitted fence survives power cuts and killed processes, and a foreign file is never overwritten.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ fn what_is_no_record_is_an_error_and_stays_as_it_is() {
     }
 }
 
-/// A disk that takes so many changes and syncs, and then no more.
+/// A disk that fails after a given number of changes and syncs.
 #[derive(Clone)]
 struct Failing {
     disk: MemoryDisk,
@@ -103,7 +103,7 @@ struct Failing {
 impl Failing {
     fn step(&self) -> Result<(), StorageError> {
         let left = self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
-        // The error that a disk gives whose power was cut; which one does not matter.
+        // Any storage error will do.
         left.map(|_| ()).map_err(|_| self.disk.read(Path::new("/gone")).expect_err("there is no such file"))
     }
 }

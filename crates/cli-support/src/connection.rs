@@ -1,4 +1,4 @@
-//! How commands reach a cluster, and what people are told when none is there.
+//! Connects commands to a cluster, and explains the failure if none is reachable.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::runtime;
 
-/// After so long without any answer people are told what is waited for.
+/// How long to wait for a first response before printing a notice.
 const SILENCE: Duration = Duration::from_secs(1);
 
 /// Runs a command that needs a cluster.
@@ -31,7 +31,7 @@ pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result
     })
 }
 
-/// A client of some queens. Addresses without a scheme use TLS if a CA is given.
+/// A client for `servers`. Addresses without a scheme use TLS if a CA is given.
 pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let (token, timeout) = (global.token.as_ref().map(|token| token.expose().to_owned()), global.timeout.to_std());
@@ -43,7 +43,7 @@ pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
     Ok(Client::new(env, net, servers, token, timeout)?)
 }
 
-/// «Nobody leads» is another matter than «nobody is there»: the way out of the latter is to start a cluster, or to name one.
+/// If no queen responded at all, replaces "no leader" with advice to start a cluster or select another.
 fn no_cluster(error: anyhow::Error, client: &Client) -> anyhow::Error {
     match error.downcast_ref::<ClientError>() {
         Some(ClientError::NoLeader(why)) if !client.has_answered() => Stop::unknown(format!(

@@ -1,4 +1,4 @@
-//! The two streams: results on standard output, all else on standard error.
+//! Console output: results go to standard output, and everything else to standard error.
 //!
 //! Control characters are escaped here, so commands can print remote text as they receive it.
 
@@ -12,22 +12,22 @@ use serde::Serialize;
 
 use crate::escape;
 
-/// A line of progress is written over at most this often.
+/// The minimum interval between progress updates on a terminal.
 const OVERWRITTEN_EVERY: Duration = Duration::from_millis(100);
 
-/// Plain lines of progress come at most this often.
+/// The minimum interval between progress lines elsewhere.
 const PLAIN_EVERY: Duration = Duration::from_secs(2);
 
-/// Where a command writes. A clone writes to the same place.
+/// A command's output streams. Clones share their state.
 #[derive(Clone)]
 pub struct Console(Arc<Settings>);
 
 struct Settings {
     json: bool,
     quiet: bool,
-    /// Whether standard error is a terminal, on which a line can be written over.
+    /// Whether standard error is a terminal, where a line can be overwritten.
     is_terminal: bool,
-    /// The line of progress that was written last.
+    /// The latest progress line.
     progress: Mutex<String>,
     /// Whether the reader of standard output has gone.
     is_closed: AtomicBool,
@@ -56,7 +56,7 @@ impl Console {
         self.0.json
     }
 
-    /// Whether progress is written over itself.
+    /// Whether standard error is a terminal, where progress is updated in place.
     pub fn is_terminal(&self) -> bool {
         self.0.is_terminal
     }
@@ -103,26 +103,26 @@ impl Console {
         Ok(())
     }
 
-    /// Tells what happens, unless the user wants quiet.
+    /// Prints a status message to standard error, unless `--quiet` is set.
     pub fn say(&self, text: &str) {
         if !self.0.quiet {
             self.tell(text);
         }
     }
 
-    /// Says what to do next, in lines, to people: nothing, where results are JSON.
+    /// Prints suggested next steps, unless `--json` or `--quiet` is set.
     pub fn hint(&self, lines: &str) {
         if !lines.is_empty() && !self.0.json {
             self.say(lines.trim_end());
         }
     }
 
-    /// Tells what the user must know.
+    /// Prints a message to standard error, even with `--quiet`.
     pub fn tell(&self, text: &str) {
         let text = escape::text(text);
         let mut progress = self.lock_progress();
         let mut err = io::stderr().lock();
-        // Nobody can be told that standard error is gone.
+        // A failed write to standard error cannot be reported.
         let _ = if self.0.is_terminal && !progress.is_empty() {
             write!(err, "\r\x1b[K{text}\n{progress}")
         } else {
@@ -134,12 +134,12 @@ impl Console {
         }
     }
 
-    /// How often progress may be shown.
+    /// The minimum interval between progress updates.
     pub fn progress_every(&self) -> Duration {
         if self.0.is_terminal { OVERWRITTEN_EVERY } else { PLAIN_EVERY }
     }
 
-    /// Shows how far something is: in place on a terminal, else as a line.
+    /// Shows progress: in place on a terminal, and otherwise as a new line.
     pub fn progress(&self, line: &str) {
         let line = escape::line(line);
         let mut progress = self.lock_progress();
@@ -147,13 +147,13 @@ impl Console {
             return;
         }
         let mut err = io::stderr().lock();
-        // Nobody can be told that standard error is gone.
+        // A failed write to standard error cannot be reported.
         let _ = if self.0.is_terminal { write!(err, "\r\x1b[K{line}") } else { writeln!(err, "{line}") };
         let _ = err.flush();
         *progress = line;
     }
 
-    /// Takes the line of progress away.
+    /// Clears the progress line.
     pub fn end_progress(&self) {
         let mut progress = self.lock_progress();
         if self.0.is_terminal && !progress.is_empty() {

@@ -1,21 +1,21 @@
-//! What the process ends with: one number for each kind of end.
+//! Exit statuses, and the errors that select them.
 
 use std::process::ExitCode;
 
 use antfarm_client::ClientError;
 
-/// The kinds of end that scripts can tell apart. Ordered: the worse of two is the greater.
+/// The outcomes that scripts can distinguish by exit status, ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {
-    /// It is done.
+    /// Success.
     Done,
-    /// What was asked about failed, or this process did.
+    /// The command failed, or its subject (such as a graph) did.
     Failed,
-    /// Something was in the way that goes away by itself; a retry is safe (`EX_TEMPFAIL`, as tools say it to foragers).
+    /// A transient failure, so a retry is safe. This is `EX_TEMPFAIL`, with which tools ask foragers for a retry.
     Temporary,
-    /// Refused by a fence, as tools say it to foragers.
+    /// A fence refused the attempt. Tools report this to foragers with the same status.
     Fenced,
-    /// The command line or a file on it makes no sense.
+    /// The command line or an input file is invalid.
     Usage,
     /// The cluster refused: invalid, conflict, forbidden, overloaded.
     Refused,
@@ -24,7 +24,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// The number that the shell sees.
+    /// The numeric exit status.
     pub fn code(self) -> u8 {
         match self {
             Self::Done => 0,
@@ -37,7 +37,7 @@ impl Exit {
         }
     }
 
-    /// The kind of end that an error is. What is not known to be anything else is a failure.
+    /// The exit status for an error. Unclassified errors are `Failed`.
     pub fn of(error: &anyhow::Error) -> Self {
         error.chain().find_map(Self::of_cause).unwrap_or(Self::Failed)
     }
@@ -57,7 +57,7 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// An end that we know the kind of, with what people are told.
+/// An error with a specific exit status and a message for the user.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Stop {
@@ -66,27 +66,27 @@ pub struct Stop {
 }
 
 impl Stop {
-    /// An error that is the user's to mend.
+    /// The command line or an input file is invalid.
     pub fn usage(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Usage, message: message.into() }.into()
     }
 
-    /// No leader answered, or nobody knows what came of it.
+    /// No leader responded, or the outcome is unknown.
     pub fn unknown(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Unknown, message: message.into() }.into()
     }
 
-    /// What is in the way goes away by itself.
+    /// A transient failure, which is safe to retry.
     pub fn temporary(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Temporary, message: message.into() }.into()
     }
 
-    /// A newer attempt has been there.
+    /// A newer attempt has already passed the fence.
     pub fn fenced(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Fenced, message: message.into() }.into()
     }
 
-    /// A «no», with its reason.
+    /// The request was refused.
     pub fn refused(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Refused, message: message.into() }.into()
     }

@@ -7,7 +7,7 @@ use antfarm_model::{Span, TokenSecret};
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
-/// Where the help lists what every command takes.
+/// The help heading for these options.
 const EVERYWHERE: &str = "Global options";
 
 /// What every command that talks to a cluster needs to know.

@@ -1,4 +1,4 @@
-//! Ctrl-C and SIGTERM, counted: the first asks for an end, the second for one at once.
+//! Counts SIGINT and SIGTERM: the first requests a clean stop, and the second an immediate one.
 
 use anyhow::Context;
 use tokio::signal::unix::{SignalKind, signal};
@@ -6,11 +6,11 @@ use tokio::sync::watch;
 
 use crate::console::Console;
 
-/// What the process ends with after Ctrl-C, as shells have it.
+/// The conventional exit status after Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
-/// Waits for something that goes on without this process, unless the user presses Ctrl-C: then the process ends with these
-/// words, so that nobody takes the end of the wait for the end of the thing.
+/// Awaits `wait`. On Ctrl-C, prints `words` and exits, so that the user knows that the awaited work continues without
+/// this process.
 pub async fn unless_interrupted<T>(console: &Console, words: &str, wait: impl Future<Output = T>) -> T {
     tokio::select! {
         end = wait => end,
@@ -22,12 +22,12 @@ pub async fn unless_interrupted<T>(console: &Console, words: &str, wait: impl Fu
     }
 }
 
-/// How often the user asked for an end. A clone counts the same.
+/// The number of stop signals received. Clones share the count.
 #[derive(Clone)]
 pub struct Interrupts(watch::Receiver<u32>);
 
 impl Interrupts {
-    /// Counts from now on; the signals no longer end this process by themselves.
+    /// Starts counting. This replaces the signals' default action of ending the process.
     pub fn listen() -> anyhow::Result<Self> {
         let handled = "cannot handle SIGINT and SIGTERM";
         let mut interrupt = signal(SignalKind::interrupt()).context(handled)?;
@@ -50,12 +50,12 @@ impl Interrupts {
         *self.0.borrow() > 0
     }
 
-    /// Waits until the user asked `count` times.
+    /// Waits until `count` signals have arrived.
     pub fn reach(&self, count: u32) -> impl Future<Output = ()> + Send + use<> {
         let mut receiver = self.0.clone();
         async move {
             if receiver.wait_for(|now| *now >= count).await.is_err() {
-                std::future::pending::<()>().await; // the runtime is going down, and nobody asks any more
+                std::future::pending::<()>().await; // the runtime is shutting down, so no more will arrive
             }
         }
     }

@@ -3,8 +3,7 @@
 use anyhow::Context;
 use tokio::runtime::Builder;
 
-/// Runs a process on the threads that it needs. What is still under way at its end is left behind, such as a write to a
-/// disk that hangs.
+/// Runs `process` on a new runtime. It does not wait for leftover tasks, such as a write to a hung disk.
 pub fn block_on<T>(process: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.context("cannot start the runtime's threads")?;

@@ -1,4 +1,4 @@
-//! Tables for people: columns as wide as what stands in them.
+//! Text tables whose columns fit their content.
 
 /// A table that grows row by row.
 pub struct Table {
@@ -22,7 +22,8 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// Titles and rows, left-aligned; a column whose cells are all whole numbers, right-aligned. Ends with a line break.
+    /// Renders titles and rows. Columns of whole numbers are right-aligned, and others left-aligned. Ends with a line
+    /// break.
     pub fn render(&self) -> String {
         let columns = 0..self.titles.len();
         let widths: Vec<usize> = columns.clone().map(|column| self.width(column)).collect();
@@ -60,7 +61,7 @@ fn length(cell: &str) -> usize {
     cell.chars().count()
 }
 
-/// Names and values below each other, the values aligned. Ends with a line break.
+/// One name and value per line, with the values aligned. Ends with a line break.
 pub fn fields(fields: &[(&str, String)]) -> String {
     let width = fields.iter().map(|(name, _)| length(name)).max().unwrap_or(0);
     let mut text = String::new();
@@ -72,7 +73,7 @@ pub fn fields(fields: &[(&str, String)]) -> String {
     text
 }
 
-/// Each text with a line break behind it.
+/// Joins the texts, with a line break after each.
 pub fn lines(texts: impl IntoIterator<Item = String>) -> String {
     let mut lines = String::new();
     for text in texts {

@@ -4,18 +4,18 @@ use antfarm_client::views::ToolDefinition;
 use antfarm_forager::ProgramOptions;
 use antfarm_model::{Manifest, Span, ToolLimits};
 
-/// A tool: what the cluster must know of it, and what a forager runs for it.
+/// A tool's manifest for the cluster, and the command that a forager runs for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tool {
-    /// What nodes call it, what it costs, what its repetition does.
+    /// Its name, cost class, effect class, timeout and retries.
     pub manifest: Manifest,
     /// By how much a guarded attempt may outlive its lease.
     pub disconnect_grace: Option<Span>,
     /// Its cluster-wide limits.
     pub limits: ToolLimits,
-    /// The program and its arguments; none, if the file only describes the tool.
+    /// The program and its arguments, or `None` if the file has only the manifest.
     pub command: Option<Vec<String>>,
-    /// The keys beside `command`.
+    /// The other keys that control how the program runs.
     pub options: ProgramOptions,
 }
 

@@ -1,4 +1,4 @@
-//! One child process of a development cluster: how it is started, and how it ends.
+//! Starts and stops one child process of a local cluster.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom};
@@ -15,12 +15,12 @@ use tokio::time::{sleep, timeout};
 
 use crate::logging;
 
-/// For this long a child may end by itself after SIGTERM.
+/// How long a child may take to exit after SIGTERM.
 const TERM_GRACE: Duration = Duration::from_secs(5);
-/// For this long it may end once its standard input is closed; then it is killed.
+/// How long it may take to exit after its standard input is closed, before it is killed.
 const EOF_GRACE: Duration = Duration::from_secs(4);
 
-/// Lines of a log that are shown when its process died, and the bytes in which they are looked for.
+/// How many log lines are shown when a child dies, and how many bytes are read to find them.
 const LAST_LINES: usize = 8;
 const LAST_BYTES: u64 = 4 << 10;
 
@@ -41,17 +41,16 @@ pub struct Spec {
     pub binary: Option<PathBuf>,
 }
 
-/// A child that runs. Dropping it kills it.
+/// A running child. Dropping it kills the process.
 pub struct Running {
     child: Child,
     pid: Pid,
-    /// The child ends when this is closed, so it never outlives us, however we end.
+    /// The child exits when this is closed, so it cannot outlive this process.
     stdin: Option<ChildStdin>,
 }
 
 impl Spec {
-    /// Starts the process: this program under the name `antfarm`, in a process group of its own, so that Ctrl-C reaches
-    /// only us.
+    /// Starts the child under the name `antfarm`, in its own process group, so that Ctrl-C reaches only the parent.
     pub fn start(&self) -> anyhow::Result<Running> {
         self.start_with(self.open_log()?, None)
     }
@@ -61,7 +60,7 @@ impl Spec {
         self.start_with(Stdio::piped(), Some(filter))
     }
 
-    /// As [`Spec::start`], with this in the log, in the form of `RUST_LOG`, and with times of `CLOCK_MONOTONIC`.
+    /// Like [`Spec::start`], with `filter` as its `RUST_LOG` and `CLOCK_MONOTONIC` timestamps in the log.
     pub fn start_logging(&self, filter: &str) -> anyhow::Result<Running> {
         self.start_with(self.open_log()?, Some(filter))
     }
@@ -91,7 +90,7 @@ impl Spec {
         Ok(Running { child, pid, stdin })
     }
 
-    /// The last lines of the log, indented, each with a line break before it; nothing, if there are none.
+    /// The last lines of the log, each indented and preceded by a line break. Empty if there are none.
     pub fn last_lines(&self) -> String {
         let text = File::open(&self.log).and_then(|mut file| {
             let length = file.metadata()?.len();
@@ -125,11 +124,11 @@ impl Running {
 
     /// Waits until it ends.
     pub async fn wait(&mut self) -> ExitStatus {
-        self.child.wait().await.unwrap_or_else(|_| ExitStatus::from_raw(0)) // only a child that we took before has none
+        self.child.wait().await.unwrap_or_else(|_| ExitStatus::from_raw(0)) // fails only if already reaped
     }
 
-    /// Lets it end: by asking, after a while by closing its standard input, at last by force. Does not wait for the first
-    /// once `hurry` is done.
+    /// Stops the child with SIGTERM, then by closing its standard input, and finally with SIGKILL. `hurry` cuts the
+    /// wait after SIGTERM short.
     pub async fn stop(mut self, hurry: impl Future<Output = ()>) {
         let _ = kill_process(self.pid, Signal::TERM); // it may have ended by itself
         tokio::select! {
@@ -144,13 +143,13 @@ impl Running {
     }
 }
 
-/// Whether somebody ended it from outside, so that its log cannot tell why.
+/// Whether SIGKILL, SIGTERM or SIGINT ended the child, in which case its log has no explanation.
 pub fn was_told_to_end(status: ExitStatus) -> bool {
     let told = [Signal::KILL, Signal::TERM, Signal::INT];
     status.signal().is_some_and(|signal| told.iter().any(|one| one.as_raw() == signal))
 }
 
-/// What an end was, as the end of a sentence.
+/// Describes an exit status, as the predicate of a sentence.
 pub fn how(status: ExitStatus) -> String {
     match (status.signal(), status.code()) {
         (Some(signal), _) => format!("was killed by signal {signal}"),

@@ -1,4 +1,4 @@
-//! Where everything of a development cluster is: addresses, folders, configurations.
+//! The addresses, directories and configurations of a local cluster.
 
 use std::fs;
 use std::io;
@@ -38,7 +38,7 @@ pub struct Layout {
     pub prefetch: Option<u32>,
     /// Queen N serves HTTP on this port plus N.
     pub base_port: u16,
-    /// Something stands before the queens' ports for each other.
+    /// Whether queens reach each other through relays.
     pub relayed: bool,
     /// The log engine. `None` keeps the one that the directory has, or else takes the default.
     pub engine: Option<Engine>,
@@ -87,10 +87,10 @@ const FREE_PORTS: Range<u16> = 12_000..27_000;
 /// How many of them are tried.
 const PORT_TRIES: u32 = 50;
 
-/// The ports of queens' peers are this much higher than those for clients…
+/// The offset of a queen's Raft port from its HTTP port.
 const RAFT_OFFSET: u16 = 100;
 
-/// … and this much more where they listen, if something stands before them.
+/// The further offset of the port on which it listens, when a relay has the Raft port.
 const RELAYED_OFFSET: u16 = 100;
 
 const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(24 * 365);
@@ -220,7 +220,7 @@ impl Layout {
         Ok(())
     }
 
-    /// The base port of the cluster that the folder holds already.
+    /// The base port of the cluster that already exists in the directory.
     fn former_base_port(&self) -> Option<u16> {
         let port: u16 = self.former_config()?.http.rsplit_once(':')?.1.parse().ok()?;
         port.checked_sub(1)
@@ -323,7 +323,7 @@ impl Layout {
         self.dir.join(name)
     }
 
-    /// The id that this folder's cluster has; a new one in a new folder, so that no stray process takes part.
+    /// The cluster id stored in the directory. A new directory gets a new id, so that no stray process can join.
     fn cluster_id(&self, env: &Env) -> anyhow::Result<Name> {
         let path = self.dir.join("cluster-id");
         match fs::read_to_string(&path) {

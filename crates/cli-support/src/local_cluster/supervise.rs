@@ -1,4 +1,4 @@
-//! Keeps the children of a development cluster running, and tells of each that dies.
+//! Restarts the children of a local cluster, and reports each exit.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -16,7 +16,7 @@ use crate::interrupts::Interrupts;
 /// The wait before a child that died is started again.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
 
-/// The pid of each child that runs, by name. A clone shows the same.
+/// The pid of each running child, by name. Clones share the map.
 #[derive(Clone, Default)]
 pub struct Pids(Arc<Mutex<BTreeMap<String, i32>>>);
 
@@ -27,7 +27,7 @@ pub struct Group {
 }
 
 impl Group {
-    /// Starts all children. One that dies is started again, if `restart`.
+    /// Starts all children. With `restart`, a child that dies is restarted.
     pub fn start(specs: Vec<Spec>, restart: bool, surroundings: &Surroundings) -> anyhow::Result<Self> {
         let stopping = watch::Sender::new(false);
         let mut tasks = Vec::new();
@@ -40,11 +40,11 @@ impl Group {
         Ok(Self { stopping, tasks })
     }
 
-    /// Lets all end, and waits until they have.
+    /// Stops all children, and waits until they have exited.
     pub async fn stop(self) {
         self.stopping.send_replace(true);
         for task in self.tasks {
-            let _ = task.await; // fails only if the minder panicked, and then this process aborted
+            let _ = task.await; // fails only on a panic, which aborts this process
         }
     }
 }
@@ -62,7 +62,7 @@ pub struct Surroundings {
     pub interrupts: Interrupts,
 }
 
-/// Minds one child.
+/// Supervises one child.
 struct Minder {
     spec: Spec,
     restart: bool,
@@ -82,7 +82,7 @@ impl Minder {
         self.around.pids.set(&self.spec.name, None);
     }
 
-    /// Waits until the child is dead. False if that was wanted.
+    /// Waits until the child has exited. Returns false if it was stopped on request.
     async fn watch(&mut self, mut running: Running) -> bool {
         let pid = running.pid();
         let status = tokio::select! {
@@ -111,12 +111,12 @@ impl Minder {
         let mut text = format!("{name} (pid {pid}) {}; {next}", how(status));
         let lines = if was_told_to_end(status) { String::new() } else { self.spec.last_lines() };
         if !lines.is_empty() {
-            let _ = write!(text, "\n  its last lines in {}:{lines}", log.display()); // a String takes all
+            let _ = write!(text, "\n  its last lines in {}:{lines}", log.display()); // cannot fail
         }
         self.around.console.tell(&text);
     }
 
-    /// Starts the child after the wait; nothing, if the end came first.
+    /// Restarts the child after a delay. Returns `None` if the group is stopped first.
     async fn start_again(&mut self) -> Option<Running> {
         loop {
             tokio::select! {

@@ -18,7 +18,7 @@ const MIN_SURVEY_TIMEOUT: Duration = Duration::from_millis(500);
 const REAL_AFTER: Duration = Duration::from_secs(1);
 
 pub(crate) struct Monitor {
-    /// Each queen as it was when the drill last left it alone.
+    /// The state of each queen when the drill last stopped disturbing it.
     baseline: RefCell<Healthy>,
     /// The seats that the current trial disturbs. Their problems are not real faults.
     victims: RefCell<BTreeSet<usize>>,

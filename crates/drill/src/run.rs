@@ -98,7 +98,7 @@ impl RunArgs {
         Ok(Plan { drills, budget: self.budget, recovery: self.recovery_timeout })
     }
 
-    /// Returns whether the plan is all that was asked for.
+    /// Prints the plan. Returns true for a dry run, which ends here.
     fn show_plan(&self, plan: &Plan, cluster: &str, console: &Console) -> anyhow::Result<bool> {
         let text = plan.describe(cluster);
         if self.dry_run {

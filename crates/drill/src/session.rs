@@ -27,7 +27,7 @@ use crate::wait;
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often a trial is tried whose fault cannot be confirmed, as when an election gets in its way.
+/// How many times a trial is tried if its fault cannot be confirmed, as when an election interferes.
 const TRIES: u32 = 3;
 
 /// How long the leader may take to remove the canaries, beyond the lease of a forager that did not stop cleanly.

@@ -103,7 +103,7 @@ impl<'a> Trial<'a> {
         Ok(Self { session, name, before, writer, outcome, excuse: Excuse::None, title, hold })
     }
 
-    /// The outcome has what was measured even if the trial ends with an error.
+    /// Runs the trial. The outcome keeps its measurements even if the trial ends with an error.
     pub(crate) async fn run(mut self) -> (Outcome, anyhow::Result<()>) {
         let session = self.session;
         let ended = tokio::select! {

@@ -71,7 +71,7 @@ pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     Ok(format!("queen {old} lost its data, and queen {new} replaced it as a voter after {}", since(start)))
 }
 
-/// Every queen can raise alarms in these drills.
+/// Returns the temporary cluster, and marks all queens as disturbed, since any may raise alarms in these drills.
 fn local<'a>(trial: &Trial<'a>) -> anyhow::Result<&'a Local> {
     trial.target(0..trial.before.queens.len());
     trial.session.local.context("this drill needs --local")

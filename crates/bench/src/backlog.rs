@@ -1,4 +1,4 @@
-//! Nodes that stay open, since the first of each graph waits for a tool that no forager has.
+//! Submits nodes that stay open, because the first of each graph needs a tool that no forager has.
 
 use antfarm_cli_support::console::Console;
 use antfarm_client::Client;
@@ -8,11 +8,11 @@ use anyhow::Context;
 
 use super::core::linked;
 
-/// Nodes in each graph, and the tool of all of them.
+/// The number of nodes per graph, and their tool.
 const NODES_OF_ONE: u32 = 10_000;
 const NOBODYS_TOOL: &str = "nobodys";
 
-/// Submits so many.
+/// Submits `nodes` nodes in total.
 pub(super) async fn submit(client: &Client, nodes: u32, console: &Console) -> anyhow::Result<()> {
     let name = Name::new(NOBODYS_TOOL).context("it has the form of a name")?;
     client.put_tool(&ManifestDocument::from(&Manifest::new(name, CostClass::Io))).await?;

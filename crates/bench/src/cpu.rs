@@ -1,4 +1,4 @@
-//! The CPU time of processes and of what they started, as `/proc` tells it.
+//! Reads the CPU time of processes and their descendants from `/proc`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-/// Of all processes of the machine, at a moment.
+/// A sample of the CPU times of all processes on the machine.
 pub(super) struct CpuTimes(BTreeMap<i32, Process>);
 
 struct Process {
     parent: i32,
-    /// Its own, and that of its children that have ended.
+    /// Its own CPU time, plus that of its reaped children.
     ticks: u64,
 }
 
@@ -21,15 +21,15 @@ impl CpuTimes {
         let processes = entries.filter_map(|entry| {
             let entry = entry.ok()?;
             let id = entry.file_name().to_str()?.parse().ok()?;
-            // It may have ended meanwhile; then its parent has its time.
+            // If it has exited meanwhile, its time is counted in its parent.
             Some((id, parse(&String::from_utf8_lossy(&fs::read(entry.path().join("stat")).ok()?))?))
         });
         Ok(Self(processes.collect()))
     }
 
-    /// Of a process and all that descend from it, in so far as they have not left their parents.
+    /// The CPU time of a process and its descendants, except those that were reparented.
     pub(super) fn of(&self, process: i32) -> Duration {
-        /// In a second: so the kernel has it, whatever its own clock is.
+        /// Ticks per second (`USER_HZ`), regardless of the kernel's timer frequency.
         const TICKS: u64 = 100;
         Duration::from_millis(self.ticks(process) * 1_000 / TICKS)
     }
@@ -40,7 +40,7 @@ impl CpuTimes {
     }
 }
 
-/// Reads `/proc/ID/stat`. The name, in parentheses, may hold anything; the fields that count follow its last parenthesis.
+/// Parses `/proc/PID/stat`. The name, in parentheses, may contain anything, so fields start after the last `)`.
 fn parse(stat: &str) -> Option<Process> {
     let (_, fields) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = fields.split_ascii_whitespace().collect();

@@ -1,4 +1,4 @@
-//! `antfarm bench failover`: from a fault of the leader to the first assignment of a higher epoch at a forager.
+//! `antfarm bench failover`: the time from a leader fault until a forager receives an assignment of a higher epoch.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -23,27 +23,27 @@ use super::fleet::Fleet;
 use super::load::Load;
 use antfarm_report::{Spread, longest_gap, millis};
 
-/// The work that goes on meanwhile, in nodes per second.
+/// The background load, in nodes per second.
 const RATE: u32 = 2_000;
 
-/// Foragers, and what each runs at a time.
+/// The number of foragers, and the slots of each.
 const FORAGERS: u16 = 3;
 const SLOTS: u32 = 32;
 
-/// Attempts that run across each fault, and for how long: they must go on, and not be started again.
+/// The number and duration of attempts that run across each fault. They must not be restarted.
 const HELD: u32 = 16;
 const HELD_MS: u64 = 500;
 
-/// A cluster that does not recover within this time does not recover.
+/// How long the cluster may take to recover.
 pub(super) const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
 
 /// The load runs for this long before the first fault.
 const WARM_UP: Duration = Duration::from_secs(2);
 
-/// Faults come at any moment of the cluster's own rhythms: up to this long after all is well.
+/// The longest random delay before a fault, so that faults hit any phase of the cluster's timers.
 const ANY_MOMENT: Duration = Duration::from_millis(250);
 
-/// A forager that is taken for dead is so within this time: a lease, its allowance for drift, and a tick.
+/// The time within which a forager would be declared lost: a lease, its drift allowance and a tick.
 const LOST_WITHIN: Duration = Duration::from_secs(12);
 
 /// Measure failover time
@@ -75,29 +75,29 @@ pub(super) struct Failover {
     secure: bool,
 }
 
-/// What is told at the end.
+/// The results of all trials.
 #[derive(Debug, Serialize)]
 struct Report {
     mode: Mode,
     trials: u32,
     queens: u16,
-    /// Nodes that waited all the while.
+    /// Nodes that stayed open throughout.
     open: u32,
     #[serde(flatten)]
     spread: Spread,
-    /// Foragers that were taken for dead.
+    /// Live foragers that were declared lost.
     wrongly_lost: usize,
     /// Attempts that were started again.
     restarted: usize,
-    /// Terms that passed.
+    /// How far the Raft term advanced.
     terms: u64,
-    /// The longest time without an answer that a client felt, in each trial.
+    /// The longest time that a client waited for a write, in each trial.
     write_gap: Spread,
     /// Further foragers, and the time until the last of them follows the new leader.
     fleet: u16,
     #[serde(skip_serializing_if = "Option::is_none")]
     fleet_follows: Option<Spread>,
-    /// Each trial, in milliseconds.
+    /// The failover time of each trial, in milliseconds.
     runs: Vec<f64>,
 }
 
@@ -158,8 +158,8 @@ impl Failover {
         Ok(report)
     }
 
-    /// One fault; tells how long it took to the first assignment, how long a client was without an answer, and how long
-    /// until the whole fleet followed the new leader.
+    /// Injects one fault. Returns the time to the first assignment, the client's write gap, and the time until the
+    /// whole fleet followed the new leader.
     async fn trial(
         &self,
         farm: &mut Farm,
@@ -225,7 +225,7 @@ impl Report {
     }
 }
 
-/// Foragers whose processes went on, and which had to register again all the same.
+/// Counts the foragers whose incarnation changed although their processes kept running.
 pub(super) fn registered_again(before: &[ForagerView], after: &[ForagerView]) -> usize {
     let incarnations: BTreeMap<&str, u64> =
         before.iter().map(|forager| (forager.name.as_str(), forager.incarnation)).collect();

@@ -22,9 +22,9 @@ use tokio::time::{sleep, timeout};
 
 use super::relays::Relays;
 
-/// A cluster that has everything for it is whole within this time.
+/// How long the cluster may take to become healthy.
 const WHOLE_WITHIN: Duration = Duration::from_mins(1);
-/// How often it is looked at.
+/// The interval between health polls.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// A running cluster. Dropping it kills its processes.
@@ -32,13 +32,13 @@ pub(super) struct Farm {
     pub(super) env: Env,
     pub(super) client: Client,
     pub(super) sightings: Sightings,
-    /// A client of each queen alone.
+    /// One client per queen.
     each: Vec<Client>,
     queens: Vec<(Spec, Option<Running>)>,
     foragers: Vec<(Spec, Running)>,
     relays: Option<Relays>,
     ledgers: PathBuf,
-    // Dropped last: the processes have their files in it.
+    // Dropped last, because the processes keep their files in it.
     folder: TempDir,
 }
 
@@ -49,15 +49,15 @@ pub(super) struct Target {
     pub(super) binary: Option<PathBuf>,
 }
 
-/// What a cluster consists of.
+/// The size and settings of a cluster.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Shape {
     pub(super) queens: u16,
     pub(super) foragers: u16,
     pub(super) slots: u32,
-    /// What each forager keeps beyond its slots. `None` is the default.
+    /// Attempts that each forager may hold beyond its slots. `None` is the default.
     pub(super) prefetch: Option<u32>,
-    /// What is in the logs, in the form of `RUST_LOG`; without it, sightings are taken from the foragers' logs.
+    /// The `RUST_LOG` filter. Without one, the foragers' logs are parsed for sightings of new epochs.
     pub(super) log: Option<&'static str>,
     /// Queens reach each other through relays with this round trip, and one can be cut off.
     pub(super) relayed: Option<Duration>,
@@ -67,7 +67,7 @@ pub(super) struct Shape {
     pub(super) secure: bool,
 }
 
-/// The cluster at a moment when nothing is wrong with it.
+/// The status of a healthy cluster.
 pub(super) struct Whole {
     /// The leader's member id.
     pub(super) leader: u64,
@@ -76,7 +76,7 @@ pub(super) struct Whole {
 }
 
 impl Farm {
-    /// Starts a cluster, whose foragers have the commands of some tools beside the built-in ones.
+    /// Starts a cluster whose foragers have `tools` in addition to the built-in ones.
     pub(super) async fn start(shape: Shape, tools: &[Tool], target: &Target) -> anyhow::Result<Self> {
         let Shape { queens, foragers, slots, prefetch, log, relayed, retention, secure } = shape;
         let env = Env::new(SystemEnvironment::current());
@@ -122,23 +122,23 @@ impl Farm {
         Ok(Self { client: layout.client(global)?, env, sightings, each, queens, foragers, relays, ledgers, folder })
     }
 
-    /// A client of each queen alone, by member id from 1.
+    /// One client per queen, in order of member id from 1.
     pub(super) fn each(&self) -> &[Client] {
         &self.each
     }
 
-    /// A client of one queen alone.
+    /// A client that uses only this queen.
     pub(super) fn client_of(&self, queen: u64) -> anyhow::Result<Client> {
         let index = usize::try_from(queen).ok().and_then(|queen| queen.checked_sub(1));
         Ok(index.and_then(|index| self.each.get(index)).context("it is one of the queens")?.clone())
     }
 
-    /// The processes of all queens.
+    /// The pids of all queens.
     pub(super) fn queen_pids(&self) -> Vec<i32> {
         self.queens.iter().filter_map(|(_, running)| Some(running.as_ref()?.pid())).collect()
     }
 
-    /// The processes of all foragers.
+    /// The pids of all foragers.
     pub(super) fn forager_pids(&self) -> Vec<i32> {
         self.foragers.iter().map(|(_, running)| running.pid()).collect()
     }
@@ -153,7 +153,7 @@ impl Farm {
         self.ledgers.join(name)
     }
 
-    /// Waits until one leads, all others follow it and have what was committed, and all foragers are ready.
+    /// Waits until there is a leader, all followers have caught up, and all foragers are ready.
     pub(super) async fn whole(&self) -> anyhow::Result<Whole> {
         let mut why = anyhow::anyhow!("no status received");
         let looking = async {
@@ -192,7 +192,7 @@ impl Farm {
         self.queen(queen)?.1.as_ref().context("the queen is not running")?.signal(signal)
     }
 
-    /// Cuts a queen off from the others, or nobody. The cluster must be relayed.
+    /// Isolates a queen from the others, or ends the isolation for `None`. The cluster must be relayed.
     pub(super) fn isolate(&self, queen: Option<u64>) -> anyhow::Result<()> {
         self.relays.as_ref().context("there are relays between these queens")?.isolate(queen);
         Ok(())
@@ -210,7 +210,7 @@ impl Farm {
         Ok(())
     }
 
-    /// Ends all processes, foragers first; what they said is left.
+    /// Stops all processes, foragers first, and returns their logs.
     pub(super) async fn stop(self) -> Logs {
         let (queens, foragers) = (logs(&self.queens), logs(&self.foragers));
         stop_all(self.foragers.into_iter().map(|(_, running)| running)).await;
@@ -226,7 +226,7 @@ impl Farm {
 
 /// The logs of a cluster that has ended. Dropping it removes them.
 pub(super) struct Logs {
-    /// By member id from 1.
+    /// In order of member id from 1.
     pub(super) queens: Vec<PathBuf>,
     pub(super) foragers: Vec<PathBuf>,
     _folder: TempDir,

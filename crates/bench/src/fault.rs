@@ -1,4 +1,4 @@
-//! What is done to a leader, and how it is made good.
+//! Injects and repairs leader faults.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl Mode {
         }
     }
 
-    /// Does it to the leader; tells when, on `CLOCK_MONOTONIC`.
+    /// Injects the fault into the leader, and returns the time on `CLOCK_MONOTONIC`.
     pub(super) async fn strike(self, farm: &Farm, leader: u64) -> anyhow::Result<Duration> {
         let at = SystemClocks::monotonic();
         match self {
@@ -51,7 +51,7 @@ impl Mode {
         Ok(at)
     }
 
-    /// Makes it good.
+    /// Repairs the fault.
     pub(super) async fn mend(self, farm: &mut Farm, leader: u64) -> anyhow::Result<()> {
         match self {
             Self::Kill | Self::Stop => farm.restart(leader).await,

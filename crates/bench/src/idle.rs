@@ -1,4 +1,4 @@
-//! `antfarm bench idle`: what queens use while foragers are there and nothing is to be done.
+//! `antfarm bench idle`: the CPU and memory use of queens with connected foragers and no work.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ struct Report {
     queens: Vec<Queen>,
 }
 
-/// What a queen used.
+/// The resource use of one queen.
 #[derive(Debug, Clone, Copy, Serialize)]
 struct Queen {
     leads: bool,

@@ -1,4 +1,4 @@
-//! `antfarm bench`: measurements on this machine: of the scheduler alone, and of whole clusters of real processes.
+//! `antfarm bench`: local benchmarks of the pure scheduler and of clusters of real processes.
 //!
 //! ```text
 //!  antfarm bench ──┬── Farm: antfarm queen run × 3, antfarm forager run × N      real processes, default settings

@@ -1,4 +1,4 @@
-//! A constant rate of work: graphs of `noop`, submitted in small steps, whatever happens to queens.
+//! Submits `noop` graphs at a constant rate, in small steps, and continues through faults.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,20 +12,20 @@ use tokio::time::{MissedTickBehavior, interval};
 /// Graphs of one array node per second.
 const STEPS: u32 = 20;
 
-/// Submissions that may be under way, such as while nobody leads; then the load waits.
+/// The most submissions in flight. When they pile up, as during an election, the load waits.
 const UNDER_WAY: usize = 256;
 
-/// Work that keeps coming until this is dropped.
+/// A background load that runs until it is dropped.
 pub(super) struct Load(JoinHandle<()>);
 
 impl Load {
-    /// So many nodes per second, as instances of array nodes.
+    /// Starts a load of array nodes with `nodes_per_second` instances per second.
     pub(super) fn start(client: Client, nodes_per_second: u32) -> Self {
         let nodes = nodes_per_second.div_ceil(STEPS);
         Self::of(client, STEPS, move |_| json!({"each": {"tool": "noop", "array": {"count": nodes}}}))
     }
 
-    /// So many graphs per second, with the nodes that are said for each number.
+    /// Starts a load of `graphs_per_second` graphs per second. `nodes` builds each from its sequence number.
     pub(super) fn of(client: Client, graphs_per_second: u32, nodes: impl Fn(u64) -> Value + Send + 'static) -> Self {
         Self(tokio::spawn(keep_up(client, graphs_per_second, nodes)))
     }
@@ -47,7 +47,7 @@ async fn keep_up(client: Client, graphs_per_second: u32, nodes: impl Fn(u64) -> 
         let client = client.clone();
         let graph = json!({"id": format!("load-{number}"), "nodes": nodes(number)});
         tokio::spawn(async move {
-            // A submission that came to nothing is less load for a moment, which the rates of assignments show.
+            // A failed submission only lowers the load briefly, which the assignment rates show.
             let _ = client.submit(graph.to_string(), "application/json").await;
             drop(permit);
         });

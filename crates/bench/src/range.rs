@@ -1,8 +1,8 @@
-//! Several measurements of the same thing.
+//! Summarizes repeated measurements.
 
 use serde::Serialize;
 
-/// The middle of several measurements, and how far they are apart.
+/// The median, minimum and maximum of several measurements.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub(super) struct Range {
     pub(super) median: f64,
@@ -11,7 +11,7 @@ pub(super) struct Range {
 }
 
 impl Range {
-    /// Of at least one measurement; of an even number, the upper one of the two in the middle.
+    /// Needs at least one measurement. For an even count, the median is the upper of the two middle values.
     pub(super) fn of(measurements: impl IntoIterator<Item = f64>) -> Self {
         let mut all: Vec<f64> = measurements.into_iter().collect();
         all.sort_by(f64::total_cmp);

@@ -1,5 +1,5 @@
-//! Relays before the queens' peer ports, which lose what one queen and the others say to each other when they are told to:
-//! connections stay open and stand still, as over a network that swallows packets.
+//! TCP relays in front of the queens' Raft ports, which can isolate one queen. Its connections stay open but stall, as
+//! on a network that drops packets.
 
 use std::io;
 use std::sync::Arc;
@@ -12,17 +12,17 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-/// Bytes that are passed on at once.
+/// The most bytes that are forwarded in one piece.
 const PIECE_BYTES: usize = 64 << 10;
 
 /// Pieces in flight in one direction of a connection.
 const MAX_DELAYED_PIECES: usize = 256;
 
-/// A greeting names its sender within so many bytes.
+/// The most bytes that are read to find the sender in a hello message.
 const MOST_OF_GREETING: usize = 4 << 10;
 
-/// What of a greeting stands before the cluster's name: length and checksum of the frame, kind and version of what is in
-/// it, the magic number, and the protocol's version, which is still a small number.
+/// The bytes of a hello before the cluster name: the frame's length and checksum, the payload's kind and version, the
+/// magic number, and the protocol version, which fits in one byte.
 const BEFORE_NAME: usize = 8 + 3 + 8 + 1;
 
 /// The relays of a cluster. Dropping it ends all connections through them.
@@ -43,7 +43,7 @@ impl Relays {
         Ok(Self { isolated, _tasks: tasks })
     }
 
-    /// From now on, this member and the others hear nothing of each other; with nobody, all hear all.
+    /// Blocks all traffic between `member` and the others. `None` unblocks it.
     pub(super) fn isolate(&self, member: Option<u64>) {
         self.isolated.send_replace(member);
     }
@@ -62,12 +62,12 @@ async fn relay(
         while connections.try_join_next().is_some() {}
         let (listens, isolated) = (listens.clone(), isolated.clone());
         connections.spawn(async move {
-            let _ = carry(stream, member, &listens, delay, isolated).await; // an end that is gone is gone for the other
+            let _ = carry(stream, member, &listens, delay, isolated).await; // any error closes both sides
         });
     }
 }
 
-/// Carries a connection until either side ends it.
+/// Forwards a connection until either side closes it.
 async fn carry(
     mut from: TcpStream,
     to: u64,
@@ -125,7 +125,7 @@ async fn pump(
     tokio::try_join!(read, write).map(drop)
 }
 
-/// Whether two members hear each other.
+/// Controls whether traffic passes between two members.
 #[derive(Clone)]
 struct Gate {
     between: [u64; 2],
@@ -133,7 +133,7 @@ struct Gate {
 }
 
 impl Gate {
-    /// Waits until they do; for ever, if the relays end.
+    /// Waits until traffic may pass. Never returns if the relays are dropped first.
     async fn open(&mut self) {
         let between = self.between;
         let hear_each_other = |isolated: &Option<u64>| isolated.is_none_or(|member| !between.contains(&member));
@@ -144,7 +144,7 @@ impl Gate {
     }
 }
 
-/// The member that sends a greeting, as soon as it is named: one byte, for clusters as small as these.
+/// The sender's member id in a hello, once it has arrived. In clusters this small, it is one byte.
 fn sender(greeting: &[u8]) -> Option<u64> {
     let name_length = usize::from(*greeting.get(BEFORE_NAME)?);
     greeting.get(BEFORE_NAME + 1 + name_length).map(|member| u64::from(*member))
@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_greeting_names_its_sender_behind_the_cluster() {
-        // The golden bytes of a greeting (`crates/replication/src/transport/hello.rs`), behind length and checksum.
+        // The golden bytes of a hello (`crates/replication/src/transport/hello.rs`), after the length and checksum.
         let body = [0x10, 1, 0, 0x41, 0x4e, 0x54, 0x46, 0x51, 0x55, 0x45, 0x4e, 1, 4, 0x61, 0x6e, 0x74, 0x73, 3, 2, 0];
         let greeting = [&[20, 0, 0, 0, 9, 9, 9, 9][..], &body].concat();
         assert_eq!(sender(&greeting), Some(3));

@@ -1,4 +1,4 @@
-//! `antfarm bench scale`: what a great many open nodes cost real queens, in memory, at a snapshot, and at a restart.
+//! `antfarm bench scale`: the memory, snapshot and restart costs of many open nodes on real queens.
 
 use std::time::Duration;
 
@@ -20,18 +20,18 @@ use super::load::Load;
 use super::range::Range;
 use super::usage::{metrics, resident_kib, value};
 
-/// The work that goes on while snapshots are taken, in nodes per second.
+/// The background load during snapshots, in nodes per second.
 const RATE: u32 = 2_000;
 
-/// The log is filled by graphs of so many nodes, each with so many bytes of arguments, so often.
+/// The graphs that fill the log: their node count, the argument bytes per node, and the interval between them.
 const FILLING_NODES: u32 = 4;
 const FILLING_BYTES: usize = 60_000;
 const FILL_EVERY: Duration = Duration::from_millis(20);
 
-/// Snapshots, and each restart, are done within this time.
+/// The time limit for the snapshots, and for each restart.
 const DONE_WITHIN: Duration = Duration::from_mins(5);
 
-/// How often a queen is asked whether it serves again.
+/// The interval between readiness polls of a restarted queen.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Measure the cost of many open nodes
@@ -55,7 +55,7 @@ struct Report {
     counted_bytes_per_node: Range,
     longest_apply_ms: Range,
     restart_seconds: Range,
-    /// Terms that passed before the restarts.
+    /// How far the Raft term advanced before the restarts.
     elections: u64,
 }
 
@@ -121,7 +121,7 @@ impl Report {
     }
 }
 
-/// A metric, as each queen has it.
+/// The value of a metric on each queen.
 async fn of_each(farm: &Farm, metric: &str) -> anyhow::Result<Vec<f64>> {
     let mut values = Vec::new();
     for client in farm.each() {
@@ -130,7 +130,8 @@ async fn of_each(farm: &Farm, metric: &str) -> anyhow::Result<Vec<f64>> {
     Ok(values)
 }
 
-/// Fills the log, and not the state, until every queen has written two more snapshots: the first may have been begun before.
+/// Grows the log, but not the state, until every queen has written two more snapshots. The first may have started
+/// earlier.
 async fn cause_snapshots(farm: &Farm) -> anyhow::Result<()> {
     let written = || of_each(farm, "antfarm_snapshot_seconds_count");
     let before = written().await?;
@@ -149,7 +150,7 @@ async fn cause_snapshots(farm: &Farm) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Kills a queen; tells how long it takes from there until its next process says that it is ready.
+/// Kills a queen, and returns the time until its replacement process is ready.
 async fn restart(farm: &mut Farm, queen: u64) -> anyhow::Result<Duration> {
     farm.whole().await?;
     let (client, began) = (farm.client_of(queen)?, Instant::now());

@@ -54,7 +54,7 @@ pub(super) struct Soak {
 struct Round {
     queen_kib: u32,
     forager_kib: u32,
-    /// Of all data directories.
+    /// The total size of all data directories.
     disk_kib: u64,
     descriptors: usize,
     /// From the submission of one node to its result.

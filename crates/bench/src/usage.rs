@@ -1,4 +1,4 @@
-//! What the processes of a cluster have used so far: CPU, memory and the disk.
+//! Samples the CPU, memory and disk use of a cluster's processes.
 
 use std::fs;
 use std::time::Duration;
@@ -9,17 +9,17 @@ use anyhow::Context;
 use super::cpu::CpuTimes;
 use super::farm::Farm;
 
-/// Since the processes were started, or since an earlier moment.
+/// Resource use since the processes started, or between two samples.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Usage {
     pub(super) queens: Duration,
-    /// With the programs that they run.
+    /// Includes their programs.
     pub(super) foragers: Duration,
     /// This process.
     pub(super) client: Duration,
     /// Syncs of the logs of all queens.
     pub(super) fsyncs: f64,
-    /// What they made durable.
+    /// The bytes that those syncs made durable.
     pub(super) fsynced_bytes: f64,
 }
 
@@ -28,7 +28,7 @@ impl Usage {
         let times = CpuTimes::now()?;
         let of = |pids: Vec<i32>| pids.into_iter().map(|pid| times.of(pid)).sum::<Duration>();
         let (queens, foragers) = (of(farm.queen_pids()), of(farm.forager_pids()));
-        // Its children are those above.
+        // The daemons are children of this process, so subtract their time.
         let client = times.of(std::process::id().cast_signed()).saturating_sub(queens + foragers);
         let (mut fsyncs, mut fsynced_bytes) = (0.0, 0.0);
         for client in farm.each() {

@@ -17,7 +17,7 @@ use serde::Serialize;
 /// Submits graphs of the given total size, and triggers their work.
 pub(super) type Shape = fn(&mut Trial, u32);
 
-/// The most results in one entry, and their most bytes, as with default limits.
+/// The most results in one entry, and their maximum total size, as with default limits.
 const MAX_RESULTS: u32 = 4_096;
 const MAX_RESULT_BYTES: usize = 512 << 10;
 

@@ -1,4 +1,4 @@
-//! A state machine with a leader beside it, as large as is asked for.
+//! An in-process state machine and leader of configurable size.
 
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -14,42 +14,42 @@ use super::snapshot::millis_since;
 /// Slots of each forager.
 const SLOTS: u32 = 32;
 
-/// Assignments that are measured in one run, at least.
+/// The minimum number of assignments measured in one run.
 const MEASURED: usize = 512;
 
-/// Nodes in each graph that has ended.
+/// The number of nodes in each finished graph.
 const HISTORY_OF_ONE: u32 = 10_000;
 
-/// How large everything around an assignment is.
+/// The size of the state in which assignments are measured.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Size {
-    /// In all graphs together, all of them ready.
+    /// The number of ready nodes in all graphs together.
     pub(super) nodes: u32,
     pub(super) foragers: u32,
     pub(super) graphs: u32,
-    /// Each node has one of them, every forager all of them.
+    /// Each node uses one of the tools, and every forager has all of them.
     pub(super) tools: u32,
-    /// Nodes that have come to their end before, in graphs that are kept.
+    /// Nodes in finished graphs that are still retained.
     pub(super) history: u32,
 }
 
-/// What one node cost, in nanoseconds.
+/// The cost of one node, in nanoseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cost {
-    /// Decided and applied.
+    /// The time to decide and apply its assignment.
     pub(super) assignment_ns: f64,
-    /// Its result applied.
+    /// The time to apply its result.
     pub(super) end_ns: f64,
 }
 
-/// Builds a farm, assigns until all slots are taken, ends everything, and so on.
+/// Builds a farm, and measures cycles of filling all slots and finishing all attempts.
 pub(super) fn measure(size: Size) -> Cost {
     measure_in(Farm::new(size))
 }
 
 /// Like [`measure`], in a farm that is already built.
 pub(super) fn measure_in(mut farm: Farm) -> Cost {
-    farm.cycle(); // the allocator tidies up behind what was built, which is not what is measured
+    farm.cycle(); // warm-up, which absorbs the allocator's cleanup after the build
     let (mut assigned, mut assigning, mut ending) = (0, 0.0, 0.0);
     while assigned < MEASURED {
         let cycle = farm.cycle();
@@ -65,21 +65,21 @@ fn instances(command: &Command) -> usize {
     if let Command::Assign { instances, .. } = command { instances.len as usize } else { 0 }
 }
 
-/// All free slots were taken, and everything in them came to its end. Times are in seconds.
+/// One round of filling all free slots and finishing those attempts. Times are in seconds.
 pub(super) struct Cycle {
     pub(super) instances: usize,
     pub(super) assigning: f64,
     pub(super) ending: f64,
 }
 
-/// A state and the leader's view of it. Time stands still.
+/// A state and the leader's view of it. Its clock does not advance.
 pub(super) struct Farm {
     pub(super) state: State,
     liveness: Liveness,
 }
 
 impl Farm {
-    /// An empty one that knows the tool of all nodes.
+    /// A farm without graphs or foragers, in which the nodes' tool is declared.
     pub(super) fn empty() -> Self {
         let mut farm = Self { state: State::new(0), liveness: Liveness::default() };
         farm.apply(vec![Command::PutTool(Manifest::new(name("noop"), CostClass::Io))]);
@@ -105,7 +105,7 @@ impl Farm {
         farm
     }
 
-    /// Takes all free slots, and brings everything in them to its end.
+    /// Fills all free slots, and finishes those attempts.
     pub(super) fn cycle(&mut self) -> Cycle {
         let began = Instant::now();
         let commands = self.decide();
@@ -151,7 +151,7 @@ impl Farm {
         self.liveness.contacts.insert(forager, contact);
     }
 
-    /// Applies commands in one entry, none of which is refused.
+    /// Applies commands in one entry. None may be refused.
     pub(super) fn apply(&mut self, commands: Vec<Command>) -> Vec<Reply> {
         let position = Position { index: LogIndex(self.state.applied().index.0 + 1), term: 1 };
         let Now { wall, elapsed } = self.now();
@@ -159,7 +159,7 @@ impl Farm {
         outcome.answers.into_iter().collect::<Result<_, _>>().expect("nothing of this is refused")
     }
 
-    /// Applies a submission whose graph was read before, and tells how many milliseconds that took.
+    /// Applies a submission whose graph is already decoded, and returns the time in milliseconds.
     pub(super) fn apply_draft(&mut self, command: Command, drafts: &mut Drafts) -> f64 {
         let position = Position { index: LogIndex(self.state.applied().index.0 + 1), term: 1 };
         let Now { wall, elapsed } = self.now();
@@ -176,7 +176,7 @@ impl Farm {
         decide(&self.state, &InFlight::default(), self.now(), &self.liveness, &Policy::default(), budget)
     }
 
-    /// The ends of everything that was assigned, each with a result of its own.
+    /// The commands that finish all assigned attempts, each with its own result.
     fn ends_of(&self, assignments: &[Command]) -> Vec<Command> {
         let fence = self.state.fence(self.state.applied().index);
         let mut ends = Vec::new();
@@ -196,7 +196,7 @@ impl Farm {
     }
 }
 
-/// A graph of nodes that need nothing, each with one of the tools.
+/// A graph of independent nodes that use the tools in turn.
 pub(super) fn independent(id: &str, nodes: u32, tools: &[String]) -> String {
     let mut text = format!("{{\"id\":\"{id}\"}}\n");
     for (node, tool) in (0..nodes).zip(tools.iter().cycle()) {

@@ -26,14 +26,14 @@ const TIGHT: [ToolLimits; 2] = [
     ToolLimits { max_concurrent: None, rate: Some(Rate { count: 1, per: Span::from_secs(3_600), burst: 1 }) },
 ];
 
-/// What a farm has besides its work.
+/// The features that a farm uses during the measurement.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Features {
-    /// Half of them are used by the measured work.
+    /// The number of tools. The measured work uses half of them.
     pub(super) tools: u32,
     /// Whether all tools have limits. The other half is then at its limits, with older work waiting.
     pub(super) limited: bool,
-    /// Each has its next time in the future.
+    /// The number of schedules, none of which is due.
     pub(super) schedules: u32,
 }
 
@@ -42,7 +42,7 @@ pub(super) struct Features {
 pub(super) struct Comparison {
     pub(super) plain_ns: Range,
     pub(super) with_ns: Range,
-    /// Of runs that directly followed each other.
+    /// The ratios of back-to-back runs.
     pub(super) ratio: Range,
 }
 

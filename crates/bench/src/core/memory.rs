@@ -1,28 +1,28 @@
-//! How much memory a node takes that waits: resident memory before and after many of them.
+//! Measures the memory per open node, from the resident size before and after submitting many.
 
 use std::fmt::Write as _;
 
 use super::farm::Farm;
 use crate::usage::resident_kib;
 
-/// The graphs in which the nodes are.
+/// The number of graphs that the nodes are spread over.
 pub(super) const GRAPHS: u32 = 100;
 
-/// Bytes for each node.
+/// Bytes per node.
 pub(super) struct Memory {
-    /// By which the process grew.
+    /// The growth in resident memory.
     pub(super) resident: u64,
-    /// That the state counts.
+    /// The state's own accounting.
     pub(super) counted: u64,
 }
 
-/// What each node takes, of so many in [`GRAPHS`] graphs. The name of each has 20 characters; it refers to the results
-/// of two others and has 100 bytes of arguments beside.
+/// Measures `nodes` nodes in [`GRAPHS`] graphs. Each has a 20-character name, two references and 100 bytes of other
+/// arguments.
 pub(super) fn of_open_nodes(nodes: u32) -> anyhow::Result<Memory> {
     let in_each = nodes.div_ceil(GRAPHS);
     let counted = |farm: &Farm| (farm.state.snapshot().bytes() + farm.state.index_bytes()) as u64;
     let mut farm = Farm::empty();
-    farm.submit(&linked(GRAPHS, in_each, "noop")); // what parsing leaves behind is there before it counts
+    farm.submit(&linked(GRAPHS, in_each, "noop")); // warm-up, so that the parser's memory is in the baseline
     let (before, counted_before) = (resident()?, counted(&farm));
     (0..GRAPHS).for_each(|graph| farm.submit(&linked(graph, in_each, "noop")));
     let grown = resident()?.saturating_sub(before);
@@ -36,7 +36,7 @@ fn resident() -> anyhow::Result<u64> {
     Ok(u64::from(resident_kib(std::process::id().cast_signed())?) << 10)
 }
 
-/// A graph in which each node refers to the two before it, as lines of JSON.
+/// An NDJSON graph in which each node refers to the two before it.
 pub(crate) fn linked(number: u32, nodes: u32, tool: &str) -> String {
     let filling = "x".repeat(100);
     let mut text = format!("{{\"id\":\"graph-{number}\"}}\n");
@@ -51,7 +51,7 @@ pub(crate) fn linked(number: u32, nodes: u32, tool: &str) -> String {
     text
 }
 
-/// 20 characters.
+/// A node name of 20 characters.
 fn id(node: u32) -> String {
     format!("node-{node:015}")
 }

@@ -1,4 +1,4 @@
-//! `antfarm bench core`: what one assignment costs the pure scheduler, against the size of everything around it.
+//! `antfarm bench core`: the cost of one assignment in the pure scheduler, as the state grows.
 
 mod farm;
 mod features;
@@ -21,7 +21,7 @@ use features::{Comparison, Features};
 pub(super) use memory::linked;
 use snapshot::Costs;
 
-/// What does not change while something else does.
+/// The baseline size. Each series varies one of its dimensions.
 const BESIDE: Size = Size { nodes: 10_000, foragers: 8, graphs: 1, tools: 1, history: 0 };
 
 /// Measure the pure scheduler, in this process
@@ -46,18 +46,18 @@ pub(super) struct Core {
     schedules: u32,
 }
 
-/// Costs in nanoseconds, by what grew and how large it was.
+/// Costs in nanoseconds, by the varied dimension and its size.
 #[derive(Debug, Serialize)]
 struct Report {
-    /// Of one assignment: decided and applied.
+    /// The time to decide and apply one assignment.
     cost_ns: BTreeMap<&'static str, BTreeMap<u32, Range>>,
-    /// Of one result: applied.
+    /// The time to apply one result.
     end_ns: BTreeMap<&'static str, BTreeMap<u32, Range>>,
     bytes_per_open_node: u64,
-    /// What the state itself counts, as `antfarm_state_bytes` shows it.
+    /// The state's own accounting, as in `antfarm_state_bytes`.
     counted_bytes_per_open_node: u64,
     snapshot: Costs,
-    /// Of graphs of as many nodes, by their shape.
+    /// The cost of submitting one large graph, by shape.
     submission: BTreeMap<&'static str, submission::Costs>,
     /// The cost of a node with a feature in use, against the plain run.
     features: BTreeMap<String, Comparison>,
@@ -66,7 +66,7 @@ struct Report {
 impl Core {
     pub(super) fn run(&self, console: &Console) -> anyhow::Result<Exit> {
         console.progress("memory");
-        let memory = memory::of_open_nodes(self.nodes)?; // first, while nothing was freed yet
+        let memory = memory::of_open_nodes(self.nodes)?; // first, before freed memory can be reused
         console.progress("snapshot");
         let mut report = Report {
             cost_ns: BTreeMap::new(),
@@ -81,7 +81,7 @@ impl Core {
         let grown = [
             ("nodes", sizes(1_000, self.nodes, |nodes| Size { nodes, ..BESIDE })),
             ("foragers", sizes(3, few, |foragers| Size { foragers, ..BESIDE })),
-            // Ten nodes in each, so that it is the number that grows; and one, so that every assignment is its graph's first.
+            // Ten nodes per graph vary the graph count. With one node per graph, every assignment is its graph's first.
             ("graphs", sizes(1, few, |graphs| Size { graphs, nodes: BESIDE.nodes.max(graphs * 10), ..BESIDE })),
             ("graphs of one node", sizes(1_000, few, |graphs| Size { graphs, nodes: graphs, ..BESIDE })),
             ("tools", sizes(1, few / 10, |tools| Size { tools, ..BESIDE })),

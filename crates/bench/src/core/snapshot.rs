@@ -1,4 +1,4 @@
-//! What a snapshot costs: to begin, beside the entries that are applied meanwhile, to write and to load.
+//! Measures a snapshot: starting it, applying entries while it exists, writing it and loading it.
 
 use std::time::Instant;
 
@@ -9,28 +9,28 @@ use serde::Serialize;
 use super::farm::{Farm, name};
 use super::memory::{GRAPHS, linked};
 
-/// Foragers that run nodes while the snapshot is there.
+/// Foragers that run nodes while the snapshot exists.
 const FORAGERS: u32 = 8;
 
 /// Rounds of assignments and results that are applied meanwhile.
 const ROUNDS: u32 = 100;
 
-/// What a snapshot costs, once.
+/// The costs of one snapshot.
 #[derive(Debug, Serialize)]
 pub(super) struct Costs {
-    /// While the state can neither be changed nor read.
+    /// The time to start it, during which the state is locked.
     pub(super) begin_us: f64,
-    /// The longest application of an entry while the snapshot is there: what changes first is copied.
+    /// The longest time to apply an entry while the snapshot exists, including copy-on-write.
     pub(super) longest_apply_ms: f64,
     pub(super) write_ms: f64,
     pub(super) load_ms: f64,
-    /// Of all its records.
+    /// The total size of its records.
     pub(super) bytes: usize,
-    /// The application of the removal of one graph with all those nodes, none of which has begun.
+    /// The time to apply the removal of one graph with that many unstarted nodes.
     pub(super) removal_ms: f64,
 }
 
-/// Takes a snapshot of so many open nodes, writes it to memory and loads it from there.
+/// Takes a snapshot of `nodes` open nodes, writes it to memory and loads it back.
 pub(super) fn measure(nodes: u32) -> Costs {
     let mut farm = Farm::empty();
     (0..FORAGERS).for_each(|forager| farm.register(forager, vec![name("noop")]));
@@ -41,7 +41,7 @@ pub(super) fn measure(nodes: u32) -> Costs {
     let mut longest: f64 = 0.0;
     for _ in 0..ROUNDS {
         if farm.state.ready_count(antfarm_model::CostClass::Io) == 0 {
-            break; // few nodes are finished sooner
+            break; // a small state runs out of ready nodes
         }
         let cycle = farm.cycle();
         longest = longest.max(cycle.assigning).max(cycle.ending);

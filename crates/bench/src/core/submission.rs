@@ -1,4 +1,4 @@
-//! What a large submission costs: to be read, which holds up nobody, and to be applied, which holds up everybody.
+//! Measures a large submission: decoding it, which blocks nothing, and applying it, which blocks the state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use super::farm::{Farm, independent};
 use super::memory::{GRAPHS, linked};
 use super::snapshot::millis_since;
 
-/// What the submission of one graph costs, in milliseconds, once.
+/// The costs of submitting one graph, in milliseconds.
 #[derive(Debug, Serialize)]
 pub(super) struct Costs {
-    /// Beside the state.
+    /// The time to decode it, without locking the state.
     pub(super) read_ms: f64,
-    /// While the state can neither be changed nor read.
+    /// The time to apply it, during which the state is locked.
     pub(super) apply_ms: f64,
 }
 
-/// Submits graphs of so many nodes, or a hundredth of them: linked to each other, all ready, or one array.
+/// Submits a linked, an all-ready and an array graph of size `nodes`, and a linked one of a hundredth of that.
 pub(super) fn measure(nodes: u32) -> BTreeMap<&'static str, Costs> {
     let array = format!("{{\"id\":\"array\"}}\n{{\"id\":\"n\",\"tool\":\"noop\",\"array\":{{\"count\":{nodes}}}}}\n");
     let tools = ["noop".to_owned()];

@@ -72,7 +72,7 @@ impl Latency {
 }
 
 impl Report {
-    /// Of one run at least.
+    /// `runs` must not be empty.
     fn new(rate: u32, runs: Vec<Run>) -> Self {
         let median = Run {
             round_trip: Percentiles::median(&runs.iter().map(|run| run.round_trip)),

@@ -1,4 +1,4 @@
-//! What most of many measurements stay below.
+//! Latency percentiles.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::range::Range;
 use antfarm_report::Spread;
 
-/// Milliseconds that half of all measurements do not exceed, that 99 of 100 do not, and that none does.
+/// The median, the 99th percentile and the maximum, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[expect(clippy::struct_field_names, reason = "they are those of the JSON, with their unit")]
 pub(super) struct Percentiles {
@@ -23,7 +23,7 @@ impl Percentiles {
         Ok(Self { p50_ms: median_ms, p99_ms, max_ms })
     }
 
-    /// The median of each, of one at least.
+    /// The median of each percentile over several runs. `of` must not be empty.
     pub(super) fn median(of: &(impl Iterator<Item = Self> + Clone)) -> Self {
         let median = |one: fn(Self) -> f64| Range::of(of.clone().map(one)).median;
         Self { p50_ms: median(|run| run.p50_ms), p99_ms: median(|run| run.p99_ms), max_ms: median(|run| run.max_ms) }

@@ -1,4 +1,4 @@
-//! Where the time of round trips goes, as the leader's metrics tell.
+//! Breaks round trips down into stages, using the leader's metrics.
 
 use antfarm_client::Client;
 use serde::Serialize;
@@ -9,9 +9,9 @@ use crate::usage::{metrics, value};
 /// Means over all round trips. A node takes three entries, one after another: its submission, its assignment, its result.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Stages {
-    /// An entry, from proposed to applied.
+    /// The time from proposing an entry to applying it.
     pub(super) commit_ms: f64,
-    /// A sync of the leader's log.
+    /// The time for one sync of the leader's log.
     pub(super) fsync_ms: f64,
 }
 

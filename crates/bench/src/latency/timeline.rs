@@ -1,4 +1,4 @@
-//! When instances became ready and when their tools were called, as the logs of a queen and of foragers tell.
+//! Reads from the daemons' logs when instances became ready and when their tools were called.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -8,19 +8,19 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-/// What is in the logs for this: beside what is always there, a line for each instance that becomes ready, and for each call.
+/// The default log filter, plus a line for each instance that becomes ready and for each tool call.
 pub(super) const LOG: &str = "info,openraft=error,antfarm_timing=trace";
 
-/// Stands in these lines before what they say.
+/// The text that precedes the message in those lines.
 const SAID: &str = " TRACE antfarm_timing: ";
 
 /// Graph, node and index, as numbers.
 pub(super) type Instance = [u64; 3];
 
-/// When something was said of each instance, on `CLOCK_MONOTONIC`; the first time, if it was said again.
+/// The `CLOCK_MONOTONIC` time at which an event was first logged for each instance.
 pub(super) type Moments = BTreeMap<Instance, Duration>;
 
-/// Reads when a log says that instances are `ready`, or that they were `called`.
+/// Adds the times of the event `what`, which is `ready` or `called`, from a log to `moments`.
 pub(super) fn read(log: &Path, what: &str, moments: &mut Moments) -> anyhow::Result<()> {
     let file = File::open(log).with_context(|| format!("cannot read {}", log.display()))?;
     for line in BufReader::new(file).lines() {

@@ -1,4 +1,4 @@
-//! One run: a cluster of its own, round trips while it is idle, then a constant rate.
+//! One run on a new cluster: round trips while it is idle, then a constant rate.
 
 use std::time::Duration;
 
@@ -16,24 +16,24 @@ use crate::farm::{Farm, Logs, Shape, Target};
 use crate::load::Load;
 use antfarm_report::millis;
 
-/// Foragers, and what each runs at a time.
+/// The number of foragers, and the slots of each.
 const FORAGERS: u16 = 8;
 const SLOTS: u32 = 32;
 
-/// Round trips, and time at the rate, that warm the cluster up.
+/// The warm-up: a number of round trips, and a time at the constant rate.
 const WARM_TRIPS: u32 = 50;
 const WARM_UP: Duration = Duration::from_secs(2);
 
-/// The cluster is idle for up to this long between two round trips, so that they meet it at any moment of its own rhythms.
+/// The longest pause between round trips. It varies, so that they hit any phase of the cluster's timers.
 const IDLE: Duration = Duration::from_millis(5);
 
-/// Nodes of a graph of the constant rate, in chains of two.
+/// Nodes per graph at the constant rate, in chains of two.
 const NODES: u32 = 10;
 
-/// What was submitted last has run within this time.
+/// How long the last submitted graph may take to run.
 const DONE_WITHIN: Duration = Duration::from_secs(1);
 
-/// What is run.
+/// The parameters of a run.
 pub(super) struct Trial {
     /// Nodes per second.
     pub(super) rate: u32,
@@ -41,12 +41,12 @@ pub(super) struct Trial {
     pub(super) trips: u32,
 }
 
-/// What came of one run.
+/// The results of one run.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Run {
     /// From before a submission to the answer that the node succeeded.
     pub(super) round_trip: Percentiles,
-    /// What the leader did meanwhile.
+    /// The leader's breakdown of those round trips.
     #[serde(flatten)]
     pub(super) stages: Stages,
     /// From the leader's application of the entry that made a node ready to the call of its tool.
@@ -88,7 +88,7 @@ impl Trial {
     }
 }
 
-/// Submits nodes one after another; tells how long each took.
+/// Submits nodes one after another, and returns how long each took.
 async fn round_trips(farm: &Farm, number: u32) -> anyhow::Result<Vec<Duration>> {
     let mut times = Vec::new();
     for trip in 0..WARM_TRIPS + number {
@@ -123,7 +123,7 @@ fn chains_of_two() -> Value {
     Value::Object(nodes.collect())
 }
 
-/// How long the instances that became ready within a time waited for the calls of their tools.
+/// The time from ready to tool call, for each instance that became ready between `began` and `ended`.
 fn waits(logs: &Logs, leader: u64, began: Duration, ended: Duration) -> anyhow::Result<Vec<Duration>> {
     let index = usize::try_from(leader - 1).context("members count from 1")?;
     let (mut ready, mut called) = (Moments::new(), Moments::new());

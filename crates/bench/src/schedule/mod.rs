@@ -1,5 +1,5 @@
-//! `antfarm bench schedule`: how many nodes per second a cluster runs, from the first byte of the first submission to a
-//! linearizable read that says that all of it succeeded.
+//! `antfarm bench schedule`: throughput in nodes per second, from the start of the first submission until a
+//! linearizable read shows that everything succeeded.
 
 mod report;
 mod trial;
@@ -16,7 +16,7 @@ use report::Report;
 use trial::Trial;
 pub(crate) use work::{PROGRAM, Pattern};
 
-/// A forager keeps at most so many times its slots beyond them: more would measure how much it holds, not how fast it gets it.
+/// The largest prefetch, as a multiple of a forager's slots. More would measure buffering instead of dispatch.
 const MOST_PREFETCH: u32 = 2;
 
 /// Measure throughput in nodes per second

@@ -1,4 +1,4 @@
-//! What is told of all runs.
+//! The report over all runs.
 
 use serde::Serialize;
 
@@ -16,7 +16,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Of one run at least.
+    /// `runs` must not be empty.
     pub(super) fn new(trial: Trial, runs: Vec<Run>) -> Self {
         let median = |of: fn(&Run) -> f64| Range::of(runs.iter().map(of)).median;
         let median = Run {
@@ -28,7 +28,7 @@ impl Report {
             },
             fsyncs_per_node: median(|run| run.fsyncs_per_node),
             bytes_per_node: median(|run| run.bytes_per_node),
-            calls: runs[0].calls, // the same in all: each is held to what was submitted
+            calls: runs[0].calls, // equal in all runs, since each is checked against the submission
             elections: runs.iter().map(|run| run.elections).max().unwrap_or(0),
         };
         Self { trial, median, runs }

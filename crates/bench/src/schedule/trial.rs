@@ -1,4 +1,4 @@
-//! One run: a cluster of its own, some work to warm up, the work that counts, and the count of what ran.
+//! One run on a new cluster: warms up, measures the work, and checks the number of tool calls.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,21 +24,21 @@ use crate::usage::Usage;
 /// The warm-up is a tenth of the work, and no more than this.
 const MOST_WARM_UP: u32 = 20_000;
 
-/// What takes longer than this is not waited for.
+/// The time limit for the work.
 const WITHIN: Duration = Duration::from_mins(10);
 
-/// A read that waits for the end of a graph is answered after this time at the latest.
+/// The `wait` parameter of a long poll for the end of a graph.
 const WAIT: &str = "5s";
 
-/// What a forager's log says of the calls of its tools, at its end.
+/// Precedes the tool call count in the last line of a forager's log.
 const SAID: &str = "stopped calls=";
 
-/// What is run.
+/// The parameters of a run.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Trial {
     #[serde(rename = "shape")]
     pub(super) pattern: Pattern,
-    /// In all graphs together.
+    /// The number of nodes in all graphs together.
     pub(super) nodes: u32,
     pub(super) graphs: u32,
     pub(super) foragers: u16,
@@ -49,7 +49,7 @@ pub(super) struct Trial {
     pub(super) secure: bool,
 }
 
-/// What came of one run. All figures but the rate and the counts are per node.
+/// The results of one run. All figures except the rate and the counts are per node.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Run {
     pub(super) nodes_per_second: f64,
@@ -58,10 +58,10 @@ pub(super) struct Run {
     pub(super) fsyncs_per_node: f64,
     /// Bytes that they made durable.
     pub(super) bytes_per_node: f64,
-    /// Calls of tools: one for each instance, or there is no report.
+    /// Tool calls. The run fails unless there is exactly one per instance.
     #[serde(rename = "instances_run")]
     pub(super) calls: u64,
-    /// Terms that passed meanwhile.
+    /// How far the Raft term advanced during the run.
     pub(super) elections: u64,
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Run {
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Cpu {
     pub(super) queens: f64,
-    /// With the programs that they run.
+    /// Includes their programs.
     pub(super) foragers: f64,
     /// This process.
     pub(super) client: f64,
@@ -132,11 +132,11 @@ impl Trial {
     }
 }
 
-/// Work that was done.
+/// A completed workload.
 struct Done {
-    /// From the first byte of the first submission to the read that says that the last graph succeeded.
+    /// From the start of the first submission until a read shows that the last graph succeeded.
     took: Duration,
-    /// The calls of tools that it took.
+    /// The tool calls that it required.
     calls: Calls,
 }
 
@@ -165,7 +165,7 @@ async fn carry_out(client: &Client, pattern: Pattern, mut documents: Vec<Documen
     Ok(Done { took, calls })
 }
 
-/// Submits graphs; tells what was answered, in the same order.
+/// Submits graphs, and returns the responses in the same order.
 async fn submit(client: &Client, bodies: Vec<String>, clients: usize) -> anyhow::Result<Vec<Submitted>> {
     let under_way = Arc::new(Semaphore::new(clients));
     let mut submissions = JoinSet::new();
@@ -185,7 +185,7 @@ async fn submit(client: &Client, bodies: Vec<String>, clients: usize) -> anyhow:
     Ok(submitted.into_iter().map(|(_, submitted)| submitted).collect())
 }
 
-/// Waits until a linearizable read says that a graph succeeded.
+/// Waits until a linearizable read shows that a graph succeeded.
 async fn wait_for_success(client: &Client, id: &str) -> anyhow::Result<()> {
     loop {
         let graph = client.graph(id).await?;
@@ -193,7 +193,7 @@ async fn wait_for_success(client: &Client, id: &str) -> anyhow::Result<()> {
             ensure!(graph.state == "succeeded", "graph {id} is {}", graph.state);
             return Ok(());
         }
-        client.ask(&Ask::read(format!("/v1/graphs/{id}?wait={WAIT}"))).await?; // what it says is read again
+        client.ask(&Ask::read(format!("/v1/graphs/{id}?wait={WAIT}"))).await?; // the loop reads the state again
     }
 }
 
@@ -230,7 +230,7 @@ fn counted(log: &Path) -> anyhow::Result<Calls> {
     said.with_context(|| format!("{} has no count of tool calls", log.display()))
 }
 
-/// What the last line of a forager's log says.
+/// Parses the call count in the last line of a forager's log.
 fn said(line: &str) -> Option<Calls> {
     let (number, digest) = line.split_once(SAID)?.1.split_once(" digest=")?;
     Some(Calls { number: number.parse().ok()?, digest: digest.trim().parse().ok()? })

@@ -1,4 +1,4 @@
-//! What is submitted: the same number of nodes, in one of several patterns.
+//! The workloads: a given number of nodes in one of several patterns.
 
 use std::fmt::Write as _;
 
@@ -10,10 +10,10 @@ use anyhow::Context;
 use clap::ValueEnum;
 use serde::Serialize;
 
-/// Nodes that follow each other in a chain.
+/// The length of a chain.
 const CHAIN: u32 = 10;
 
-/// The tool that is a program.
+/// The tool that runs an external program.
 pub(crate) const PROGRAM: &str = "true";
 
 /// The length of the text that a request echoes.
@@ -40,15 +40,15 @@ pub(crate) enum Pattern {
 /// A graph that is to be submitted.
 pub(super) struct Document {
     pub(super) id: String,
-    /// In lines of JSON: the graph, then its nodes.
+    /// NDJSON: the graph, then its nodes.
     pub(super) body: String,
     nodes: u32,
-    /// Of each node.
+    /// Instances per node.
     instances: u32,
 }
 
 impl Pattern {
-    /// Nodes that tell enough, where nobody says another number.
+    /// The default node count, which is large enough for a meaningful result.
     pub(super) fn nodes(self) -> u32 {
         match self {
             Self::Array => 400_000,
@@ -58,7 +58,7 @@ impl Pattern {
         }
     }
 
-    /// Graphs, where nobody says another number.
+    /// The default graph count.
     pub(super) fn graphs(self, nodes: u32) -> u32 {
         match self {
             Self::Listed => 100,
@@ -83,7 +83,7 @@ impl Pattern {
         }
     }
 
-    /// What foragers need for it beside their built-in tools.
+    /// The tools that foragers need for this pattern, besides the built-in ones.
     pub(crate) fn tools(self) -> anyhow::Result<Vec<Tool>> {
         let effects = match self {
             Self::Program => EffectClass::Pure,
@@ -102,7 +102,7 @@ impl Pattern {
         }])
     }
 
-    /// Graphs with about so many nodes in all: a chain is never cut, and no graph is empty.
+    /// Graphs with about `nodes` nodes in total. No chain is split, and no graph is empty.
     pub(super) fn documents(self, name: &str, nodes: u32, graphs: u32) -> Vec<Document> {
         let each = nodes.div_ceil(graphs);
         (0..graphs).map(|number| self.document(format!("{name}-{number}"), each)).collect()
@@ -150,7 +150,7 @@ impl Document {
         u64::from(self.nodes) * u64::from(self.instances)
     }
 
-    /// The calls of tools that it takes, once it is the submission of that number.
+    /// The expected tool calls of this graph, given its submission number.
     pub(super) fn calls(&self, number: GraphNo) -> Calls {
         let mut calls = Calls::default();
         for node in 0..self.nodes {

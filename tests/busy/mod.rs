@@ -1,7 +1,7 @@
-//! A busy leader stays the leader: whatever clients ask for, heartbeats and votes have threads of their own.
+//! A busy leader keeps its leadership, because heartbeats and votes run on dedicated threads.
 //!
-//! No other cluster runs beside it: what some hundred programs do to queens that share two cores
-//! with them is for their machine to settle, as `docs/deploy.md` says.
+//! No other cluster runs at the same time. Hundreds of programs competing with the queens for two cores would be a
+//! deployment problem; see `docs/deploy.md`.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
@@ -14,13 +14,13 @@ use serde_json::{Map, Value, json};
 /// The burst ends within this time.
 const GRAPH_WITHIN: Duration = Duration::from_mins(2);
 
-/// So many nodes come in one submission.
+/// The number of nodes in the submission.
 const NODES: usize = 40_000;
 
-/// So many clients ask each queen without a pause: more than a small machine has cores.
+/// Clients that query each queen continuously. Together they outnumber a small machine's cores.
 const CLIENTS: usize = 4;
 
-/// What costs a queen most of what clients ask for: a page of the longest list, after a quorum said that it leads.
+/// The most expensive client request: a linearizable read of a page of the longest list.
 const QUESTION: &str = "/v1/graphs/burst/nodes?limit=1000";
 
 fn burst() -> Value {
@@ -57,7 +57,7 @@ mod long_check {
                 });
             });
             let ended = work.join();
-            is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would ask for ever
+            is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would never stop
             ended.expect("the burst succeeds");
         });
 

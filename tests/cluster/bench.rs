@@ -1,4 +1,4 @@
-//! `antfarm bench` measures clusters of real processes, and does not tell a figure of work that was not done.
+//! `antfarm bench` measures clusters of real processes, and reports only work that was really done.
 
 use antfarm_testkit::{Command, Turn};
 

@@ -1,4 +1,4 @@
-//! A cancelled graph starts nothing more, and what runs of it is ended.
+//! Cancelling a graph stops its running nodes, and no others start.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;

@@ -1,4 +1,4 @@
-//! `antfarm check` needs no cluster and tells all faults at once, each by its path.
+//! `antfarm check` needs no cluster, and reports all errors together with their paths.
 
 use antfarm_testkit::Command;
 

@@ -1,4 +1,4 @@
-//! `antfarm completions`: what a shell is given works in that shell.
+//! The scripts from `antfarm completions` work in their shells.
 
 use std::process::{Command as Process, Stdio};
 
@@ -8,7 +8,7 @@ fn script(shell: &str) -> String {
     Command::antfarm(["completions", shell]).run().exits(0).stdout
 }
 
-/// What a shell prints that runs these lines after it read the script.
+/// Loads the completion script in a shell, runs `lines`, and returns the output.
 fn run_in(shell: &str, lines: &str) -> String {
     let scratch = Scratch::new();
     let file = scratch.write("script", &format!("{}\n{lines}\n", script(shell)));

@@ -7,8 +7,8 @@ use crate::given::{SOON, array};
 
 const FEW: usize = 100;
 
-/// Assignments that the flood may be ahead by: those on their way when the few were submitted, which the forager's slots
-/// and prefetch bound.
+/// How many assignments the flood may be ahead by. These were in flight when the small graph was submitted, so the
+/// forager's slots and prefetch bound them.
 const AHEAD: usize = 16;
 
 /// The prefetch is fixed. An automatic one grows with the machine's speed, and returns attempts when the machine stalls.
@@ -34,7 +34,7 @@ fn a_hundred_io_nodes_get_every_second_assignment_among_a_hundred_thousand_model
     get_every_second_assignment(&cluster, &array("few", "sleep", FEW, &json!({"ms": 0})));
 }
 
-/// Submits the few, reads who was assigned what until they have ended, and cancels the flood.
+/// Submits the small graph, checks that assignments alternate until it ends, and cancels the flood.
 fn get_every_second_assignment(cluster: &Cluster, few: &Value) {
     let leader = cluster.leader().http();
     let now = leader.get("/v1/cluster").and_then(|answer| answer.ok()).expect("it answers");

@@ -1,4 +1,4 @@
-//! What waits behind busy slots until its deadline expires once: nothing of it is ever sent, so nothing is rejected.
+//! A queued node expires once at its deadline. It is never dispatched, so no forager rejects it.
 
 use antfarm_testkit::{Cluster, Events, wait_until};
 use anyhow::ensure;
@@ -8,10 +8,10 @@ use crate::given::{GRAPH_WITHIN, SOON, append, array, now_ms, reaches};
 
 const NODES: usize = 10_000;
 
-/// Long enough to submit ten thousand nodes before.
+/// The time until the deadline, which is long enough to submit ten thousand nodes.
 const TIME_MS: u64 = 8_000;
 
-/// A moment so many milliseconds since 1970, as RFC 3339.
+/// Formats milliseconds since 1970 as RFC 3339.
 fn moment(ms: u64) -> String {
     let (days, of_day) = (ms / 86_400_000, ms % 86_400_000);
     // Hinnant, «chrono-compatible low-level date algorithms»: days since 0000-03-01, by eras of 400 years.
@@ -27,7 +27,7 @@ fn moment(ms: u64) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{:02}.{:03}Z", millis / 1_000, millis % 1_000)
 }
 
-/// A counter with all its labels, of all queens: each counts what it did while it led.
+/// Sums a counter over all labels and all queens, since each queen counts only while it leads.
 fn sum(cluster: &Cluster, counter: &str) -> u64 {
     let count = |queen: &antfarm_testkit::Queen| -> u64 {
         let metrics = queen.http().get("/metrics").expect("a queen answers").body;

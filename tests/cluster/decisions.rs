@@ -1,4 +1,4 @@
-//! What may have happened and must not happen twice waits until somebody decides, and it is kept who decided what, and why.
+//! An irrevocable attempt with an unknown outcome waits for an operator, whose name and reason are recorded.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, single};
 
-/// A cluster with a payment whose forager died while it ran; its fence.
+/// Returns a cluster in which a forager died during a payment, and that attempt's fence.
 fn undecided() -> (Cluster, u64) {
     let lease = "[lease]\nttl = \"2s\"\nheartbeat = \"200ms\"\n";
     let cluster = Cluster::spec().foragers(2).queen_settings(lease).script("pay", "sleep 600").start();

@@ -1,4 +1,4 @@
-//! `antfarm dev`: a cluster in one command, which leaves nothing behind, however it ends.
+//! `antfarm dev` starts a cluster with one command, and leaves nothing behind however it exits.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! A development cluster as people start one: `antfarm dev` in a folder of its own, with what else is asked of it.
+//! A test fixture that runs `antfarm dev` in its own temporary directory.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use anyhow::ensure;
 
 use crate::given::{GRAPH_WITHIN, SOON};
 
-/// Whatever a test does with it is done within this time.
+/// The time limit for a test's use of the cluster.
 const WITHIN: Duration = Duration::from_mins(4);
 
 /// A development cluster in a temporary folder. Its processes end with it.
@@ -59,12 +59,12 @@ impl Dev {
         Self { running: command.start(), _logs: logs, scratch, ports, _turn: turn }
     }
 
-    /// Where everything of it is.
+    /// The cluster's directory.
     pub(crate) fn folder(&self) -> String {
         self.scratch.folder().to_str().expect("UTF-8").to_owned()
     }
 
-    /// A call of `antfarm` that finds it.
+    /// An `antfarm` command that connects to this cluster.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let command = Command::antfarm(arguments).env("ANTFARM_SERVER", &servers(&self.ports));
         let exports = std::fs::read_to_string(self.scratch.path("client.env")).unwrap_or_default();
@@ -114,7 +114,7 @@ impl Dev {
         child_processes(self.running.pid())
     }
 
-    /// Waits until nothing of it runs any more.
+    /// Waits until all its processes have exited.
     pub(crate) fn is_gone(&self, pids: &[i32]) {
         wait_until("every child to end", SOON, || {
             let alive: Vec<i32> = pids.iter().copied().filter(|pid| is_alive(*pid)).collect();
@@ -126,7 +126,7 @@ impl Dev {
     }
 }
 
-/// What `ANTFARM_SERVER` must be to find the three queens at these ports.
+/// The value of `ANTFARM_SERVER` for the three queens at these ports.
 pub(crate) fn servers(ports: &Ports) -> String {
     (1..=3).map(|queen| format!("http://{}", ports.http(queen))).collect::<Vec<_>>().join(",")
 }

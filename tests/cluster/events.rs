@@ -1,4 +1,4 @@
-//! The event stream is in log order, the same at every queen, and goes on where a reader broke off.
+//! The event stream is in log order, identical on every queen, and resumable.
 
 use antfarm_testkit::{Cluster, Events};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The examples do what their comments say, on a cluster with the tools that ship beside them.
+//! The examples behave as their comments describe, with the tools that ship with them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -120,7 +120,7 @@ fn an_irrevocable_step_waits_until_somebody_has_looked_and_decided() {
     let graph = dev.scratch.write("irrevocable.yaml", &text);
     let _ = dev.command(&["submit", graph.to_str().expect("UTF-8")]).run().exits(0);
     let send = wait_until("a step that needs a decision", SOON, || {
-        // No answer is not the wrong one: the disk that all queens here share may stand still while others remove much.
+        // Retry a failed request: other tests' deletions can stall the disk that all queens share.
         let answer = asked(&dev, "irrevocable/send");
         ensure!(answer.code == Some(0), "{}", answer.stderr);
         let send = answer.json();

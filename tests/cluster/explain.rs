@@ -1,4 +1,4 @@
-//! Nothing waits without a reason that is told.
+//! `antfarm node explain` gives a reason for every waiting node.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
@@ -20,7 +20,7 @@ fn a_node_says_what_it_waits_for() {
     let cluster = Cluster::spec().foragers(1).slots(1).script("rare", "echo 1").start();
 
     let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
-    // Of another class than `sleep`, whose queue they would stand in otherwise.
+    // Use a different cost class from `sleep`, so that these nodes are not queued behind it.
     for tool in ["rare", "nowhere"] {
         cluster.put_tool(tool, manifest);
     }

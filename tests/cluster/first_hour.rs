@@ -1,4 +1,4 @@
-//! `docs/first-hour.md` is true: its files are written, its commands are run, and they print what it says they print.
+//! Follows `docs/first-hour.md`: writes its files, runs its commands and compares their output with the page.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -11,13 +11,13 @@ use anyhow::ensure;
 use crate::dev_cluster::servers;
 use crate::given::SOON;
 
-/// The page is walked within this time.
+/// The time limit for the whole page.
 const WITHIN: Duration = Duration::from_mins(4);
 
-/// Stands for any text in what the page says is printed.
+/// A wildcard in the page's expected output.
 const ANY: char = '…';
 
-/// What a fenced block is.
+/// The kind of a fenced block.
 enum Block {
     File(String),
     Console,
@@ -41,7 +41,7 @@ impl Reader {
         }
     }
 
-    /// Types a line, and sees that it prints what the page says.
+    /// Runs a command line, and checks its output against the page.
     fn types(&mut self, line: &str, expected: &[&str]) {
         if line == "^C" {
             let dev = self.dev.take().expect("the first terminal is busy");

@@ -1,4 +1,4 @@
-//! Who waits for a graph hears of it from the event stream: once and in order, through failovers, and without asking.
+//! A client that waits for a graph gets each event once and in order, through failovers and without polling.
 
 use std::time::{Duration, Instant};
 
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, SOON, append, array, reaches, single};
 
-/// A queen that says nothing for 3 s is left; the rest is for a machine that has other things to do.
+/// A client leaves a queen after 3 s of silence. The rest is slack for a loaded machine.
 const LEFT_WITHIN: Duration = Duration::from_secs(10);
 
-/// A cluster of few slots, so that graphs take their time, and a relay before each queen.
+/// A cluster with few slots, so that graphs run slowly, and a relay in front of each queen.
 struct Watched {
     relays: Vec<Relay>,
     cluster: Cluster,
@@ -32,14 +32,14 @@ impl Watched {
         Self { relays, cluster }
     }
 
-    /// `antfarm` that reaches the queens through the relays.
+    /// Starts an `antfarm` command that reaches the queens through the relays.
     fn begin(&self, arguments: &[&str]) -> Running {
         let servers: Vec<String> = self.relays.iter().map(Relay::url).collect();
         let command = self.cluster.command(arguments).env("ANTFARM_SERVER", &servers.join(","));
         command.within(GRAPH_WITHIN).start()
     }
 
-    /// Waits until events stream from a queen that is none of these.
+    /// Waits until a queen that is not in `others` streams events.
     fn streaming_but_from(&self, others: &[u16]) -> &Queen {
         wait_until("a stream of events", SOON, || {
             let queens = self.cluster.queens().iter().zip(&self.relays);
@@ -48,7 +48,7 @@ impl Watched {
         })
     }
 
-    /// What all queens were asked.
+    /// The requests that all queens have received.
     fn asked(&self) -> Vec<String> {
         self.relays.iter().flat_map(Relay::asked).collect()
     }
@@ -110,7 +110,7 @@ fn all_until_ended(mut events: Events) -> Vec<Value> {
     events.read_until(|event| event["finished"] == true).expect("the graph ended")
 }
 
-/// Numbers of instances by state, after some events.
+/// Applies `events` to the instance counts by state in `nodes`.
 fn counted_on(nodes: &Value, events: &[Value]) -> Value {
     let mut nodes = nodes.clone();
     for event in events.iter().filter(|event| event["type"] == "node") {
@@ -174,7 +174,7 @@ fn nothing_is_asked_while_nothing_happens() {
     assert!(waited.took > Duration::from_secs(3), "it took {:?}", waited.took);
     let after = watched.asked();
     println!("{before:?}, then {}", after.len() - before.len());
-    // The look at the end, and perhaps a stream that began again because the machine was busy.
+    // Allow for the final read, and for one stream that reconnected because the machine was busy.
     assert!(after.len() <= before.len() + 2, "{before:?}\n{after:?}");
 }
 

@@ -1,14 +1,14 @@
-//! A guarded attempt whose forager died is tried again when its fate is certain, and not before.
+//! A guarded attempt whose forager died is retried only once it has certainly stopped.
 
 use antfarm_testkit::{Attempt, Cluster, Ledger, wait_until};
 use anyhow::{Context, ensure};
 
 use crate::given::{GRAPH_WITHIN, SLACK_MS, append, now_ms, single};
 
-/// Short, for who waits until it is over.
+/// For tests that wait for the lease to expire.
 const SHORT_LEASE_MS: u64 = 5_000;
 
-/// Long enough for a forager to come back before it is over.
+/// Long enough for a forager to restart before it expires.
 const LONG_LEASE_MS: u64 = 20_000;
 
 const HEARTBEAT_MS: u64 = 200;

@@ -12,7 +12,7 @@ const LEASE_MS: u64 = 5_000;
 
 const HEARTBEAT_MS: u64 = 200;
 
-/// Beyond the lease.
+/// How long after the lease ends the attempt must be reissued.
 const FOUND_WITHIN_MS: u64 = 1_000;
 
 fn cluster() -> Cluster {
@@ -20,7 +20,7 @@ fn cluster() -> Cluster {
     Cluster::spec().foragers(2).queen_settings(&lease).start()
 }
 
-/// The arguments of an `append` node that writes its end only if nobody else has a higher fence.
+/// The arguments of an `append` node that writes its end line only if the ledger has no higher fence.
 fn guarded(ledger: &Ledger, ms: u64) -> Value {
     json!({"path": ledger.path(), "ms": ms, "guard": true})
 }
@@ -33,7 +33,8 @@ fn running(cluster: &Cluster, ledger: &Ledger, ms: u64) -> Attempt {
     })
 }
 
-/// Waits for the next attempt, and asserts that it began one lease after the leader started counting, within `silent`.
+/// Waits for the next attempt, and asserts that it began one lease after the leader's timer started. `silent` is the
+/// range in which that timer started.
 fn is_given_to_another_in_time(ledger: &Ledger, first: &Attempt, silent: Range<u64>) {
     let second = wait_until("another attempt", GRAPH_WITHIN, || {
         let attempts = ledger.attempts_of("guarded", "only");
@@ -75,7 +76,7 @@ fn a_killed_forager_is_found_in_time_by_a_leader_that_did_not_know_it() {
     cluster.leader_other_than(leader);
     let led_at = now_ms();
     println!("another queen led {} ms after the kill", led_at - killed_at);
-    // She counts from when she began. How long an election takes is another promise.
+    // The new leader counts the lease from its election. Election time is not under test here.
     is_given_to_another_in_time(&ledger, &first, killed_at..led_at);
     leader.start();
     cluster.wait_for_success("guarded", GRAPH_WITHIN);

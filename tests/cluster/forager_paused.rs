@@ -1,11 +1,11 @@
-//! A forager that was stopped beyond its lease starts nothing that was given to others meanwhile.
+//! A forager that was paused beyond its lease starts no attempt that was reassigned meanwhile.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 
 use crate::given::{GRAPH_WITHIN, append, array};
 
-/// Short, for who waits until it is over.
+/// Short, because the test waits for it to expire.
 const LEASE_MS: u64 = 2_000;
 
 const HEARTBEAT_MS: u64 = 200;

@@ -1,4 +1,4 @@
-//! Two processes with one name: one has it, the other waits until the lease of the first is over, and says so.
+//! If two foragers share a name, the second reports the conflict and waits until the first one's lease expires.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};
@@ -10,7 +10,7 @@ const LEASE_MS: u64 = 5_000;
 
 const NODES: usize = 60;
 
-/// From when a name is free to when the process that waits for it asks again: it asks at least every two seconds.
+/// How soon the waiting forager registers once the name is free. It retries at least every two seconds.
 const ASKED_WITHIN_MS: u64 = 2_500;
 
 #[test]

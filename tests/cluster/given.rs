@@ -1,4 +1,4 @@
-//! Graphs and commands that several specs begin with.
+//! Graphs, commands and time limits that several tests share.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -12,7 +12,7 @@ pub(crate) const MONTAGE: &str = "montage";
 /// A graph of some thousand nodes ends within this time, whatever happens to the queens meanwhile.
 pub(crate) const GRAPH_WITHIN: Duration = Duration::from_mins(2);
 
-/// Something that needs no more than a few messages happens within this time.
+/// The time limit for anything that needs only a few messages.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 /// How far a loaded machine may shift a timed event. Exact bounds are tested on virtual clocks, in the queen and forager crates.
@@ -41,7 +41,7 @@ pub(crate) fn submit_workflow(cluster: &Cluster, workflow: &Workflow, ledger: &L
     cluster.command(&command).within(GRAPH_WITHIN).start()
 }
 
-/// Waits until a ledger has that many lines: two for each attempt that has ended, one for each that runs.
+/// Waits until a ledger has `lines` lines: two for each finished attempt, and one for each running attempt.
 pub(crate) fn reaches(ledger: &Ledger, lines: usize) {
     wait_until(&format!("{lines} lines in the ledger"), GRAPH_WITHIN, || {
         let found = ledger.len();

@@ -1,5 +1,5 @@
-//! A program that forks, hides from whoever looks for it by group, session, name or environment, does not listen to SIGTERM, and
-//! keeps a ledger of its own.
+//! A test program that forks, ignores SIGTERM and records its own starts. One child hides from searches by process
+//! group, session, name or environment.
 
 use std::path::PathBuf;
 
@@ -9,8 +9,8 @@ use serde_json::json;
 
 use crate::given::{SOON, single};
 
-/// It notes its start, looks for processes of former attempts, starts one child in its group and one that hides, notes all
-/// three, and ends when it is told to.
+/// Records its start and any live processes of earlier attempts. Starts one child in its group and one that hides,
+/// records all three pids, and exits when the file `go` exists.
 const SCRIPT: &str = r#"
     trap '' TERM
     dir=$(cat | tr -d '"'); mine=$dir/$ANTFARM_GRAPH
@@ -26,13 +26,13 @@ const SCRIPT: &str = r#"
     echo '"done"'
 "#;
 
-/// Of them three are noted by each attempt.
+/// The number of pids that each attempt records.
 const PROCESSES: usize = 3;
 
-/// The tools that are this program, by their effect classes.
+/// The tools that run this program, each named after its effect class.
 pub(crate) const EFFECTS: [&str; 3] = ["guarded", "pure", "irrevocable"];
 
-/// A cluster of which each forager has the three tools.
+/// A cluster in which each forager has the three tools.
 pub(crate) fn with_hidden(spec: ClusterSpec) -> Cluster {
     with_script(spec, SCRIPT)
 }
@@ -56,7 +56,7 @@ pub(crate) fn submit(cluster: &Cluster, tool: &str) {
     cluster.submit(&single(tool, tool, &json!(cluster.scratch().folder())));
 }
 
-/// Waits until a program runs whole, and returns all its processes, itself first.
+/// Waits until a program has started all its processes, and returns their pids, its own first.
 pub(crate) fn processes(cluster: &Cluster, tool: &str) -> Vec<i32> {
     wait_until(&format!("the processes of {tool}"), SOON, || {
         let pids = lines(cluster, &format!("{tool}.pids"));
@@ -83,7 +83,7 @@ pub(crate) fn go(cluster: &Cluster) {
     cluster.scratch().write("go", "");
 }
 
-/// Asserts that no attempt at something guarded or irrevocable began while a process of a former one ran. What is pure may.
+/// Asserts that no guarded or irrevocable attempt began while a process of an earlier one ran. Pure ones may overlap.
 pub(crate) fn no_attempt_met_another(cluster: &Cluster) {
     for tool in EFFECTS.iter().filter(|tool| **tool != "pure") {
         assert_eq!(
@@ -106,6 +106,6 @@ pub(crate) fn none_runs(pids: &[i32]) -> anyhow::Result<()> {
 
 fn lines(cluster: &Cluster, file: &str) -> Vec<i32> {
     let path: PathBuf = cluster.scratch().path(file);
-    let text = std::fs::read_to_string(path).unwrap_or_default(); // as long as nobody has written
+    let text = std::fs::read_to_string(path).unwrap_or_default(); // missing until the first write
     text.lines().filter_map(|line| line.parse().ok()).collect()
 }

@@ -1,4 +1,4 @@
-//! A cancelled attempt is closed, and its slot free, when its processes are gone, and not when it was cancelled.
+//! A cancelled attempt is closed, and its slot freed, only when all its processes have exited.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};

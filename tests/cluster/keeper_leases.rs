@@ -1,4 +1,5 @@
-//! Guarded programs are dead with all that they started when the lease ends, whoever is stopped or gone; the others go on.
+//! Guarded programs and their descendants die when the lease ends, whichever supervisor is paused or dead. Other
+//! programs keep running.
 
 use std::time::{Duration, Instant};
 
@@ -10,16 +11,16 @@ use crate::hidden::{
     EFFECTS, all_run, go, no_attempt_met_another, none_runs, processes, sentry, starts, submit, with_hidden,
 };
 
-/// Short, for who waits until it is over.
+/// Short, because the tests wait for it to expire.
 const LEASE: Duration = Duration::from_millis(4_500);
 
-/// For the looks of the test, on a machine that has other things to do. The lease itself counts from before the fault.
+/// Slack for polling on a loaded machine. The lease itself starts before the fault.
 const SLACK: Duration = Duration::from_millis(SLACK_MS);
 
-/// What needs no lease to be over.
+/// The time limit for a kill that does not wait for the lease.
 const AT_ONCE: Duration = Duration::from_millis(1_500);
 
-/// The processes of the three programs, which run.
+/// A cluster with the three programs running, and their pids.
 struct Running {
     cluster: Cluster,
     guarded: Vec<i32>,
@@ -47,14 +48,14 @@ impl Running {
         [&self.guarded[..], &self.pure, &self.irrevocable].concat()
     }
 
-    /// Counted from now, in which the fault has happened.
+    /// Asserts that the processes die within `within`. Call it right after the fault.
     fn dead_within(pids: &[i32], within: Duration) {
         let begun = Instant::now();
         wait_until("the end of a program with all that it started", within + SLACK, || none_runs(pids));
         println!("dead {} ms after the fault", begun.elapsed().as_millis());
     }
 
-    /// Of all three only the guarded one dies, and not before its time.
+    /// Asserts that only the guarded program dies, and not before its lease ends.
     fn only_guarded_dies_with_the_lease(&self) {
         let begun = Instant::now();
         Self::dead_within(&self.guarded, LEASE);
@@ -78,7 +79,7 @@ impl Running {
         assert_eq!(starts(&self.cluster, tool), 1);
     }
 
-    /// The programs are let go, and each tool succeeds after so many starts.
+    /// Lets the programs finish, and asserts that each tool succeeds with the given number of starts.
     fn goes_on_to_the_end(self, starts: &[(&str, usize)]) {
         go(&self.cluster);
         for (tool, starts) in starts {
@@ -87,7 +88,7 @@ impl Running {
         self.over();
     }
 
-    /// The end: nothing of it was started while something of it ran, and nothing is left.
+    /// Asserts that no attempts overlapped, and that no process outlives the cluster.
     fn over(self) {
         no_attempt_met_another(&self.cluster);
         let all = self.all();

@@ -1,4 +1,4 @@
-//! A forager is restarted or upgraded under running work, which does not notice.
+//! Running programs are unaffected when their forager is restarted or upgraded.
 
 use antfarm_testkit::{Cluster, Forager, wait_until};
 use anyhow::ensure;

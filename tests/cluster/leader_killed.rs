@@ -1,4 +1,4 @@
-//! A killed leader costs time, and nothing else: every node is started exactly once.
+//! Killing the leader only delays work: every node is started exactly once.
 
 use antfarm_testkit::{Cluster, Dice, Ledger, Workflow, wait_until};
 use anyhow::ensure;
@@ -43,7 +43,7 @@ fn kills_during_one_graph(dice: &mut Dice, wanted: usize) -> usize {
             break;
         }
         kills.push(kill);
-        // A queen that comes back at once must not think that it still leads; one that comes back later must catch up.
+        // A queen that restarts at once must not assume that it still leads. One that restarts later must catch up.
         if dice.in_range(0..2) == 0 {
             cluster.leader();
         }
@@ -56,7 +56,7 @@ fn kills_during_one_graph(dice: &mut Dice, wanted: usize) -> usize {
     kills.len()
 }
 
-/// From each kill to the first start of work that the next leader gave out.
+/// Prints the time from each kill to the first start of work that the next leader assigned.
 fn print_failovers(ledger: &Ledger, kills: &[(u64, u64)]) {
     let started =
         kills.iter().filter_map(|(epoch, at)| Some(ledger.first_start_above_epoch(*epoch)?.saturating_sub(*at)));

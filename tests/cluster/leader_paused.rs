@@ -1,4 +1,4 @@
-//! A leader that stood still and does not know it: nothing that it had in hand takes effect.
+//! Work that a paused leader had in flight has no effect after it resumes.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! A leader whose process dies is replaced because it is dead, not because it is silent, and nobody else is harmed.
+//! Fast failover replaces a dead leader without waiting for the election timeout, and loses no forager or attempt.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, SOON, append};
 
-/// Silence elects nobody in this time, so whoever leads was elected for another reason.
+/// Election timeouts so long that any quick election must come from fast failover.
 const PATIENT: &str = "raft.election_timeout_min = \"8s\"\nraft.election_timeout_max = \"10s\"\nlease.ttl = \"20s\"\n";
 
-/// Elections so far that silence has nothing to do with are over within this time.
+/// The time limit for a fast failover, which is below the election timeout.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
 /// Work that runs across the fault.

@@ -1,4 +1,4 @@
-//! However long a run takes, it is the same attempt: an assignment is sent again, and never made twice by age alone.
+//! A long attempt stays the same attempt: its assignment may be resent, but age alone never causes a second one.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use anyhow::ensure;
 
 use crate::given::{GRAPH_WITHIN, append, now_ms, reaches, single};
 
-/// As short as it may be, with room for a machine that has other things to do.
+/// As short as a loaded machine allows.
 const ASSIGN_TIMEOUT_MS: u64 = 400;
 
-/// Far longer.
+/// The attempt's duration, far longer than the assignment timeout.
 const RUN_MS: u64 = 50 * ASSIGN_TIMEOUT_MS;
 
 const FAILOVERS: u64 = 3;

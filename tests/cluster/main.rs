@@ -1,4 +1,4 @@
-//! What the real binary promises, shown on real processes: one file for each rule.
+//! Black-box tests of the binary on real processes, with one file per guarantee.
 
 // Cargo runs test binaries one after another. In one binary, the waits of all suites overlap.
 #[path = "../busy/mod.rs"]

@@ -1,4 +1,4 @@
-//! Whoever asks where no cluster is learns soon what is waited for, and at last what to do.
+//! A command that finds no cluster soon prints what it is waiting for, and finally how to fix it.
 
 use antfarm_testkit::{Command, Ports};
 

@@ -1,4 +1,4 @@
-//! Without a majority nothing is acknowledged, and whoever asks is told; with it, work goes on by itself.
+//! Without a quorum, writes fail with an error and are never acknowledged. Work resumes when the quorum returns.
 
 use std::time::{Duration, Instant};
 
@@ -48,5 +48,5 @@ fn refuses_and_goes_on(lose: impl Fn(&Queen), bring_back: impl Fn(&Queen)) {
     bring_back(lost[0]);
     cluster.wait_for_success("begun", GRAPH_WITHIN);
     ledger.each_node_started_exactly_once("begun", ["each"]);
-    let _ = cluster.antfarm(&["submit", "--wait", file]).exits(0); // a retry is safe, whatever became of the first try
+    let _ = cluster.antfarm(&["submit", "--wait", file]).exits(0); // a retry is safe whatever the first outcome
 }

@@ -12,7 +12,7 @@ fn a_paused_graph_starts_nothing_until_it_is_resumed() {
     reaches(&ledger, 1);
     let _ = cluster.antfarm(&["graph", "pause", "pausing"]).exits(0);
     assert_eq!(cluster.graph("pausing").expect("it is there")["state"], "paused");
-    // Another graph gets the slot as soon as it is free: then the paused one could have had it.
+    // Once another graph has used the slot, the paused graph has had its chance to start a node.
     cluster.submit(&single("other", "append", &append(&ledger, 0)));
     cluster.wait_for_success("other", GRAPH_WITHIN);
     let started = ledger.attempts().keys().filter(|(graph, _, _)| graph == "pausing").count();

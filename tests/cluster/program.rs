@@ -1,11 +1,11 @@
-//! A tool that is a program: arguments come in, a result goes out, and what it says on the side is kept.
+//! Program tools: their arguments, results, failures and logs.
 
 use antfarm_testkit::Cluster;
 use serde_json::{Value, json};
 
 use crate::given::{GRAPH_WITHIN, single};
 
-/// A cluster with these scripts as tools, which are not tried again unless they ask for it.
+/// A cluster with these scripts as tools. They are retried only if they ask for it.
 fn cluster(scripts: &[(&str, &str)]) -> Cluster {
     let spec = scripts.iter().fold(Cluster::spec().foragers(1), |spec, (name, script)| spec.script(name, script));
     let cluster = spec.program("not-a-program", &["/etc/passwd"]).start();
@@ -17,7 +17,7 @@ fn cluster(scripts: &[(&str, &str)]) -> Cluster {
     cluster
 }
 
-/// Runs one node to its end, and returns how it stands and its attempts.
+/// Runs one node to completion, and returns the node and its attempts.
 fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Vec<Value>) {
     cluster.submit(&single(tool, tool, args));
     let waited = cluster.command(&["graph", "wait", tool]).within(GRAPH_WITHIN).run();

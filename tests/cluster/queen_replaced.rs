@@ -1,11 +1,11 @@
-//! A queen whose disk is lost is replaced under work, as docs/membership.md says, and the new one is worth as much.
+//! A queen that lost its disk is replaced under load, as `docs/membership.md` describes, and its replacement can vote.
 
 use antfarm_testkit::{Cluster, Queen, wait_until};
 use anyhow::{Context, ensure};
 
 use crate::given::{GRAPH_WITHIN, SOON, append, array, reaches};
 
-/// Work that runs across all of it.
+/// Instances that run throughout the replacement.
 const COUNT: usize = 40;
 const EACH_MS: u64 = 2_000;
 
@@ -45,7 +45,7 @@ fn a_queen_whose_disk_is_lost_is_replaced_while_a_graph_runs_and_nothing_runs_tw
     add(&cluster, &new);
     promote(&cluster, &new);
 
-    // Without its memory, and under its old id, nobody wants the lost one.
+    // Restarted with no data and its old id, the lost queen learns that it was removed and stops.
     lost.start();
     wait_until("the removed queen to stop by itself", SOON, || {
         ensure!(!lost.runs(), "it runs");
@@ -53,7 +53,7 @@ fn a_queen_whose_disk_is_lost_is_replaced_while_a_graph_runs_and_nothing_runs_tw
     });
     assert!(lost.log().contains("removed from the cluster"), "{}", lost.log());
 
-    // The new one is needed for a majority now.
+    // From here on, a quorum needs the new queen.
     let former = wait_until("an original queen to lead", SOON, || {
         let original = || cluster.queens().iter().filter(|queen| queen.runs());
         if new.leads() {

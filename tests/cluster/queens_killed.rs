@@ -1,4 +1,4 @@
-//! All queens die in the same moment: nothing acknowledged is lost, and nothing that runs is started again.
+//! When all queens die at once, no acknowledged write is lost and no running attempt is restarted.
 
 use antfarm_testkit::{Cluster, Dice, Workflow, wait_until};
 use anyhow::ensure;

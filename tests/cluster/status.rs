@@ -1,4 +1,4 @@
-//! A cluster says how it is: members, digests, health, metrics.
+//! Cluster status: members, digests, health and metrics.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;

@@ -1,4 +1,4 @@
-//! A graph is named by its id: the same again is the same graph, another under that id is a conflict.
+//! Submission is idempotent by id: the same graph is accepted again, and a different one is a conflict.
 
 use antfarm_testkit::Cluster;
 use serde_json::json;

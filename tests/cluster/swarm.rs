@@ -1,4 +1,4 @@
-//! Five hundred foragers live through twenty deaths of the leader, and nothing that they run is given to anybody else.
+//! Five hundred foragers survive twenty leader kills, and none of their attempts is reassigned.
 
 mod flock;
 mod session;
@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use crate::given::GRAPH_WITHIN;
 use flock::Flock;
 
-/// Foragers that run something, half of it guarded and half of it pure.
+/// Foragers with a running attempt. Half of the attempts are guarded and half are pure.
 const BUSY: usize = 500;
 
-/// Foragers that would take whatever is given out again.
+/// Idle foragers, which would receive any reassigned work.
 const IDLE: usize = 10;
 
 const KILLS: usize = 20;
@@ -24,10 +24,10 @@ const KILLS: usize = 20;
 /// A busy machine takes seconds to reconnect all stubs. By default they would be suspect then, and pure work may be reissued.
 const LEASE: &str = "[lease]\nheartbeat = \"30s\"\nttl = \"2m\"\n";
 
-/// The tools that stubs have, and what repeating them would do.
+/// The stubs' tools, with their effect classes.
 const TOOLS: [(&str, &str); 2] = [("hold-guarded", "guarded"), ("hold-pure", "pure")];
 
-/// Every forager has presented itself to a leader of a higher epoch than this.
+/// Waits until a leader with an epoch above `epoch` has adopted every forager.
 fn all_are_adopted_after(flock: &Flock, epoch: u64) {
     wait_until("all foragers to have a new leader", GRAPH_WITHIN, || {
         let adopted = flock.adopted_after(epoch);
@@ -80,7 +80,7 @@ fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice()
         let killed = Instant::now();
         leader.kill_and_restart();
         let next = leader_after(&cluster, epoch);
-        // Every other leader dies while foragers present themselves to it.
+        // Every other leader is killed while foragers are still reconnecting to it.
         if kill % 2 == 0 {
             all_are_adopted_after(&flock, epoch);
             times.push(killed.elapsed().as_millis());

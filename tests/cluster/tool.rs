@@ -1,4 +1,4 @@
-//! Manifests say what a tool costs and what its repetition does; a graph that names a tool without one is refused.
+//! Tools are declared by manifests, and a graph that uses an undeclared tool is refused.
 
 use antfarm_testkit::Cluster;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Workflows run in the shape that their files describe.
+//! Converted workflows run with the nodes and dependencies of their files.
 
 use std::collections::BTreeMap;
 

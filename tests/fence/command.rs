@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::fence::given::{Fences, KEY, text};
 
-/// Something that needs no more than a few system calls happens within this time.
+/// The time limit for anything that needs only a few system calls.
 const SOON: Duration = Duration::from_secs(20);
 
 #[test]
@@ -130,7 +130,7 @@ fn a_stale_command_does_not_start_even_while_a_newer_one_runs() {
 #[test]
 fn the_lock_lasts_as_long_as_anything_that_the_command_left_behind() {
     let fences = Fences::new();
-    // It works in the folder of the test, with which everything ends that does.
+    // It changes to the test's directory, because cleanup kills every process that works there.
     let script = r#"cd "$1"; sleep 613 & echo runs; wait"#;
     let mut command = fences.command(5, &[], &["sh", "-c", script, "effect", &fences.dir()]).start();
     let child = wait_until("the command's child to run", SOON, || {
@@ -185,7 +185,7 @@ fn of_eight_processes_with_random_fences_the_effects_never_go_back() {
     println!("{} of {} were admitted", effects.len(), PROCESSES * EACH);
 }
 
-/// The fence of an effect that nothing came into.
+/// Returns the fence of one effect, and asserts that no other effect interleaved with it.
 fn effect(lines: &[String]) -> u64 {
     let [begin, end] = lines else { panic!("half an effect: {lines:?}") };
     let of = |line: &str, word| line.strip_prefix(word).and_then(|fence| fence.parse::<u64>().ok());

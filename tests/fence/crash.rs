@@ -1,4 +1,4 @@
-//! `kill -9` in any moment makes nobody forget a fence that was admitted. (A power cut is tested on a disk in memory.)
+//! An admitted fence survives `kill -9` at any moment. Power cuts are tested separately, on an in-memory disk.
 
 use std::time::Instant;
 
@@ -35,6 +35,6 @@ fn a_fence_that_was_admitted_is_known_after_any_kill() {
     }
     let effects: Vec<u64> = fences.lines("log").iter().map(|line| line.parse().expect("a fence")).collect();
     assert!(effects.is_sorted(), "{effects:?}");
-    let _ = fences.check(ROUNDS + 1).exits(0); // no lock and no half a file is left that would be in the way
+    let _ = fences.check(ROUNDS + 1).exits(0); // no stale lock or partial file blocks it
     println!("{} had an effect, {killed_before_it_ran} were killed before", effects.len());
 }

@@ -1,4 +1,4 @@
-//! A folder of fences, and what comes with a fence to it.
+//! A fence directory for tests, and the commands that use it.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use antfarm_testkit::{Command, Finished, Scratch};
 /// A key, for tests that need one.
 pub(crate) const KEY: &str = "nightly/clean";
 
-/// A folder of fences in a folder for everything else.
+/// A fence directory inside a scratch directory.
 pub(crate) struct Fences {
     pub(crate) scratch: Scratch,
 }
@@ -36,7 +36,7 @@ impl Fences {
         Command::antfarm(arguments)
     }
 
-    /// Comes with a fence.
+    /// Runs `antfarm fence` with this fence and no command.
     pub(crate) fn check(&self, fence: u64) -> Finished {
         self.command(fence, &[], &[]).run()
     }

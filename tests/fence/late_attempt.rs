@@ -1,7 +1,7 @@
-//! An attempt whose forager stood still comes late to the fence, in a cluster, with the tool of `docs/fencing.md`.
+//! The fence refuses a late attempt from a paused forager, on a real cluster with the tool of `docs/fencing.md`.
 //!
-//! The tool is declared `idempotent`, because such attempts go on whatever becomes of their forager. A late attempt of a
-//! `guarded` tool is killed, and then the fence has nothing to refuse.
+//! The tool is declared `idempotent`, because such attempts keep running whatever happens to their forager. A late
+//! `guarded` attempt would be killed before it reached the fence.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -15,17 +15,17 @@ use serde_json::{Value, json};
 use crate::fence::given::text;
 use crate::fence::recipe::recipe;
 
-/// Whatever is waited for here comes within this time, on a machine that has other things to do, too.
+/// The time limit for every wait, with slack for a loaded machine.
 const WITHIN: Duration = Duration::from_mins(2);
 
-/// Short, for who waits until it is over.
+/// For tests that wait for the lease to expire.
 const SHORT_LEASE_MS: u64 = 2_000;
 
-/// Long enough that nobody is lost.
+/// Long enough that no forager is lost.
 const LONG_LEASE_MS: u64 = 60_000;
 
-/// The tool, in a cluster of two foragers. Each attempt stands still before its fence, and behind it, until the test
-/// lets it go on.
+/// The tool on a cluster of two foragers. Each attempt blocks before and after its fence check, until the test releases
+/// it.
 struct Publishing {
     cluster: Cluster,
     scratch: Scratch,
@@ -56,7 +56,7 @@ impl Publishing {
         text.lines().map(str::to_owned).collect()
     }
 
-    /// Waits until so many attempts stand before the fence, and returns the fence of the newest.
+    /// Waits until this many attempts have reached the fence check, and returns the newest one's fence.
     fn standing(&self, attempts: usize) -> String {
         wait_until(&format!("{attempts} attempts before the fence"), WITHIN, || {
             let standing = self.lines("standing");
@@ -65,12 +65,12 @@ impl Publishing {
         })
     }
 
-    /// Lets an attempt go on, past the fence or from behind it.
+    /// Releases an attempt that is blocked at `place`, which is `before` or `behind` the fence check.
     fn release(&self, place: &str, fence: &str) {
         self.scratch.write(&format!("{place}-{fence}"), "");
     }
 
-    /// Waits until the fence has answered so often, and returns `FENCE STATUS` of each.
+    /// Waits for `count` fence checks, and returns `FENCE STATUS` for each.
     fn answers(&self, count: usize) -> Vec<String> {
         wait_until(&format!("{count} answers of the fence"), WITHIN, || {
             let answers = self.lines("answers");
@@ -94,7 +94,7 @@ impl Publishing {
         });
     }
 
-    /// Stops the forager of an attempt, and returns its name.
+    /// Pauses the forager of an attempt, and returns its name.
     fn stop_the_forager_of(&self, fence: &str) -> String {
         let attempt = self.attempt(fence).expect("it is open");
         let name = attempt["forager"].as_str().expect("it has a forager").to_owned();
@@ -107,7 +107,7 @@ impl Publishing {
     }
 }
 
-/// `antfarm` for the tool: the real one, but slow. The folder of fences is made with it, too.
+/// Writes a wrapper that blocks before and after it runs the real `antfarm`. Also creates the fence directory.
 fn slow_program(scratch: &Scratch, path: &Path) {
     let here = scratch.folder().display();
     let real = binary().display();

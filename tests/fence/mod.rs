@@ -1,4 +1,4 @@
-//! Late attempts have no effect: the command `antfarm fence`, and every recipe of `docs/fencing.md` as it stands there.
+//! Late attempts have no effect: tests of `antfarm fence`, and of every recipe in `docs/fencing.md` as written.
 
 mod command;
 mod crash;

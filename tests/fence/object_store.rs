@@ -1,5 +1,4 @@
-//! The recipe for object stores, against a store that takes conditions atomically, and against an implementation of S3's
-//! interface that is not ours.
+//! Tests the object store recipe against a mock with atomic conditional writes, and against moto's S3 implementation.
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -14,7 +13,7 @@ use crate::fence::store::Store;
 
 const POINTER: &str = "/reports/daily";
 
-/// A configuration of curl by which requests are signed, though with a secret that nobody checks.
+/// A curl configuration that signs requests. The servers do not check the secret.
 const SIGNED: &str = "aws-sigv4 = \"aws:amz:us-east-1:s3\"\nuser = \"somebody:secret\"\n";
 
 /// The script, and what it publishes.
@@ -33,7 +32,7 @@ impl Publisher {
         Self { script, scratch, config }
     }
 
-    /// Publishes a text that is the same for each attempt but for its fence, and returns exit status and messages.
+    /// Publishes a text that contains `fence`, and returns the exit status and standard error.
     fn publish(&self, url: &str, fence: u64) -> (Option<i32>, String) {
         let file = self.scratch.write(&format!("report-{fence}"), &format!("report of {fence}"));
         let mut command = bounded("sh".as_ref());
@@ -137,7 +136,7 @@ fn of_several_processes_with_random_fences_the_pointer_never_goes_back() {
     println!("{} published, {} were overtaken", pointers.len(), objects.refused);
 }
 
-/// moto's server, ended when it is dropped.
+/// A moto server, which is killed on drop.
 struct Moto {
     child: Child,
     url: String,
@@ -166,7 +165,7 @@ impl Moto {
         moto
     }
 
-    /// The answer of a request, with its head.
+    /// Sends a request, and returns the response with its headers.
     fn curl(&self, path: &str, arguments: &[&str]) -> String {
         let mut command = bounded("curl".as_ref());
         command.args(["--silent", "--include", "--config"]).arg(self.scratch.path("curl-config"));

@@ -1,9 +1,9 @@
-//! The blocks of `docs/fencing.md`, by their names, and the programs that they need.
+//! Extracts the named code blocks of `docs/fencing.md`, and finds the programs that they need.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The block behind `<!-- recipe: NAME -->`, to the letter.
+/// The exact text of the block after `<!-- recipe: NAME -->`.
 pub(crate) fn recipe(name: &str) -> String {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/fencing.md");
     let page = std::fs::read_to_string(page).expect("the page is there");
@@ -21,7 +21,7 @@ pub(crate) fn program(name: &str) -> PathBuf {
     found.unwrap_or_else(|| panic!("{name} is not installed"))
 }
 
-/// A program that is ended after a minute.
+/// A command that runs `program` with a time limit of one minute.
 pub(crate) fn bounded(program: &Path) -> Command {
     let mut command = Command::new("timeout");
     command.args(["--kill-after=1", "60"]).arg(program);

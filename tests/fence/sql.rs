@@ -1,4 +1,4 @@
-//! The recipes for SQL, in SQLite's own command line.
+//! Tests the SQL recipes with the `sqlite3` command.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -8,12 +8,12 @@ use antfarm_testkit::{Dice, Scratch};
 
 use crate::fence::recipe::{bounded, program, recipe};
 
-/// Each statement waits so long for other processes.
+/// How long a statement waits for another process's lock.
 const BUSY_MS: u32 = 30_000;
 
 const PROCESSES: usize = 4;
 
-/// A database with the tables of the recipes, and something to have effects on.
+/// A database with the recipes' tables and data for them to change.
 struct Database {
     sqlite: PathBuf,
     file: PathBuf,
@@ -37,7 +37,7 @@ impl Database {
         database
     }
 
-    /// Gives a text to `sqlite3`, and returns the lines of its answer.
+    /// Runs SQL in `sqlite3`, and returns the output lines.
     fn run(&self, text: &str) -> Vec<String> {
         session(&self.sqlite, &self.file, text)
     }
@@ -57,7 +57,7 @@ fn session(sqlite: &Path, file: &Path, text: &str) -> Vec<String> {
     String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect()
 }
 
-/// The fenced overwrite by an attempt, whose body is its fence.
+/// The SQL for an attempt's fenced overwrite, which stores its fence as the body.
 fn overwrite(fence: u64) -> String {
     format!(
         ".parameter set :key \"'nightly/report'\"\n.parameter set :fence {fence}\n.parameter set :name \"'daily'\"\n\

@@ -1,4 +1,4 @@
-//! An object store for tests: whole objects by path, and writes under the conditions of RFC 9110, taken atomically.
+//! A mock object store with atomic conditional writes (RFC 9110).
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// A client that is silent for longer is left.
+/// A client that sends nothing for this long is disconnected.
 const READ_WITHIN: Duration = Duration::from_secs(30);
 
-/// A store on a free port of loopback. Dropping it ends it.
+/// A store on a free loopback port. It stops on drop.
 pub(crate) struct Store {
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -28,13 +28,13 @@ struct Shared {
 #[derive(Default)]
 pub(crate) struct Objects {
     by_path: BTreeMap<String, Vec<u8>>,
-    /// What was written, in its order.
+    /// The accepted writes, in order.
     pub(crate) written: Vec<(String, String)>,
     /// How many writes were refused.
     pub(crate) refused: usize,
-    /// Somebody writes this right after the next read of that path.
+    /// A competing write, which is applied right after the next read of its path.
     pub(crate) overtaken: Option<(String, String)>,
-    /// The next write of that path is taken, and its answer is lost.
+    /// The next write to this path is applied, but its response is dropped.
     pub(crate) answer_lost: Option<String>,
 }
 
@@ -57,7 +57,7 @@ impl Store {
                     return;
                 }
                 let shared = Arc::clone(&of_thread);
-                // Each on a thread of its own, so that requests meet.
+                // One thread per connection, so that requests can race.
                 std::thread::spawn(move || serve(stream.expect("a connection"), &shared));
             }
         });
@@ -76,7 +76,7 @@ impl Store {
 impl Drop for Store {
     fn drop(&mut self) {
         self.shared.ends.store(true, Ordering::Relaxed);
-        let _ = TcpStream::connect(self.address); // so that it looks
+        let _ = TcpStream::connect(self.address); // wakes the accept loop
         let _ = self.listening.take().map(JoinHandle::join);
     }
 }
@@ -141,7 +141,7 @@ fn serve(stream: TcpStream, shared: &Shared) {
     let _ = stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(&body)); // the client may be gone
 }
 
-/// Nothing when the client went away, or when it speaks something else.
+/// Reads a request. Returns `None` if the client disconnected or did not send HTTP.
 fn read(reader: &mut BufReader<TcpStream>) -> Option<Request> {
     let mut line = String::new();
     reader.read_line(&mut line).ok()?;

@@ -1,4 +1,4 @@
-//! Assignments that nobody acknowledges, and foragers that reject all of them: neither brings a storm, or a second attempt.
+//! Neither unacknowledged assignments nor a forager that rejects everything cause a retry storm or a duplicate attempt.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use crate::hostile::foragers::{assigned, cluster, registered};
 use crate::hostile::given::{SOON, attempts, ended, patient};
 use crate::hostile::session::Session;
 
-/// Decisions in a row of which a forager rejects something until it is quarantined.
+/// The number of consecutive scheduling rounds with a rejection after which a forager is quarantined.
 const REJECTS: usize = 8;
 
 fn heartbeat(session: &mut Session, sequence: u64) {
@@ -24,7 +24,7 @@ fn reject(session: &mut Session, assigned: &Value) {
     session.say(&json!({"type": "task.reject", "attempt": assigned["attempt"], "reason": "no_slot"}));
 }
 
-/// A counter with all its labels, of the leader.
+/// The leader's rejection counter, summed over all labels.
 fn rejects(cluster: &Cluster) -> u64 {
     let metrics = cluster.leader().http().get("/metrics").expect("it answers").body;
     let values = metrics.lines().filter(|line| line.starts_with("antfarm_rejects_total{"));

@@ -1,4 +1,4 @@
-//! Clients that are slow, or send what is no request: they wait for nobody but themselves.
+//! Slow or malformed clients do not delay other clients.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -10,22 +10,22 @@ use serde_json::json;
 use crate::hostile::given::{patient, unharmed};
 use crate::hostile::wire::{connect, read_to_close, send};
 
-/// A head may take 10 s; that it took longer shows with the next byte, on a machine that has other things to do, too.
+/// Headers may take 10 s, and the queen notices an overrun at the next byte. The rest is slack for a loaded machine.
 const HEAD_WITHIN: Duration = Duration::from_secs(25);
 
-/// Between two bytes of a slow client.
+/// The interval between a slow client's bytes.
 const EVERY: Duration = Duration::from_secs(1);
 
 fn cluster() -> Cluster {
     patient().start()
 }
 
-/// Writes a byte a second until the other end has had enough; tells how long that took.
+/// Writes one byte per second until the queen responds or closes the connection, and returns how long that took.
 fn drip(stream: &mut TcpStream, bytes: &[u8]) -> Duration {
     let begun = Instant::now();
     stream.set_read_timeout(Some(EVERY)).expect("a timeout can be set");
     for byte in bytes.iter().cycle() {
-        // The wait for an answer is the second between two bytes.
+        // The read timeout provides the pause between bytes.
         let closed = stream.write_all(&[*byte]).is_err() || matches!(stream.peek(&mut [0]), Ok(0 | 1));
         if closed || begun.elapsed() > 2 * HEAD_WITHIN {
             break;
@@ -78,7 +78,7 @@ fn a_thousand_clients_that_finish_no_header_hinder_nobody() {
 #[test]
 fn bodies_that_are_announced_and_never_come_hold_nobody_up() {
     let cluster = cluster();
-    // Together more than the memory for all bodies, and whatever is left of it, too.
+    // Together they exceed the memory budget for bodies, and the small ones would fill any remainder.
     let lengths = [33_000_000, 1_000_000, 100_000, 10_000, 1_000].into_iter().flat_map(|length| [length; 12]);
     let leader = cluster.leader();
     let mut silent = Vec::new();

@@ -1,4 +1,4 @@
-//! Foragers that do not keep to the protocol: their session ends, their claims are checked, and nobody else notices.
+//! Foragers that violate the protocol: queens close their sessions and verify their claims, and others are unaffected.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const BINARY: &str = "antfarm.v1.bin";
 /// A session that breaks the rules ends within this time.
 const AT_ONCE: Duration = Duration::from_secs(10);
 
-/// A session that is silent ends after ten heartbeats of 300 ms, on a machine that has other things to do, too.
+/// A silent session is closed after ten heartbeats of 300 ms. The rest is slack for a loaded machine.
 const WHEN_SILENT: Duration = Duration::from_secs(30);
 
 /// For sessions that send no heartbeats and must stay open.
@@ -33,7 +33,7 @@ fn hello(name: &str, tool: &str) -> Value {
     json!({"type": "forager.hello", "name": name, "epoch_seen": 0, "slots": 1, "tools": [tool]})
 }
 
-/// A forager by hand that is registered under a name and has one tool, of which it alone has the manifest.
+/// Registers a scripted forager, which is the only one with the tool that is named after it.
 pub(crate) fn registered(cluster: &Cluster, name: &str) -> Session {
     let leader = cluster.leader();
     let manifest = r#"{"cost_class": "model", "effects": "pure", "retries": 0}"#;
@@ -44,7 +44,7 @@ pub(crate) fn registered(cluster: &Cluster, name: &str) -> Session {
     session
 }
 
-/// Has that forager assigned the only node of a graph, and returns the attempt.
+/// Submits a node for that forager's tool, and returns the assigned attempt.
 pub(crate) fn assigned(cluster: &Cluster, name: &str, session: &mut Session) -> Value {
     cluster.submit(&json!({"id": name, "nodes": {"only": {"tool": name}}}));
     session.hear("task.assign")["attempt"].clone()

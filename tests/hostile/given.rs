@@ -1,4 +1,4 @@
-//! The cluster under test, and what every attack must leave as it was.
+//! The cluster under test, and the checks that an attack did not harm it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,27 +10,27 @@ use serde_json::{Value, json};
 
 use crate::hostile::memory::peak_mib;
 
-/// A few nodes end within this time, on a machine that has other things to do, too.
+/// The time limit for a few nodes, with slack for a loaded machine.
 pub(crate) const SOON: Duration = Duration::from_mins(1);
 
-/// No queen needs more, whatever is sent to her and refused: reading the largest text takes the most of it.
+/// The bound on a queen's peak memory under refused input. Parsing the largest document uses most of it.
 const QUEEN_MIB: u64 = 1_024;
 
-/// No forager needs more, whatever its tools print.
+/// The bound on a forager's peak memory, whatever its tools print.
 const FORAGER_MIB: u64 = 256;
 
-/// Queens that are hard to disturb by load alone, and a forager.
+/// A cluster with one forager, whose queens hold no election under load alone.
 pub(crate) fn patient() -> ClusterSpec {
     Cluster::spec().foragers(1)
 }
 
-/// Does something to a cluster, and asserts that nobody else is worse for it: a graph that was submitted before and one
-/// that is submitted after succeed, the leader leads on in the same term, every process runs, and none has grown.
+/// Runs `attack`, and asserts that graphs submitted before and after it succeed, the leader and its term are unchanged,
+/// no process restarted, and memory stayed within bounds.
 pub(crate) fn unharmed<T>(cluster: &Cluster, attack: impl FnOnce() -> T) -> T {
     unharmed_within(QUEEN_MIB, cluster, attack)
 }
 
-/// The same, where a queen may have that much memory.
+/// Like `unharmed`, with `queen_mib` as the bound on a queen's memory.
 pub(crate) fn unharmed_within<T>(queen_mib: u64, cluster: &Cluster, attack: impl FnOnce() -> T) -> T {
     let leader = cluster.leader();
     let epoch = leader.epoch();
@@ -47,7 +47,7 @@ pub(crate) fn unharmed_within<T>(queen_mib: u64, cluster: &Cluster, attack: impl
     result
 }
 
-/// Asserts that no process of a cluster ever had more memory than it may.
+/// Asserts that the peak memory of every process is within its bound.
 fn has_not_grown(cluster: &Cluster, queen_mib: u64) {
     let queens = cluster.queens().iter().map(|queen| (queen.name(), queen.pid(), queen_mib));
     let foragers = cluster.foragers().iter().map(|forager| (forager.name(), forager.pid(), FORAGER_MIB));
@@ -63,7 +63,7 @@ fn pids(cluster: &Cluster) -> Vec<i32> {
     queens.chain(cluster.foragers().iter().map(|forager| forager.pid())).collect()
 }
 
-/// Submits what any decent person would, and returns its id.
+/// Submits an ordinary graph, and returns its id.
 fn submit_well_behaved(cluster: &Cluster) -> String {
     static NUMBER: AtomicU64 = AtomicU64::new(0);
     let id = format!("well-behaved-{}", NUMBER.fetch_add(1, Ordering::Relaxed));
@@ -85,7 +85,7 @@ pub(crate) fn ended(cluster: &Cluster, graph: &str, node: &str) -> Value {
     })
 }
 
-/// The attempts at a node, the oldest first.
+/// A node's attempts, oldest first.
 pub(crate) fn attempts(cluster: &Cluster, graph: &str, node: &str) -> Vec<Value> {
     let path = format!("/v1/graphs/{graph}/nodes/{node}/attempts");
     let page = cluster.get(&path).and_then(|answer| answer.ok()).expect("an instance has attempts");

@@ -1,4 +1,4 @@
-//! Graphs that are wrong, too large, or made to blow up: each is refused with its faults by path, or runs as written.
+//! Invalid, oversized and malicious graphs are refused with located errors, or run as written.
 
 use std::fmt::Write as _;
 
@@ -16,7 +16,7 @@ fn cluster() -> Cluster {
     patient().script("cat", "cat").start()
 }
 
-/// Submits a text that must be refused as invalid, and returns its faults as `path: message`.
+/// Submits a text that must be refused as invalid, and returns its errors as `path: message`.
 fn faults(cluster: &Cluster, kind: &str, body: &[u8]) -> Vec<String> {
     let answer = unharmed(cluster, || post(cluster.leader(), kind, body));
     assert_eq!((answer.status, answer.problem().as_deref()), (422, Some("invalid")), "{}", answer.body);
@@ -147,7 +147,7 @@ fn a_graph_of_64_mib_is_refused_before_it_is_read() {
     };
     too_large(&unharmed(&cluster, || post(cluster.leader(), JSON, &large)));
     too_large(&unharmed(&cluster, || post(cluster.followers()[0], JSON, &large)));
-    // Without a length in its head the end of a body is known only when it comes.
+    // Without a `Content-Length`, the queen learns the size only while it reads the body.
     let head = b"POST /v1/graphs HTTP/1.1\r\nhost: x\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n";
     let mut chunk = format!("{:x}\r\n", large.len()).into_bytes();
     chunk.extend_from_slice(&large);
@@ -160,11 +160,11 @@ fn a_graph_of_64_mib_is_refused_before_it_is_read() {
     assert!(refused.stderr.contains("bytes"), "{}", refused.stderr);
 }
 
-/// So many nodes, which all need this tool, a line each.
+/// An NDJSON graph of `count` nodes that all use `tool`.
 fn nodes(count: usize, tool: &str) -> String {
     let mut lines = String::from("{\"id\": \"many\"}\n");
     for number in 0..count {
-        let _ = writeln!(lines, "{{\"id\":\"{number}\",\"tool\":\"{tool}\"}}"); // a String takes all
+        let _ = writeln!(lines, "{{\"id\":\"{number}\",\"tool\":\"{tool}\"}}"); // cannot fail
     }
     lines
 }
@@ -194,7 +194,7 @@ fn a_yaml_bomb_does_not_go_off() {
         String::from("id: g\nnodes:\n  a:\n    tool: noop\n    args:\n      a0: &a0 [x, x, x, x, x, x, x, x, x]\n");
     for level in 1..=60 {
         let of = vec![format!("*a{}", level - 1); 9].join(", ");
-        let _ = writeln!(text, "      a{level}: &a{level} [{of}]"); // a String takes all
+        let _ = writeln!(text, "      a{level}: &a{level} [{of}]"); // cannot fail
     }
     let faults = faults(&cluster, YAML, text.as_bytes());
     told(&faults, &["expand to more than 500000 values"]);
@@ -272,11 +272,11 @@ mod long_check {
     #[test]
     #[ignore = "long: replicates a million nodes"]
     fn a_million_nodes_are_taken_and_depose_no_leader() {
-        /// The text, its tree, the graph, its parts in the log and its state, some of it at the same time.
+        /// Covers the text, its tree, the graph, its log entries and its state, some of which coexist.
         const MILLION_NODES_MIB: u64 = 2_048;
         let cluster = patient().exclusive().start();
         let http = cluster.leader().http();
-        // No forager has it, so that the others' work has no queue to wait in.
+        // No forager has this tool, so these nodes do not delay other graphs.
         let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
         cluster.put_tool("rare", manifest);
         let lines = nodes(1_000_000, "rare");

@@ -1,10 +1,10 @@
-//! How much memory a process ever had.
+//! Reads the peak memory of a process.
 
 use std::fs;
 
 use anyhow::Context;
 
-/// The most memory that a process ever had, in MiB, by what the kernel says.
+/// The peak resident memory of a process in MiB, as the kernel reports it.
 pub(crate) fn peak_mib(pid: i32) -> u64 {
     let read = || -> anyhow::Result<u64> {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;

@@ -1,4 +1,4 @@
-//! What strangers, fools and broken machines send, and that it harms nobody: one file for each kind of sender.
+//! Malicious or broken input harms no other work. There is one file for each kind of sender.
 
 mod assignments;
 mod clients;

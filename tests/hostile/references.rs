@@ -1,4 +1,4 @@
-//! References to what is not there, or to more than there may be: the node fails or is skipped, and says why.
+//! A reference to missing or oversized data fails or skips its node, with the reason.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A forager's side of a session by hand: any bytes in any frame.
+//! A scripted forager session that can send any bytes in any frame.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -10,14 +10,14 @@ use serde_json::Value;
 
 use crate::hostile::wire;
 
-/// A message comes within this time, or none does.
+/// How long to wait for a message.
 const MESSAGE_WITHIN: Duration = Duration::from_secs(20);
 
 const TEXT: u8 = 1;
 const BINARY: u8 = 2;
 const CLOSE: u8 = 8;
 
-/// A WebSocket with a queen, upgraded and otherwise untouched.
+/// A raw WebSocket connection to a queen, after the upgrade.
 pub(crate) struct Session(TcpStream);
 
 impl Session {
@@ -28,7 +28,7 @@ impl Session {
         session
     }
 
-    /// Asks for a session with a subprotocol, and returns the head of the answer.
+    /// Requests a session with a subprotocol, and also returns the response headers.
     pub(crate) fn ask(queen: &Queen, subprotocol: &str) -> (Self, String) {
         let mut stream = wire::connect(queen);
         stream.set_read_timeout(Some(MESSAGE_WITHIN)).expect("a timeout can be set");
@@ -46,9 +46,9 @@ impl Session {
         (Self(stream), String::from_utf8_lossy(&head).into_owned())
     }
 
-    /// Sends bytes that are no frame, or a part of one.
+    /// Sends raw bytes, such as garbage or a partial frame.
     pub(crate) fn send_raw(&mut self, bytes: &[u8]) {
-        let _ = self.0.write_all(bytes); // the queen may have closed already, which the test looks at
+        let _ = self.0.write_all(bytes); // the queen may have closed the session, which tests check
     }
 
     /// Sends a text frame.
@@ -83,7 +83,7 @@ impl Session {
         }
     }
 
-    /// Asserts that the queen ends the session within this time, whatever she says before.
+    /// Asserts that the queen closes the session within this time, and ignores its messages until then.
     pub(crate) fn ends(mut self, within: Duration) {
         self.0.set_read_timeout(Some(within)).expect("a timeout can be set");
         loop {
@@ -130,7 +130,7 @@ fn frame(opcode: u8, payload: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// The head of a text frame that says that it has so many bytes.
+/// The header of a text frame that announces `length` bytes.
 pub(crate) fn text_head(length: u64) -> Vec<u8> {
     frame_head(TEXT, length)
 }

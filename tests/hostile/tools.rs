@@ -1,4 +1,4 @@
-//! Tools that misbehave: the attempt ends in time with a failure that says what happened, and nothing of it stays.
+//! A misbehaving tool fails promptly with the reason, and leaves nothing behind.
 
 use std::fs;
 use std::time::Instant;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::hostile::given::{SOON, attempts, ended, patient, unharmed};
 
-/// Each with what it does.
+/// The name and script of each tool.
 const SCRIPTS: &[(&str, &str)] = &[
     ("no-json", "echo 'ants: 3'"),
     ("no-text", "printf '\"\\377\\376\"'"),
@@ -35,7 +35,7 @@ fn cluster() -> Cluster {
     cluster
 }
 
-/// Runs a tool once beside work that must not notice; returns how its node and its attempt ended.
+/// Runs a tool once, checks that other work is unaffected, and returns its final node and attempt.
 fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Value) {
     unharmed(cluster, || {
         cluster.submit(&json!({"id": tool, "nodes": {"only": {"tool": tool, "args": args}}}));
@@ -46,7 +46,7 @@ fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Value) {
     })
 }
 
-/// Asserts that a tool fails in this manner, with a message that says so.
+/// Asserts that a tool fails with the kind `manner` and a message that contains `says`.
 fn fails(cluster: &Cluster, tool: &str, manner: &str, says: &str) {
     let (node, attempt) = run(cluster, tool, &json!({}));
     assert_eq!((&node["state"], &attempt["manner"]), (&json!("failed"), &json!(manner)), "{attempt}");
@@ -56,7 +56,7 @@ fn fails(cluster: &Cluster, tool: &str, manner: &str, says: &str) {
     assert!(told.stdout.contains(says), "{}", told.stdout);
 }
 
-/// The process id in a file, as soon as it is there.
+/// Waits for a pid file, and returns the pid.
 fn pid_in(path: &std::path::Path) -> i32 {
     wait_until("a process id", SOON, || Ok(fs::read_to_string(path)?.trim().parse()?))
 }
@@ -110,7 +110,7 @@ fn children_that_outlive_their_tool_are_killed_and_its_result_stands() {
 #[test]
 fn a_child_that_left_the_group_of_its_tool_holds_nothing_up() {
     let cluster = cluster();
-    // The child sleeps for much longer than the end of the node is waited for.
+    // The child sleeps much longer than the test waits for the node.
     let (node, _) = run(&cluster, "run-away", &json!({}));
     assert_eq!((&node["state"], &node["result"]), (&json!("succeeded"), &json!("done")), "{node}");
 }
@@ -118,7 +118,7 @@ fn a_child_that_left_the_group_of_its_tool_holds_nothing_up() {
 #[test]
 fn a_tool_that_closes_its_input_may_succeed() {
     let cluster = cluster();
-    // More than a pipe holds, so that the forager is still writing when nobody reads any more.
+    // More than a pipe holds, so that the forager is still writing when the tool closes its input.
     let (node, _) = run(&cluster, "closed-input", &json!("x".repeat(300_000)));
     assert_eq!((&node["state"], &node["result"]), (&json!("succeeded"), &json!("done")), "{node}");
 }

@@ -1,4 +1,4 @@
-//! Bytes to and from the port of a queen, whatever HTTP thinks of them.
+//! Raw access to a queen's HTTP port, for requests that need not be valid.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use antfarm_testkit::{Answer, Queen};
 
-/// A queen answers, or closes what she will not hear, within this time.
+/// A queen responds or closes the connection within this time.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(90);
 
 /// A connection to the HTTP port of a queen.
@@ -17,8 +17,8 @@ pub(crate) fn connect(queen: &Queen) -> TcpStream {
     stream
 }
 
-/// Sends a body that need not be text, with a `content-type`, and reads the answer meanwhile, as browsers do: a refusal
-/// may come before the body has gone.
+/// Posts any bytes with the content type `kind`. It reads while it writes, as browsers do, because a refusal may arrive
+/// before the whole body is sent.
 pub(crate) fn post(queen: &Queen, kind: &str, body: &[u8]) -> Answer {
     let head = format!(
         "POST /v1/graphs HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
@@ -27,7 +27,7 @@ pub(crate) fn post(queen: &Queen, kind: &str, body: &[u8]) -> Answer {
     send(queen, head.as_bytes(), body)
 }
 
-/// Sends a head and a body as they are, and reads the answer meanwhile.
+/// Sends headers and a body verbatim, and reads the response concurrently.
 pub(crate) fn send(queen: &Queen, head: &[u8], body: &[u8]) -> Answer {
     let mut stream = connect(queen);
     let mut writer = stream.try_clone().expect("a connection can be shared");
@@ -40,7 +40,7 @@ pub(crate) fn send(queen: &Queen, head: &[u8], body: &[u8]) -> Answer {
     answer(&bytes)
 }
 
-/// What comes until the other end closes, or breaks, the connection.
+/// Reads until the peer closes or resets the connection.
 pub(crate) fn read_to_close(stream: &mut TcpStream) -> Vec<u8> {
     let mut bytes = Vec::new();
     match stream.read_to_end(&mut bytes) {

@@ -1,4 +1,4 @@
-//! A follower that was cut off cannot win an election, so it holds none: at its return the term is what it was.
+//! An isolated follower cannot win an election, so it starts none, and the term is unchanged when it rejoins.
 
 use antfarm_testkit::wait_until;
 use anyhow::ensure;

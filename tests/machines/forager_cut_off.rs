@@ -1,4 +1,4 @@
-//! A forager that is cut off keeps its work as long as its lease lasts, and not longer; when it is back, it works.
+//! An isolated forager keeps its work exactly as long as its lease lasts, and gets work again when it reconnects.
 
 use std::time::{Duration, Instant};
 
@@ -10,16 +10,16 @@ use crate::machines::site::{SOON, Site};
 
 const FORAGER: &str = "forager-2";
 
-/// What the guide's cluster has by default.
+/// The default lease of the guide's cluster.
 const LEASE_MS: u64 = 10_000;
 
 /// The last heartbeat before a cut may precede the start of the attempt by this much.
 const HEARTBEAT_MS: u64 = 1_000;
 
-/// From a cut to the end of everything that it delays.
+/// The time limit for all work that a cut delays.
 const AFTER_LEASE: Duration = Duration::from_millis(6 * LEASE_MS);
 
-/// How a forager stands, as a queen sees it.
+/// A forager's state, as a queen reports it.
 fn state(site: &Site, name: &str) -> anyhow::Result<String> {
     let forager = site.json("queen-1", &format!("/v1/foragers/{name}"))?;
     Ok(forager["state"].as_str().context("a state")?.to_owned())

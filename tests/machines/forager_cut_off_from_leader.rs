@@ -1,4 +1,4 @@
-//! A forager that the leader alone does not hear any more: its work ends with its lease, and then another one does it.
+//! When a forager is cut off from the leader only, its work stops with its lease and is reassigned.
 
 use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
@@ -7,10 +7,10 @@ use serde_json::json;
 use crate::given::{SLACK_MS, now_ms};
 use crate::machines::site::{SOON, Site};
 
-/// What the guide's cluster has by default.
+/// The default lease of the guide's cluster.
 const LEASE_MS: u64 = 10_000;
 
-/// How often foragers are heard.
+/// The foragers' heartbeat interval.
 const HEARTBEAT_MS: u64 = 1_000;
 
 /// The slots of each of the guide's foragers.

@@ -1,4 +1,4 @@
-//! The graph that several specs begin with.
+//! A graph that several tests share.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! The guide works as it stands, to its end, and what it promises on the way holds.
+//! Runs the whole deployment guide as written, and checks its claims.
 
 use antfarm_testkit::wait_until;
 use anyhow::ensure;
@@ -7,7 +7,7 @@ use crate::machines::given::append;
 use crate::machines::guide;
 use crate::machines::site::{QUEENS, SOON, Site, WORKSTATION};
 
-/// Instances that run while everything is restarted, and their length.
+/// The number and duration of the instances that run while everything is restarted.
 const COUNT: usize = 160;
 const EACH_MS: u64 = 1_000;
 
@@ -40,7 +40,7 @@ fn the_guide_is_true_from_its_first_line_to_its_last() {
     let gone = site.ask("queen-1", |http| http.get("/healthz"));
     assert!(gone.is_err(), "nothing runs any more: {gone:?}");
 
-    // «Two queens that reach each other go on where all were.»
+    // Two of the three queens are enough to resume with the cluster's state.
     for queen in ["queen-3", "queen-1"] {
         site.shell(queen, "systemctl start antfarm-queen");
     }

@@ -1,4 +1,4 @@
-//! A leader that is cut off steps down and refuses, another leads, work goes on, and the one that returns catches up.
+//! An isolated leader steps down and refuses requests. Work continues under a new leader, and the old one catches up.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use anyhow::ensure;
 use crate::machines::given::append;
 use crate::machines::site::{SOON, Site, WORKSTATION};
 
-/// Another leader is there within this time on a machine that does other things, too.
+/// The time limit for electing a new leader, with slack for a loaded machine.
 const ELECTED_WITHIN: Duration = Duration::from_secs(8);
 
 /// A refusal comes within this time.
@@ -62,7 +62,7 @@ fn cut_off_and_back(cut: impl Fn(&Site, &str, &[&'static str])) {
     assert_eq!(site.term(leader), term);
 }
 
-/// Clients of a queen that is cut off are told, for reads as for changes.
+/// Asserts that an isolated queen refuses both reads and writes.
 fn refuses(site: &Site, queen: &str) {
     let begun = Instant::now();
     let late = append("late", 1, 0, "/srv/ledger").to_string();

@@ -1,5 +1,4 @@
-//! A link that works in one direction only is no way to keep an office: a leader that a majority hears and that hears a
-//! majority is there again within a bound.
+//! A leader whose links work in only one direction is replaced within a bounded time.
 
 use std::time::{Duration, Instant};
 
@@ -30,7 +29,7 @@ fn is_led_again(cut: impl Fn(&Site, &str, &str)) {
     for other in others {
         cut(&site, leader, other);
     }
-    // What counts is that somebody can commit.
+    // The cluster has recovered once a write commits.
     wait_until("a change that is committed", LED_AGAIN_WITHIN, || {
         let graph = json!({"id": "proof", "nodes": {"one": {"tool": "noop"}}}).to_string();
         let answers = others.map(|queen| site.ask(queen, |http| http.post("/v1/graphs", &graph)));

@@ -1,5 +1,5 @@
-//! A box between networks that resets connections makes a live leader look dead to those behind it: that deposes nobody, if
-//! they are no majority, and costs one election, if they are.
+//! A middlebox that resets connections makes a live leader look dead to the queens behind it. That causes no election
+//! if they are a minority, and one election if they are a majority.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use anyhow::ensure;
 use crate::machines::given::append;
 use crate::machines::site::{QUEENS, SOON, Site};
 
-/// For so long the box stands: many of the longest election time-outs.
+/// How long connections are reset: many times the longest election timeout.
 const STANDS: Duration = Duration::from_secs(5);
 
 const COUNT: usize = 60;

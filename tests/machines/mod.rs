@@ -1,4 +1,4 @@
-//! Five machines, set up as `docs/deploy.md` says to the letter, cut off from each other and brought back.
+//! Partition tests on simulated hosts that are set up exactly as `docs/deploy.md` describes.
 
 mod drills;
 mod follower_cut_off;

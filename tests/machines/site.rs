@@ -1,5 +1,5 @@
-//! Six hosts with what the guide needs of them: a file system in which each has its own configuration and data, its own
-//! processes and its own name, and programs that stand for those of systemd and ssh.
+//! Six simulated hosts for the deployment guide. Each has its own configuration, data, processes and host name, with
+//! stand-ins for systemd and ssh.
 
 mod cluster;
 mod https;
@@ -24,13 +24,13 @@ const HOSTS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager
 /// Where the operator runs the guide. It shares the network of the last host.
 pub(crate) const WORKSTATION: &str = "workstation";
 
-/// Those of them that run queens.
+/// The hosts that run queens.
 pub(crate) const QUEENS: [&str; 3] = ["queen-1", "queen-2", "queen-3"];
 
 /// A step of the guide ends within this time, in seconds.
 const STEP_SECONDS: &str = "120";
 
-/// Something that needs no more than some messages happens within this time.
+/// The time limit for anything that needs only a few messages.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 /// The sections of the guide after which a cluster runs.
@@ -39,9 +39,9 @@ const SET_UP: [&str; 2] = ["Configure", "Start"];
 /// Longer than the defaults, so that only a cut causes an election.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
 
-/// The hosts, and what is on them.
+/// The hosts and their files.
 pub(crate) struct Site {
-    // Dropped in this order: the hosts' own first processes, and with each all others of it; then what they used.
+    // Drop order matters: killing each host's init process ends all its processes, before their resources are removed.
     _machines: Vec<Machine>,
     pub(crate) hosts: Hosts,
     scratch: Scratch,
@@ -49,7 +49,7 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Empty hosts that run.
+    /// Starts hosts with nothing installed.
     pub(crate) fn empty() -> Self {
         let turn = Turn::take();
         let hosts = Hosts::new(&HOSTS);

@@ -1,11 +1,11 @@
-//! What crates may depend on, and what they may name.
+//! Rules for the dependencies of crates and the APIs that they may use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::repository::{Package, file, files, nothing_is_wrong, packages};
 use crate::scanner::production_code;
 
-/// What each crate may depend on within the workspace, its tests set aside; nothing points back.
+/// The workspace crates that each crate may depend on, apart from its tests. There are no cycles.
 const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("binary", &[]),
     ("fuzzing", &[]),
@@ -73,7 +73,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ),
 ];
 
-/// Libraries that only one crate names.
+/// Libraries that only one crate may use.
 const ONLY_IN: [(&str, &str); 8] = [
     ("bincode", "binary"),
     ("openraft", "replication"),
@@ -88,17 +88,17 @@ const ONLY_IN: [(&str, &str); 8] = [
 /// Crates that are pure.
 const PURE: [&str; 7] = ["api", "binary", "calendar", "model", "protocol", "report", "scheduler"];
 
-/// What a pure crate has no use for: libraries…
+/// Libraries that a pure crate must not depend on.
 const IMPURE_LIBRARIES: [&str; 8] = ["axum", "hyper", "openraft", "rand", "rustix", "sled", "tokio", "tracing"];
 
-/// … and names.
+/// Names that a pure crate must not use.
 const IMPURE_NAMES: [&str; 9] =
     ["Instant", "SystemTime", "std::fs", "std::net", "std::thread", "std::env", "HashMap", "HashSet", "println!"];
 
 /// Crates whose clocks, tasks and sockets a test must be able to replace.
 const UNDER_CONTROL: [&str; 4] = ["client", "forager", "queen", "replication"];
 
-/// What they have `Env` and `Net` for.
+/// Names that those crates must not use, because `Env` and `Net` replace them.
 const UNCONTROLLED_NAMES: [&str; 6] = [
     "std::time::Instant",
     "SystemTime::now",
@@ -219,7 +219,7 @@ fn depends_on(package: &Package, name: &str) -> bool {
     package.dependencies().any(|(dependency, _)| dependency == name)
 }
 
-/// Where the sources of a crate name one of these, tests excepted.
+/// The places where a crate's production code uses one of `names`.
 fn named_in(package: &Package, names: &[&str]) -> Vec<String> {
     let sources = package
         .sources()
@@ -234,7 +234,7 @@ fn named_in(package: &Package, names: &[&str]) -> Vec<String> {
     found
 }
 
-/// Whether a name stands in a text, and not as a part of a longer one.
+/// Whether `text` contains `name` as a whole word.
 fn contains_word(text: &str, name: &str) -> bool {
     let is_part = |c: char| c.is_alphanumeric() || c == '_';
     text.match_indices(name).any(|(at, _)| {

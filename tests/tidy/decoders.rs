@@ -1,6 +1,6 @@
-//! Every file that reads bytes or texts of others stands in the table of decoders, and every target of it is there.
+//! Checks that the table of decoders lists every file that parses external input, and that its fuzz targets exist.
 //!
-//! Decoders are found by the words that they need. One that needs none of them is not found.
+//! Decoders are found by keyword, so one that uses none of the keywords is missed.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::scanner::production_code;
 
 const PAGE: &str = "crates/fuzzing/DESIGN.md";
 
-/// What stands in a file that decodes.
+/// Keywords that mark a file as a decoder.
 const WORDS: [&str; 10] = [
     "antfarm_binary::decode",
     "serde_json::from_",
@@ -26,7 +26,7 @@ const WORDS: [&str; 10] = [
 /// Crates that ship nothing.
 const NO_DECODERS: [&str; 2] = ["crates/testkit/", "crates/fuzzing/"];
 
-/// A row: a file, and the targets that stand for it or why there are none.
+/// The table's rows: a file, and its fuzz targets or the reason why it has none.
 fn rows() -> Vec<(&'static str, &'static str)> {
     let rows = file(PAGE).text.lines().filter_map(|line| line.strip_prefix("| `crates/")).map(|line| {
         let mut cells = line.split(" | ");
@@ -41,7 +41,7 @@ fn quoted(cell: &'static str) -> impl Iterator<Item = &'static str> {
     cell.split('`').skip(1).step_by(2)
 }
 
-/// The targets that a file runs: the names that stand where a target is made, and the names of its tests.
+/// The names of a file's parameterless functions, which include its fuzz targets.
 fn targets(file: &File) -> impl Iterator<Item = &str> {
     let lines = file.text.lines().map(str::trim);
     lines.filter_map(|line| line.strip_prefix("fn ")?.split_once("() {")).map(|(name, _)| name)
@@ -51,7 +51,7 @@ fn is_fuzz(file: &File) -> bool {
     file.path.ends_with("/fuzz.rs") && !file.path.starts_with("chaos/")
 }
 
-/// Whether a file decodes, its tests set aside.
+/// Whether a file's production code decodes anything.
 fn decodes(file: &File) -> bool {
     production_code(file).any(|(_, code)| WORDS.iter().any(|word| code.contains(word)))
 }

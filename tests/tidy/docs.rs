@@ -1,8 +1,8 @@
-//! What pages there are, and that the README's commands are what a newcomer and the continuous checks run.
+//! Checks the documentation: required pages, links, and that CI runs the README's commands.
 
 use crate::repository::{file, files, nothing_is_wrong, root};
 
-/// Pages and files that must be there.
+/// Required pages and files.
 const EXPECTED: [&str; 23] = [
     ".ci/run",
     "CHANGELOG.md",
@@ -29,10 +29,10 @@ const EXPECTED: [&str; 23] = [
     "examples/README.md",
 ];
 
-/// The map fits into a head.
+/// Keeps the architecture page short enough to read at once.
 const MOST_LINES_OF_ARCHITECTURE: usize = 200;
 
-/// The commands in a page's fenced blocks, as checks find them: lines that begin like one.
+/// The lines in a page's fenced blocks that start like a command.
 fn commands(page: &str) -> Vec<&'static str> {
     let mut is_inside = false;
     let mut commands = Vec::new();

@@ -1,14 +1,14 @@
-//! What every source file keeps to.
+//! Rules for every source file.
 
 use crate::repository::{File, files, nothing_is_wrong};
 
-/// Lines that a file may have.
+/// The most lines that a file may have.
 const MOST_LINES: usize = 500;
 
-/// Files that are longer, with their lines today. A number here may only become smaller.
+/// Files that may be longer, with their limits. A limit here may only decrease.
 const LONGER: [(&str, usize); 0] = [];
 
-/// Marks of what is not finished, each in two parts, so that this file does not hold them.
+/// Markers of unfinished work. Each is split, so that this file does not match itself.
 const UNFINISHED: [&str; 5] = [
     concat!("TO", "DO"),
     concat!("FIX", "ME"),
@@ -17,7 +17,7 @@ const UNFINISHED: [&str; 5] = [
     concat!("db", "g!("),
 ];
 
-/// Places of one machine.
+/// Machine-specific path prefixes.
 const MACHINE_PATHS: [&str; 3] = [concat!("/wo", "rk/"), concat!("/ro", "ot/"), concat!("/ho", "me/")];
 
 #[test]

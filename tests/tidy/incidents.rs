@@ -6,7 +6,7 @@ use crate::repository::{file, files, nothing_is_wrong};
 
 const PAGE: &str = "docs/incidents.md";
 
-/// Rows that may say why they have no test.
+/// The most rows that may give a reason instead of a test.
 const MOST_WITHOUT_A_TEST: usize = 10;
 
 /// The incident and the tests of each row.
@@ -19,7 +19,7 @@ fn rows() -> Vec<(&'static str, &'static str)> {
     cells.collect()
 }
 
-/// The tests that a row names as being there: pairs of a file and a function.
+/// The tests that a row names, as pairs of a file and a function.
 fn tests(shown_by: &'static str) -> Vec<(&'static str, &'static str)> {
     let quoted: Vec<&str> = shown_by.split('`').skip(1).step_by(2).collect();
     quoted.chunks(2).map(|pair| (pair[0], pair.get(1).copied().unwrap_or_default())).collect()

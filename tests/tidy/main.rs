@@ -1,4 +1,4 @@
-//! The house rules as an ordinary test: what every file, every crate and every page of this repository keeps to.
+//! Enforces the repository's rules for files, crates and documentation as ordinary tests.
 
 mod crates;
 mod decoders;

@@ -6,16 +6,16 @@ use std::sync::OnceLock;
 
 use toml::Table;
 
-/// Folders that are not of the repository, or not text.
+/// Directories with generated, third-party or binary content.
 const SKIPPED: [&str; 4] = ["target", ".git", "node_modules", "test-results"];
 
-/// Endings of files that are text.
+/// The extensions of text files.
 const TEXT: [&str; 14] =
     ["rs", "toml", "md", "yaml", "yml", "sh", "json", "html", "txt", "service", "run", "ts", "tsx", "css"];
 
 /// A text file.
 pub(crate) struct File {
-    /// From the root, with `/`.
+    /// The path relative to the repository root, with `/` as the separator.
     pub(crate) path: String,
     pub(crate) text: String,
 }
@@ -38,7 +38,7 @@ impl File {
         Path::new(&self.path).extension().is_some_and(|found| found == extension)
     }
 
-    /// Its lines without comments, with their numbers from 1. What follows `//` within a text is taken for a comment, too.
+    /// Its lines without comments, numbered from 1. A `//` inside a string also counts as a comment.
     pub(crate) fn code(&self) -> impl Iterator<Item = (usize, &str)> {
         let lines = self.text.lines().enumerate();
         lines.map(|(number, line)| (number + 1, line.split_once("//").map_or(line, |(code, _)| code)))
@@ -46,12 +46,12 @@ impl File {
 }
 
 impl Package {
-    /// What it depends on, in builds and in tests.
+    /// Its dependencies, including dev-dependencies.
     pub(crate) fn dependencies(&self) -> impl Iterator<Item = (&String, &toml::Value)> {
         ["dependencies", "dev-dependencies"].into_iter().flat_map(|table| self.table(table))
     }
 
-    /// What it depends on, its tests set aside.
+    /// Its dependencies, excluding dev-dependencies.
     pub(crate) fn own_dependencies(&self) -> impl Iterator<Item = (&String, &toml::Value)> {
         self.table("dependencies")
     }
@@ -83,7 +83,7 @@ pub(crate) fn files() -> &'static [File] {
     })
 }
 
-/// A file that must be there.
+/// The file at `path`, which must exist.
 pub(crate) fn file(path: &str) -> &'static File {
     files().iter().find(|file| file.path == path).unwrap_or_else(|| panic!("there is no {path}"))
 }
@@ -99,7 +99,7 @@ pub(crate) fn packages() -> Vec<Package> {
     packages.collect()
 }
 
-/// Fails with all that is wrong, one a line.
+/// Fails if there are violations, and lists one per line.
 pub(crate) fn nothing_is_wrong(rule: &str, wrong: impl IntoIterator<Item = String>) {
     let wrong: Vec<String> = wrong.into_iter().collect();
     assert!(wrong.is_empty(), "{rule}\n  {}", wrong.join("\n  "));

@@ -1,4 +1,4 @@
-//! Many stubs of foragers on one thread, and what they saw.
+//! Runs many forager stubs on one thread, and records their observations.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -10,29 +10,29 @@ use tokio::sync::watch;
 use super::session;
 use super::stub::Stub;
 
-/// What a test tells all stubs.
+/// A command from the test to all stubs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
-    /// Hold what you run.
+    /// Keep attempts running.
     Hold,
-    /// End what you run, with a result.
+    /// Finish all attempts with a result.
     Finish,
     /// The test is over.
     Go,
 }
 
-/// What stubs saw.
+/// The stubs' observations.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     /// How often each instance was started, by graph, node and index.
     pub(super) starts: BTreeMap<String, u32>,
-    /// The epoch of the leader that each stub was adopted by last.
+    /// The epoch of the leader that most recently adopted each stub.
     pub(super) adopted: BTreeMap<usize, u64>,
-    /// What must not happen to foragers that do nothing wrong.
+    /// Events that must never happen to a well-behaved forager.
     pub(super) mishaps: Vec<String>,
 }
 
-/// What stubs saw, for all of them and the test.
+/// The observations, shared between the stubs and the test.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Notes(Arc<Mutex<Seen>>);
 
@@ -50,7 +50,7 @@ pub(super) struct Flock {
 }
 
 impl Flock {
-    /// So many stubs, each with one slot, these tools, and a session with each address.
+    /// Starts `number` stubs, each with one slot, these tools, and a session to each address.
     pub(super) fn start(number: usize, addresses: &[String], tools: &[&str]) -> Self {
         let order = watch::Sender::new(Order::Hold);
         let notes = Notes::default();
@@ -70,12 +70,12 @@ impl Flock {
         self.notes.lock().adopted.values().filter(|adopted| **adopted > epoch).count()
     }
 
-    /// What must not have happened.
+    /// The violations that the stubs have observed.
     pub(super) fn mishaps(&self) -> Vec<String> {
         self.notes.lock().mishaps.clone()
     }
 
-    /// Everything that runs ends, and so does what is assigned from now on.
+    /// Makes the stubs finish all current and future attempts.
     pub(super) fn finish(&self) {
         self.order.send_replace(Order::Finish);
     }
@@ -85,7 +85,7 @@ impl Drop for Flock {
     fn drop(&mut self) {
         self.order.send_replace(Order::Go);
         if let Some(thread) = self.thread.take() {
-            let _ = thread.join(); // it may have panicked, which shows in what it noted
+            let _ = thread.join(); // a panic shows in the observations
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A session of a stub with one queen, opened again whenever it ends.
+//! A stub's session with one queen, which reconnects whenever it ends.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -16,17 +16,17 @@ use tokio_tungstenite::tungstenite::http::HeaderValue;
 use super::flock::Order;
 use super::stub::{Stub, Talk};
 
-/// The default of queens.
+/// The queens' default heartbeat interval.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// Between two tries to open a session.
+/// The wait between connection attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Keeps a session until the test is over.
 pub(super) async fn keep(stub: Rc<Stub>, address: String, mut orders: watch::Receiver<Order>) {
     while *orders.borrow_and_update() != Order::Go {
         if let Some(socket) = connect(&address).await {
-            let _ = converse(&stub, socket, &mut orders).await; // an end is an end; it is opened again
+            let _ = converse(&stub, socket, &mut orders).await; // reconnect however it ended
         }
         sleep(PAUSE).await;
     }
@@ -39,7 +39,7 @@ async fn connect(address: &str) -> Option<WebSocketStream<TcpStream>> {
     Some(tokio_tungstenite::client_async(request, stream).await.ok()?.0)
 }
 
-/// Talks until the session ends. `None` is an end.
+/// Exchanges messages until the session ends. Returns `None` if the connection closes or fails.
 async fn converse(
     stub: &Stub,
     mut socket: WebSocketStream<TcpStream>,
@@ -47,7 +47,7 @@ async fn converse(
 ) -> Option<()> {
     let mut talk = Talk::default();
     if *orders.borrow() == Order::Finish {
-        stub.finish(&talk); // it was told so while no session was there to hear it
+        stub.finish(&talk); // the order came while this session was down
     }
     let mut beat = interval(HEARTBEAT);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,4 +1,4 @@
-//! One forager as far as queens can tell: it holds what it is given until it is told to finish.
+//! A stub forager that holds its attempts until the test orders it to finish.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 
 use super::flock::Notes;
 
-/// What a session remembers.
+/// The state of one session.
 #[derive(Debug, Default)]
 pub(super) struct Talk {
     sequence: u64,
-    /// When heartbeats were sent that are not answered.
+    /// The sequence numbers and send times of unacknowledged heartbeats.
     beats: VecDeque<(u64, Instant)>,
-    /// In which epoch the stub presented itself here.
+    /// The epoch for which the stub last sent a hello in this session.
     presented: Option<u64>,
-    /// Whether it speaks with a leader that has adopted it.
+    /// Whether the queen is a leader that has adopted the stub.
     leads: bool,
 }
 
@@ -34,9 +34,9 @@ struct State {
     incarnation: Option<u64>,
     epoch_seen: u64,
     lease_until: Option<Instant>,
-    /// By the attempt as it is written, whether it is guarded.
+    /// Whether each running attempt is guarded, keyed by the attempt's JSON.
     running: BTreeMap<String, bool>,
-    /// Ends that are not confirmed.
+    /// Finished attempts whose results are unacknowledged.
     ended: Vec<Value>,
     finishes: bool,
 }
@@ -67,7 +67,7 @@ impl Stub {
         })
     }
 
-    /// What it answers to a frame.
+    /// Handles the messages of a frame, and returns the replies.
     pub(super) fn hear(&self, talk: &mut Talk, messages: &[Value]) -> Vec<Value> {
         messages.iter().flat_map(|message| self.hear_one(talk, message)).collect()
     }
@@ -125,7 +125,7 @@ impl Stub {
         if registered.is_some() {
             answers.push(self.heartbeat(talk));
             if self.state.borrow().finishes {
-                answers.extend(self.end_all()); // nobody led when it was told to
+                answers.extend(self.end_all()); // there was no leader when the order came
             }
         }
         answers
@@ -162,7 +162,7 @@ impl Stub {
         std::iter::once(accept).chain(end).collect()
     }
 
-    /// It was told to finish; the leader hears of it.
+    /// Starts finishing attempts. Returns the results to send, if this session is with the leader.
     pub(super) fn finish(&self, talk: &Talk) -> Vec<Value> {
         self.state.borrow_mut().finishes = true;
         if talk.leads { self.end_all() } else { Vec::new() }
@@ -179,7 +179,7 @@ impl Stub {
         self.state.borrow().ended.iter().map(result).collect()
     }
 
-    /// Its guarded work would be dead now.
+    /// Records a violation if the lease expired during a guarded attempt, which a real forager would have killed.
     fn watch_lease(&self) {
         let state = self.state.borrow();
         let is_over = state.lease_until.is_some_and(|until| until < Instant::now());

@@ -1,4 +1,4 @@
-//! The cluster on the hosts, as clients beside each queen see it.
+//! Queries the cluster through a client on each queen's host.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::https::Https;
 use super::{QUEENS, SOON, Site};
 
 impl Site {
-    /// The HTTP interface of a queen, asked by a client on her own host.
+    /// Sends a request to a queen's HTTP API from its own host.
     pub(crate) fn ask(
         &self,
         queen: &str,
@@ -20,18 +20,18 @@ impl Site {
         self.hosts.inside(queen, || ask(&http))
     }
 
-    /// What a queen answers to a GET, if all is well.
+    /// The JSON response to a GET request, which must succeed.
     pub(crate) fn json(&self, queen: &str, path: &str) -> anyhow::Result<Value> {
         self.ask(queen, |http| http.get(path))?.ok()
     }
 
-    /// Whether a queen says of herself that she leads.
+    /// Whether a queen reports that it is the leader.
     pub(crate) fn leads(&self, queen: &str) -> anyhow::Result<bool> {
         let metrics = self.ask(queen, |http| http.get("/metrics"))?.body;
         Ok(metrics.lines().any(|line| line == "antfarm_is_leader 1"))
     }
 
-    /// Waits until a queen says of herself that she does not lead.
+    /// Waits until a queen reports that it is not the leader.
     pub(crate) fn steps_down(&self, queen: &str) {
         wait_until(&format!("{queen} to step down"), SOON, || {
             ensure!(!self.leads(queen)?, "she leads");
@@ -47,7 +47,7 @@ impl Site {
         })
     }
 
-    /// The leader of a cluster that nothing is wrong with, and the others.
+    /// The leader and the followers of a healthy cluster.
     pub(crate) fn leader_and_followers(&self) -> (&'static str, [&'static str; 2]) {
         let leader = self.leader_among(&QUEENS);
         let mut others = QUEENS.into_iter().filter(|queen| *queen != leader);
@@ -60,7 +60,7 @@ impl Site {
         status["term"].as_u64().expect("a term is a number")
     }
 
-    /// Submits a graph to a queen, and asserts that it was taken.
+    /// Submits a graph to a queen, and asserts that it was accepted.
     pub(crate) fn submit(&self, queen: &str, graph: &Value) {
         wait_until("the graph to be accepted", SOON, || {
             self.ask(queen, |http| http.post("/v1/graphs", &graph.to_string()))?.ok()
@@ -77,7 +77,7 @@ impl Site {
         assert_eq!(graph["state"], "succeeded", "{graph}");
     }
 
-    /// Asserts that all queens come to the same state: equal digests at equal applied indexes.
+    /// Asserts that all queens converge: equal digests at equal applied indexes.
     pub(crate) fn agrees(&self) {
         wait_until("equal digests of all queens", SOON, || {
             let position = |queen| {

@@ -1,4 +1,4 @@
-//! What is there before the guide begins: folders for each host, a workstation, and stand-ins for systemctl, ssh and scp.
+//! Prepares what the guide assumes: each host's directories, a workstation, and stand-ins for systemctl, ssh and scp.
 
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -9,16 +9,16 @@ use antfarm_testkit::{Hosts, Scratch, binary};
 
 use super::{HOSTS, WORKSTATION};
 
-/// What a host has for itself; the rest of the file system is this machine's, with an overlay on `/usr`.
+/// A host's private directories. The rest of the file system is this machine's, with an overlay on `/usr`.
 pub(super) const OWN_FOLDERS: [&str; 5] = ["etc", "usr/local/bin", "var/lib", "var/log", "var/tmp"];
 
-/// What all hosts share, as they would a network file system: the ledger is there.
+/// The directory that all hosts share, like a network file system. It holds the ledger.
 pub(super) const SHARED_FOLDER: &str = "srv";
 
-/// What programs need of `/etc`.
+/// The entries of `/etc` that are copied to each host.
 const OF_ETC: [&str; 5] = ["passwd", "group", "login.defs", "nsswitch.conf", "alternatives"];
 
-/// The folders of all hosts, the workstation, and the programs that stand for others.
+/// Creates the directories of all hosts and the workstation, and the stand-in programs.
 pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
     let folder = |path: &Path| std::fs::create_dir_all(path).expect("a temporary folder can be written");
     let mode = |path: &Path, mode| {

@@ -1,4 +1,4 @@
-//! A host that runs: mounts, processes and a name of its own.
+//! A simulated host with its own mounts, processes and host name.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
@@ -7,14 +7,13 @@ use antfarm_testkit::{Hosts, Scratch, child_processes};
 
 use super::layout::OWN_FOLDERS;
 
-/// A host that runs. It ends with its first process.
+/// A running host. It ends when its init process does.
 pub(super) struct Machine {
     first: Child,
 }
 
 impl Machine {
-    /// Starts the first process of a host, which has mounts, processes and a name of its own. It reads from a pipe of this
-    /// process, and ends with it.
+    /// Starts the host's init process in new namespaces. That reads from a pipe, so it exits when this process does.
     pub(super) fn boot(name: &'static str, hosts: &Hosts, scratch: &Scratch) -> Self {
         let mut command = hosts.command(name, "unshare");
         command.args(["--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-eu", "-c"]);
@@ -33,7 +32,7 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        let _ = self.first.kill(); // with its first process, every process of a host ends
+        let _ = self.first.kill(); // killing init ends every process on the host
         let _ = self.first.wait();
     }
 }

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_written_as_it_was_read() {
+    fn an_instance_name_round_trips() {
         for (text, index) in [("fan", None), ("fan[0]", Some(0)), ("a.b-c[4294967295]", Some(u32::MAX))] {
             let name: InstanceName = text.parse().expect("a valid name");
             assert_eq!(name.index, index);
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn an_index_has_one_form() {
+    fn only_canonical_indexes_are_accepted() {
         for text in
             ["fan[]", "fan[03]", "fan[+3]", "fan[-1]", "fan[4294967296]", "fan[3", "fan[3]x", "fan[3][4]", "fan[٣]"]
         {

@@ -228,13 +228,13 @@ mod tests {
     }
 
     #[test]
-    fn escapes_are_undone_once() {
+    fn escapes_are_decoded_once() {
         assert_eq!(find(r#"{"~1": 1, "/": 2}"#, "/~01"), Some("1"));
         assert_eq!(find(r#"{"~1": 1, "/": 2}"#, "/~1"), Some("2"));
     }
 
     #[test]
-    fn a_part_keeps_its_text() {
+    fn the_selected_value_keeps_its_exact_text() {
         let json = r#" {"x": {"n": 123456789012345678901234567890.10, "big": 1e999}} "#;
         assert_eq!(find(json, "/x/n"), Some("123456789012345678901234567890.10"));
         assert_eq!(find(json, "/x/big"), Some("1e999"));
@@ -242,13 +242,13 @@ mod tests {
     }
 
     #[test]
-    fn of_equal_keys_the_last_counts() {
+    fn the_last_duplicate_key_wins() {
         assert_eq!(find(r#"{"a": {"b": 1}, "a": 2}"#, "/a"), Some("2"));
         assert_eq!(find(r#"{"a": {"b": 1}, "a": 2}"#, "/a/b"), None);
     }
 
     #[test]
-    fn broken_json_has_no_parts() {
+    fn nothing_is_found_in_invalid_json() {
         for json in ["", "{", r#"{"a": 1"#, r#"{"a": 1} x"#, "[1,]"] {
             assert_eq!(find(json, "/a"), None, "{json}");
             assert_eq!(find(json, "/0"), None, "{json}");
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_is_checked() {
+    fn pointer_syntax_is_checked() {
         assert_eq!(check(""), Ok(()));
         assert_eq!(check("/a~0b/~1"), Ok(()));
         assert_eq!(check("a"), Err(InvalidPointer::NoSlash));

@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn results_stand_in_the_places_of_references() {
+    fn references_are_replaced_by_results() {
         let args = args(
             r#"{"all":null,"row":null,"deep":null,"list":null,"one":null,"x":null}"#,
             &[
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bound_is_exact() {
+    fn the_size_limit_is_exact() {
         let args = args("[null]", &[(1, Some(0), "")]);
         assert_eq!(args.render(&table(), 8).as_deref(), Ok("[\"zero\"]"));
         assert_eq!(args.render(&table(), 7), Err(RenderError::TooLarge { limit: 7 }));

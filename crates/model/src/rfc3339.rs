@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_written_as_it_was_read() {
+    fn a_time_round_trips() {
         for text in ["1970-01-01T00:00:00Z", "2026-12-01T06:00:00Z", "9999-12-30T21:59:59.999Z"] {
             assert_eq!(text.parse::<WallTime>().map(|time| time.to_string()), Ok(text.to_owned()));
         }

@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_size_is_written_as_it_was_read() {
+    fn a_size_round_trips() {
         for (text, bytes) in [("0B", 0), ("1000B", 1000), ("64KiB", 64 << 10), ("32MiB", 32 << 20), ("3GiB", 3 << 30)] {
             assert_eq!(text.parse(), Ok(Size(bytes)));
             assert_eq!(Size(bytes).to_string(), text);

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_not_be_used_is_named() {
+    fn each_broken_invariant_has_its_error() {
         let of = |node, index| Dependency { node: NodeNo(node), index };
         assert_eq!(spoilt(Vec::clear), Err(Unsound::Empty));
         assert_eq!(spoilt(|nodes| nodes[0].array = Some(0)), Err(Unsound::Empty));

@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_key_is_cut() {
+    fn a_long_key_is_truncated() {
         let key = "k".repeat(10_000_000);
         assert!(Path::Key(&Path::Root, &key).to_string().len() < 200);
     }

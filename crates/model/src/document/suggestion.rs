@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slip_is_near_and_another_word_is_not() {
+    fn a_typo_gets_a_suggestion_and_an_unrelated_word_does_not() {
         let known = ["tool", "args", "after", "deadline", "not_before"];
         for (word, meant) in [
             ("tol", Some("tool")),

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_become_those_of_json() {
+    fn yaml_numbers_are_converted_to_json_numbers() {
         let cases = [
             ("0", "0"),
             ("-0", "-0"),
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_looks_like_a_value_is_a_string() {
+    fn scalars_outside_the_core_schema_are_strings() {
         let cases = [
             "yes",
             "on",

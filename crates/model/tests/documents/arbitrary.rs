@@ -94,7 +94,7 @@ proptest! {
     }
 
     #[test]
-    fn json_is_read_as_others_read_it(value in any_json(), pretty in any::<bool>()) {
+    fn json_is_parsed_as_serde_json_parses_it(value in any_json(), pretty in any::<bool>()) {
         let text = if pretty { serde_json::to_string_pretty(&value) } else { serde_json::to_string(&value) };
         let text = format!("[{}]", text.expect("a value is JSON"));
         let tree = document::parse(text.as_bytes(), &Limits::default()).expect("valid JSON");
@@ -103,13 +103,13 @@ proptest! {
     }
 
     #[test]
-    fn a_graph_survives_being_written(text in any_graph()) {
+    fn a_graph_round_trips_through_json(text in any_graph()) {
         let graph = same_graph(&text);
         prop_assert_eq!(graph.digest(), same_graph(&graph.to_json()).digest());
     }
 
     #[test]
-    fn a_pointer_finds_what_others_find(value in any_json(), steps in prop::collection::vec("[a~/0-9]{0,3}", 0..4)) {
+    fn a_pointer_agrees_with_serde_json(value in any_json(), steps in prop::collection::vec("[a~/0-9]{0,3}", 0..4)) {
         let text = value.to_string();
         let escape = |step: &String| format!("/{}", step.replace('~', "~0").replace('/', "~1"));
         let pointer = steps.iter().map(escape).collect::<Vec<_>>().concat();
@@ -119,7 +119,7 @@ proptest! {
     }
 
     #[test]
-    fn a_span_survives_being_written(milliseconds in 0..=antfarm_model::Span::MAX.0) {
+    fn a_span_round_trips(milliseconds in 0..=antfarm_model::Span::MAX.0) {
         let span = antfarm_model::Span(milliseconds);
         prop_assert_eq!(span.to_string().parse(), Ok(span));
     }

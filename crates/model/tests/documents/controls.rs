@@ -49,7 +49,7 @@ fn a_conditional_node_without_dependencies_waits_for_the_rest_of_the_graph() {
 }
 
 #[test]
-fn the_released_reader_refuses_what_it_would_lose() {
+fn the_reader_of_plain_graphs_refuses_controls() {
     check(
         "{id: g, nodes: {a: {tool: t, when: always}}}",
         &expect!["nodes.a: has for_each, when, requires or a relative time; read this document with `graph_with`"],
@@ -57,7 +57,7 @@ fn the_released_reader_refuses_what_it_would_lose() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn invalid_controls_are_reported() {
     let text = r#"
 id: g
 nodes:

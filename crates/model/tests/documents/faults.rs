@@ -6,7 +6,7 @@ use expect_test::expect;
 use super::{check, lines};
 
 #[test]
-fn all_faults_are_told_at_once_by_path() {
+fn all_errors_are_reported_together_with_their_paths() {
     check(
         "id: -bad
 on_failure: explode
@@ -88,7 +88,7 @@ fn a_graph_is_a_map_with_id_and_nodes() {
 }
 
 #[test]
-fn duplicate_keys_are_told_with_the_other_faults() {
+fn duplicate_keys_are_reported_with_the_other_errors() {
     check(
         "id: g\nnodes:\n  a: {tool: t, tool: u, tol: v}\n  a: {tool: t}\n",
         &expect![[r#"
@@ -99,7 +99,7 @@ fn duplicate_keys_are_told_with_the_other_faults() {
 }
 
 #[test]
-fn names_have_an_alphabet_and_a_length() {
+fn names_with_invalid_characters_or_length_are_refused() {
     let name = "n".repeat(128);
     super::accept(&format!("id: {name}\nnodes: {{{name}: {{tool: {name}, pin: {name}}}}}"));
     let long = "n".repeat(129);
@@ -124,7 +124,7 @@ fn names_have_an_alphabet_and_a_length() {
 }
 
 #[test]
-fn types_are_told() {
+fn wrong_types_are_reported() {
     check(
         "id: 3
 nodes:
@@ -193,7 +193,7 @@ nodes:
 }
 
 #[test]
-fn times_must_make_sense() {
+fn invalid_and_contradictory_times_are_refused() {
     check(
         "id: g
 nodes:
@@ -210,7 +210,7 @@ nodes:
 }
 
 #[test]
-fn arrays_have_a_bound() {
+fn array_sizes_are_limited() {
     check(
         "id: g
 nodes:
@@ -234,7 +234,7 @@ nodes:
 }
 
 #[test]
-fn one_cycle_is_told_for_each_group() {
+fn one_cycle_is_reported_per_component() {
     check(
         "id: g
 nodes:
@@ -253,7 +253,7 @@ nodes:
 }
 
 #[test]
-fn a_long_cycle_is_cut_short() {
+fn a_long_cycle_is_truncated_in_its_error() {
     let nodes: Vec<String> =
         (0..100_000).map(|n| format!("n{n}: {{tool: t, after: [n{}]}}", (n + 1) % 100_000)).collect();
     check(
@@ -265,13 +265,13 @@ fn a_long_cycle_is_cut_short() {
 }
 
 #[test]
-fn a_long_chain_is_no_cycle() {
+fn a_long_chain_is_not_a_cycle() {
     let nodes: Vec<String> = (1..100_000).map(|n| format!("n{n}: {{tool: t, after: [n{}]}}", n - 1)).collect();
     super::accept(&format!("id: g\nnodes:\n  {}\n  n0: {{tool: t}}", nodes.join("\n  ")));
 }
 
 #[test]
-fn beyond_a_hundred_faults_are_counted() {
+fn errors_beyond_a_hundred_are_only_counted() {
     let nodes: Vec<String> = (0..1_000).map(|n| format!("  n{n}: {{tol: t}}")).collect();
     let faults = document::graph(format!("id: g\nnodes:\n{}", nodes.join("\n")).as_bytes(), &Limits::default());
     let faults = faults.expect_err("no node has a tool");
@@ -284,7 +284,7 @@ fn beyond_a_hundred_faults_are_counted() {
 }
 
 #[test]
-fn a_graph_has_a_number_of_nodes() {
+fn a_graph_over_the_node_limit_is_refused() {
     let limits = Limits { nodes: 2, ..Limits::default() };
     let faults = |text: &str| document::graph(text.as_bytes(), &limits).map(|_| ()).map_err(|faults| lines(&faults));
     assert_eq!(faults("id: g\nnodes: {a: {tool: t}, b: {tool: t}}"), Ok(()));
@@ -302,7 +302,7 @@ fn a_node_fits_into_half_an_entry() {
 }
 
 #[test]
-fn faults_do_not_repeat_long_texts() {
+fn errors_truncate_long_input() {
     let long = "x".repeat(100_000);
     let node = format!(
         r#"{{"tool": "{long}", "timeout": "{long}", "deadline": "{long}", "retries": 1{}, "after": ["{long}"], "{long}": 1, "args": {{"$ref": "{long}"}}}}"#,

@@ -56,19 +56,19 @@ fn yaml_and_json_of_the_same_graph_are_equal() {
 }
 
 #[test]
-fn a_graph_survives_being_written() {
+fn a_graph_round_trips_through_json() {
     let graph = accept(EXAMPLE);
     assert_eq!(accept(&graph.to_json()), graph);
 }
 
 #[test]
-fn the_digest_is_fixed() {
+fn the_digest_is_stable() {
     let hex: Vec<String> = accept(EXAMPLE).digest().iter().map(|byte| format!("{byte:02x}")).collect();
     expect!["86d14c36bc4bb70c7a3a1c10beb5f42a5f10b0ae50ddac65d8ee18490d2613c0"].assert_eq(&hex.concat());
 }
 
 #[test]
-fn the_digest_sees_every_difference() {
+fn every_difference_changes_the_digest() {
     let base = "id: g\nnodes: {a: {tool: t}, b: {tool: t, args: {x: {$ref: a}}}}\n";
     let changes = [
         ("id: g", "id: h"),
@@ -96,7 +96,7 @@ fn the_digest_sees_every_difference() {
 }
 
 #[test]
-fn references_stand_in_order_at_their_places() {
+fn references_are_sorted_and_have_the_right_offsets() {
     let graph = accept(
         r#"{"id": "g", "nodes": {
             "b": {"tool": "t", "args": ["null", {"$ref": "a"}, null, {"k\n": {"$ref": "fan[2]#/x~1y"}, "é": [{"$ref": "fan"}]}]},
@@ -118,7 +118,7 @@ fn references_stand_in_order_at_their_places() {
 }
 
 #[test]
-fn after_says_nothing_twice() {
+fn after_drops_duplicate_and_implied_dependencies() {
     let graph = accept(
         "id: g
 nodes:
@@ -146,7 +146,7 @@ fn numbers_in_arguments_keep_their_digits() {
 }
 
 #[test]
-fn an_id_may_be_given_from_outside() {
+fn the_caller_can_supply_the_id() {
     let name = Name::new("mine").expect("a valid name");
     for text in ["nodes: {a: {tool: t}}", "id: theirs\nnodes: {a: {tool: t}}"] {
         let graph = graph_with_id(text.as_bytes(), &Limits::default(), &name).map_err(|faults| super::lines(&faults));

@@ -11,7 +11,7 @@ fn check(text: &str, expected: &expect_test::Expect) {
 }
 
 #[test]
-fn order_and_digits_survive() {
+fn key_order_and_digits_are_preserved() {
     check(
         r#" {"z": [1, -0, 9007199254740993, 1.10, 1E400, 123456789012345678901234567890], "a": null, "b": [true, false, {}, []]} "#,
         &expect![[
@@ -21,7 +21,7 @@ fn order_and_digits_survive() {
 }
 
 #[test]
-fn escapes_are_undone() {
+fn escapes_are_decoded() {
     check(
         r#"{"a\"\\\/\b\f\n\r\t": "\u0041\u00e9\u20AC\uD83D\uDE00 \u0000 é€😀"}"#,
         &expect![[r#"{"a\"\\/\b\f\n\r\t":"Aé€😀 \u0000 é€😀"}"#]],
@@ -34,7 +34,7 @@ fn a_byte_order_mark_and_any_line_end_are_accepted() {
 }
 
 #[test]
-fn what_is_no_json_is_told_with_its_place() {
+fn syntax_errors_are_reported_with_their_position() {
     check("{\"a\": 1,\n \"b\" 2: [}", &expect!["2:6: invalid JSON: expected ':' after the key, found '2'"]);
     check("{\"é€😀\": \"é\" x}", &expect!["1:13: invalid JSON: expected ',' or '}', found 'x'"]);
     check("{\"a\": \"b", &expect!["1:9: invalid JSON: the document ends inside a string"]);
@@ -58,14 +58,14 @@ fn what_is_no_json_is_told_with_its_place() {
 }
 
 #[test]
-fn a_flow_mapping_of_yaml_is_no_broken_json() {
+fn a_yaml_flow_mapping_is_not_mistaken_for_invalid_json() {
     check("{a: [1, x], b: {c: 'd'},}", &expect![[r#"{"a":[1,"x"],"b":{"c":"d"}}"#]]);
     check("{\"a\": 1, # comment\n \"b\": 2,}", &expect![[r#"{"a":1,"b":2}"#]]);
     check("{a: [1, 2}", &expect!["1:5: invalid YAML: mismatched bracket '[' closed by '}'"]);
 }
 
 #[test]
-fn every_duplicate_key_is_told() {
+fn every_duplicate_key_is_reported() {
     check(
         r#"{"a": 1, "b": {"c": 1, "c": 2, "c": 3}, "l": [{"d e": 1, "\u0064 e": 2}], "a": 2}"#,
         &expect![[r#"
@@ -86,7 +86,7 @@ fn a_duplicate_is_found_among_many_keys() {
 }
 
 #[test]
-fn depth_has_a_bound() {
+fn nesting_depth_is_limited() {
     let nested = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     let deepest = nested(65);
     let tree = document::parse(deepest.as_bytes(), &Limits::default()).expect("64 lists around the last one");
@@ -101,7 +101,7 @@ fn depth_has_a_bound() {
 }
 
 #[test]
-fn bytes_and_values_have_bounds() {
+fn bytes_and_values_are_limited() {
     let limits = Limits { graph_bytes: 100, nodes: 2, ..Limits::default() };
     let faults = |text: &str| document::parse(text.as_bytes(), &limits).map(|_| ()).map_err(|faults| lines(&faults));
     assert_eq!(faults(&format!("[{}]", " ".repeat(98))), Ok(()));

@@ -7,7 +7,7 @@ use antfarm_model::{Limits, document};
 use super::lines;
 
 #[test]
-fn a_hundred_thousand_nodes_are_read_in_every_language() {
+fn a_hundred_thousand_nodes_are_read_in_every_format() {
     let (mut json, mut yaml, mut ndjson) =
         (String::from("{\"id\":\"g\",\"nodes\":{"), String::from("id: g\nnodes:\n"), String::from("{\"id\":\"g\"}\n"));
     for n in 0..100_000_u32 {
@@ -28,7 +28,7 @@ fn a_hundred_thousand_nodes_are_read_in_every_language() {
 }
 
 #[test]
-fn hostile_repetition_takes_no_time() {
+fn pathological_repetition_is_handled_quickly() {
     let limits = Limits::default();
     let megabyte = |piece: &str| piece.repeat((1 << 20) / piece.len());
     for piece in [

@@ -16,7 +16,7 @@ fn check(json: &str, expected: &Expect) {
 }
 
 #[test]
-fn what_is_not_said_has_a_default() {
+fn omitted_fields_get_defaults() {
     let manifest = Manifest::new(Name::new("resize").expect("a valid name"), CostClass::Io);
     assert_eq!(manifest.effects, EffectClass::Guarded);
     assert_eq!(read(r#"{"name": "resize", "cost_class": "io"}"#), Ok(manifest.clone()));
@@ -25,7 +25,7 @@ fn what_is_not_said_has_a_default() {
 }
 
 #[test]
-fn a_manifest_survives_being_written() {
+fn a_manifest_round_trips() {
     for manifest in Manifest::built_in() {
         let json = serde_json::to_string(&ManifestDocument::from(&manifest)).expect("a document is JSON");
         assert_eq!(read(&json), Ok(manifest));
@@ -33,7 +33,7 @@ fn a_manifest_survives_being_written() {
 }
 
 #[test]
-fn all_wrong_values_are_told_at_once() {
+fn all_invalid_values_are_reported_together() {
     check(
         r#"{"name": "a b", "cost_class": "cpu", "timeout": "0s", "retries": 1001, "backoff": {"initial": "2m", "factor_percent": 99}}"#,
         &expect![[r#"

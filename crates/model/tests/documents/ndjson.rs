@@ -21,7 +21,7 @@ fn lines_are_the_graph_and_its_nodes() {
 }
 
 #[test]
-fn every_broken_line_is_told() {
+fn every_invalid_line_is_reported() {
     check(
         "{\"id\": \"g\"}\n{\"id\": \"a\" \"tool\": \"noop\"}\n{\"id\": \"b\", \"tool\": \"noop\"}\n{\"id\": \"c\", \"tool\": \"noop\"} 1\n{\"id\": \"d\", \"id\": \"e\"}\nx\n",
         &expect![[r#"
@@ -33,7 +33,7 @@ fn every_broken_line_is_told() {
 }
 
 #[test]
-fn faults_of_nodes_have_the_place_of_their_line() {
+fn node_errors_have_their_line_number() {
     check(
         "{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": 1}\n{\"tool\": \"noop\"}\n{\"id\": \"a\", \"tool\": \"noop\"}\n[]\n",
         &expect![[r#"

@@ -90,7 +90,7 @@ fn missing_unknown_and_mistyped_values_are_reported_together() {
 }
 
 #[test]
-fn a_value_is_data() {
+fn special_keys_in_a_value_are_not_interpreted() {
     let text = "{id: g, params: {v: [{$ref: a}]}, nodes: {a: {tool: t}, b: {tool: t, args: {$param: v}}}}";
     let given = r#"[{"$ref":"a"},{"x":{"$item":""}},{"$param":"v"},{"$ref":{"$literal":1}}]"#;
     for (params, expected) in [(&[][..], r#"[{"$ref":"a"}]"#), (&[("v", given)], given)] {

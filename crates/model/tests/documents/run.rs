@@ -6,7 +6,7 @@ use expect_test::expect;
 use crate::{accept, check};
 
 #[test]
-fn a_run_node_calls_the_shell_tool_and_survives_being_written() {
+fn a_run_node_calls_the_shell_tool_and_round_trips() {
     let graph = accept(
         r#"
 id: g

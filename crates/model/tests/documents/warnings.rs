@@ -14,7 +14,7 @@ fn check(nodes: &str, expected: &Expect) {
 }
 
 #[test]
-fn the_longest_path_of_time_outs_must_end_in_time() {
+fn a_path_whose_timeouts_exceed_the_deadline_gets_a_warning() {
     check(
         "
   fetch: {tool: t, timeout: 10m}
@@ -30,7 +30,7 @@ fn the_longest_path_of_time_outs_must_end_in_time() {
 }
 
 #[test]
-fn time_that_is_just_enough_is_no_reason_to_warn() {
+fn timeouts_that_fit_exactly_get_no_warning() {
     check(
         "
   a: {tool: t, timeout: 10m}
@@ -54,7 +54,7 @@ fn not_before_and_deadlines_that_have_passed_count_too() {
 }
 
 #[test]
-fn a_node_with_a_deadline_holds_nobody_up_beyond_it() {
+fn a_node_delays_its_successors_only_until_its_deadline() {
     check(
         "
   a: {tool: t, timeout: 10h, deadline: 2030-01-01T00:10:00Z}

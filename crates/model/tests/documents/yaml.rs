@@ -162,7 +162,7 @@ fn numbers_that_json_does_not_have_are_refused() {
 }
 
 #[test]
-fn every_duplicate_key_is_told() {
+fn every_duplicate_key_is_reported() {
     check(
         "a: 1\nb:\n  c: 1\n  'c': 2\na: 3\n",
         &expect![[r#"
@@ -172,7 +172,7 @@ fn every_duplicate_key_is_told() {
 }
 
 #[test]
-fn there_is_one_document() {
+fn exactly_one_document_is_required() {
     check("", &expect!["1:1: the document is empty"]);
     check("# nothing\n", &expect!["2:1: the document is empty"]);
     check("a: 1\n---\nb: 2\n", &expect!["2:1: a second YAML document begins here; only one is accepted"]);
@@ -181,7 +181,7 @@ fn there_is_one_document() {
 }
 
 #[test]
-fn what_is_no_yaml_is_told_with_its_place() {
+fn syntax_errors_are_reported_with_their_position() {
     check("a: b: c\n", &expect!["1:5: invalid YAML: mapping values are not allowed in this context"]);
     check(
         "a: [1, 2\nb: 3\n",
@@ -218,7 +218,7 @@ fn what_is_no_yaml_is_told_with_its_place() {
 }
 
 #[test]
-fn depth_has_a_bound() {
+fn nesting_depth_is_limited() {
     let too_deep = |text: &str, place: &str| {
         let faults = document::parse(text.as_bytes(), &Limits::default()).map(|_| ()).map_err(|faults| lines(&faults));
         let message = "lists and maps are nested more than 64 deep; flatten the document";

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_sound() {
+    fn the_command_definition_passes_claps_assertions() {
         Cli::command().debug_assert();
     }
 

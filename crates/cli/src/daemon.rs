@@ -275,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_may_contain_what_separates_it_from_its_key() {
+    fn an_override_value_may_contain_an_equals_sign() {
         assert_eq!(key_and_value("labels.a=b=c"), Ok(("labels.a".to_owned(), "b=c".to_owned())));
         assert!(key_and_value("=b").is_err());
         assert!(key_and_value("ab").is_err());
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_set_wins_over_the_file() {
+    fn overrides_take_precedence_over_the_file() {
         let overrides = [("slots", "4"), ("class_slots.model", "1"), ("kill_grace", "5s"), ("labels.a", "\"b\"")];
         let overrides = overrides.map(|(key, value)| (key.to_owned(), value.to_owned())).to_vec();
         let text = ConfigText { name: "f.toml".to_owned(), text: "slots = 8\nname = \"f\"\n".to_owned(), overrides };

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_has_the_line_of_the_users_own_file() {
+    fn an_error_gets_its_line_in_the_users_file() {
         let text = "id: g\nnodes:\n  a.b: {tool: ecko}\n  c:\n    tool: noop\n    after: [x, y]\n";
         let tree = document::parse(text.as_bytes(), &Limits::default()).expect("YAML");
         let fault = |path: &str| Fault {

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_workflow_is_called_as_its_file_is() {
+    fn a_workflow_is_named_after_its_file() {
         assert_eq!(stem(Path::new("some/montage 05.json")), Name::new("montage_05").ok());
         assert_eq!(stem(Path::new("-")), None);
     }

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_go_on_where_a_series_stands() {
+    fn the_next_id_continues_a_numbered_series() {
         for (id, next) in
             [("nightly", "nightly-2"), ("nightly-2", "nightly-3"), ("a-b", "a-b-2"), ("x-0", "x-0-2"), ("a-9", "a-10")]
         {

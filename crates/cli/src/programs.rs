@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_that_cannot_be_run_is_told_with_the_way_out() {
+    fn an_unusable_program_is_reported_with_a_remedy() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let script = folder.path().join("count");
         let script = script.to_str().expect("UTF-8");

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_may_stand_beside_its_file() {
+    fn a_relative_program_is_resolved_against_the_tools_file() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let (file, program) = (folder.path().join("tools.toml"), folder.path().join("count"));
         std::fs::write(&file, "[tools.count]\ncommand = [\"./count\", \"./x\"]\ncost_class = \"cpu\"\n")
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn every_faulty_value_is_told() {
+    fn every_invalid_value_is_reported() {
         let text = r#"
             [tools.a]
             command = []
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_a_fault_with_its_place() {
+    fn an_unknown_key_is_reported_with_its_position() {
         let fault = parse("[tools.a]\ncost_clas = \"cpu\"\n").expect_err("a fault").join("\n");
         assert!(fault.contains("line 2") && fault.contains("unknown field `cost_clas`"), "{fault}");
     }

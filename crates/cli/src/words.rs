@@ -39,7 +39,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_fits_its_word() {
+    fn counts_are_pluralized() {
         assert_eq!(sizes(1, 1), "1 node");
         assert_eq!(sizes(4, 163), "4 nodes, 163 instances");
     }

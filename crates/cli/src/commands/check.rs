@@ -219,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn faults_and_unknown_tools_are_told_together() {
+    fn errors_and_unknown_tools_are_reported_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
         let faults = check(text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0)).expect_err("faults");

@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_printed_to_begin_with_can_be_used() {
+    fn the_templates_are_valid_and_match_the_defaults() {
         let queen = Role::Queen.print(None, &[]).expect("a text");
         assert_eq!(QueenConfig::parse(&queen, &[]), Ok(QueenConfig::example()));
         let printed = ForagerConfig::parse(FORAGER).expect("a sound text");

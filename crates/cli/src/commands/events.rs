@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_is_a_sentence() {
+    fn an_event_is_formatted_as_one_line() {
         let sentence = |document| sentence(&WatchedEvent { index: 4711, document });
         let node = json!({"index": 4711, "type": "node", "graph": "g", "node": "fan", "first": 3, "count": 2, "state": "running", "forager": "f"});
         assert_eq!(sentence(node), "      4711  node g/fan[3..=4] running on f\n");

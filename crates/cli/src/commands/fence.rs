@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_name_is_no_key() {
+    fn a_key_needs_both_the_graph_and_the_node() {
         assert_eq!(own(&[]), None);
         assert_eq!(own(&[("ANTFARM_GRAPH", "nightly")]), None);
         assert_eq!(own(&[("ANTFARM_GRAPH", "nightly"), ("ANTFARM_NODE", "")]), None);

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_nobody_made_is_no_folder_without_fences() {
+    fn an_uninitialized_directory_is_an_error() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         assert!(matches!(Fences::open(folder.path()), Err(FenceError::NoFences { .. })));
         assert!(matches!(Fences::open(&folder.path().join("nowhere")), Err(FenceError::NoFences { .. })));
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn making_a_folder_again_forgets_nothing() {
+    fn initializing_again_keeps_all_records() {
         let (folder, fences) = folder();
         assert!(matches!(fences.enter(&key(), Fence(7), AT_ONCE), Ok(Entry::Admitted(_))));
         Fences::init(folder.path()).expect("it may be made again");
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn while_one_is_inside_newer_ones_wait_and_older_ones_are_refused_at_once() {
+    fn while_a_key_is_locked_newer_fences_wait_and_older_ones_are_refused_at_once() {
         let (_folder, fences) = folder();
         let inside = fences.enter(&key(), Fence(7), AT_ONCE).expect("nobody is inside");
         assert!(matches!(fences.enter(&key(), Fence(8), Span(20)), Err(FenceError::Locked { .. })));

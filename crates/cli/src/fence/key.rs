@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_has_a_plain_file_name_of_its_own() {
+    fn every_key_has_a_distinct_safe_file_name() {
         let hostile: [&[u8]; 8] = [b"a", b"A", b"..", b"../../etc/passwd", b"/", b"\0", b"\xff\xfe", &[b'x'; 1_024]];
         let stems: std::collections::BTreeSet<String> = hostile.iter().map(|bytes| key(bytes).file_stem()).collect();
         assert_eq!(stems.len(), hostile.len());
@@ -69,13 +69,13 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_shown_on_one_line_and_no_two_alike() {
+    fn a_key_is_displayed_unambiguously_on_one_line() {
         assert_eq!(key(b"nightly/clean/3").to_string(), "nightly/clean/3");
         assert_eq!(key(b"a b\n%20\xff").to_string(), "a%20b%0A%2520%FF");
     }
 
     #[test]
-    fn no_bytes_and_too_many_bytes_are_no_key() {
+    fn empty_and_oversized_keys_are_refused() {
         assert_eq!(Key::new(b""), Err(InvalidKey(0)));
         assert_eq!(Key::new(&[0; 1_025]), Err(InvalidKey(1_025)));
     }

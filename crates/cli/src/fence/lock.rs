@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_on_a_file_that_lost_its_name_is_none() {
+    fn a_removed_or_replaced_lock_file_is_detected() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path().join("lock");
         let file = File::create(&path).expect("it can be made");

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_can_be_read_by_people_and_checked_by_a_program_that_everybody_has() {
+    fn a_record_is_plain_text_with_a_sha256_checksum() {
         let expected = expect![[r#"
             antfarm fence 1
             key nightly/clean
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn no_changed_byte_and_no_missing_end_is_overlooked() {
+    fn every_changed_byte_and_truncation_is_detected() {
         let whole = encode(&key(), Fence(4711)).into_bytes();
         for at in 0..whole.len() {
             for bit in 0..8 {

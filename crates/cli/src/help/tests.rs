@@ -50,7 +50,7 @@ fn fault(call: &[String]) -> Option<String> {
 }
 
 #[test]
-fn every_command_says_what_it_is_for_and_shows_an_example_of_itself() {
+fn every_command_has_a_description_and_its_own_example() {
     for (path, command) in commands() {
         let (about, long) = (command.get_about().map(ToString::to_string), command.get_long_about());
         assert!(about.is_some(), "{path} has no sentence about it");
@@ -65,7 +65,7 @@ fn every_command_says_what_it_is_for_and_shows_an_example_of_itself() {
 }
 
 #[test]
-fn every_command_that_runs_tells_its_exit_status_and_what_to_see_also() {
+fn every_runnable_command_documents_its_exit_status_and_related_commands() {
     for (path, command) in commands() {
         let text = after_help(&command);
         assert!(command.has_subcommands() || !section(&text, "Exit status:").is_empty(), "{path} tells no exit status");
@@ -82,7 +82,7 @@ fn every_command_that_runs_tells_its_exit_status_and_what_to_see_also() {
 }
 
 #[test]
-fn every_example_is_a_command_line_that_this_program_takes() {
+fn every_help_example_parses() {
     for (path, command) in commands() {
         for line in section(&after_help(&command), "Examples:") {
             for call in calls(line) {
@@ -93,7 +93,7 @@ fn every_example_is_a_command_line_that_this_program_takes() {
 }
 
 #[test]
-fn texts_fit_into_a_terminal_without_being_broken() {
+fn help_texts_fit_a_terminal_without_wrapping() {
     for (path, command) in commands() {
         for line in after_help(&command).lines() {
             assert!(line.chars().count() <= MOST_COLUMNS, "{path}: {line}");
@@ -102,7 +102,7 @@ fn texts_fit_into_a_terminal_without_being_broken() {
 }
 
 #[test]
-fn no_text_is_left_without_a_command() {
+fn every_help_file_belongs_to_a_command() {
     let names: Vec<String> = commands()
         .into_iter()
         .map(|(path, _)| path.strip_prefix("antfarm ").unwrap_or("antfarm").replace(' ', "-"))
@@ -114,7 +114,7 @@ fn no_text_is_left_without_a_command() {
 }
 
 #[test]
-fn every_command_of_the_pages_and_of_the_examples_is_one_that_this_program_takes() {
+fn every_command_in_the_docs_and_examples_parses() {
     let pages =
         [vec![root().join("README.md")], files("docs", "md"), files("examples", "md"), files("examples", "yaml")];
     let mut checked = 0;

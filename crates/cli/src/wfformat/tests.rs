@@ -56,7 +56,7 @@ fn tasks_become_nodes_and_parents_become_after() {
 }
 
 #[test]
-fn the_tool_and_its_arguments_can_be_another() {
+fn the_tool_and_its_arguments_can_be_overridden() {
     let args = json!({"path": "/tmp/ledger"}).as_object().expect("an object").clone();
     let append = Conversion { tool: Name::new("append").expect("a valid name"), args, ..conversion() };
     let json = append.convert(&cake()).expect("a sound document");
@@ -65,14 +65,14 @@ fn the_tool_and_its_arguments_can_be_another() {
 }
 
 #[test]
-fn a_long_node_is_not_cut_off_by_its_tool() {
+fn a_long_task_gets_a_longer_timeout() {
     let json = Conversion { time_scale: 1.0, ..conversion() }.convert(&cake()).expect("a sound document");
     assert!(json.contains(r#""args":{"ms":2400000},"after":["mix"],"timeout":"4800000ms""#), "{json}");
     assert_eq!(compiled(&json).nodes[0].timeout, None);
 }
 
 #[test]
-fn everything_wrong_is_told_at_once() {
+fn all_errors_are_reported_together() {
     let tasks = json!([
         {"id": "a", "parents": ["z"], "children": ["b"]},
         {"id": "b", "parents": [], "children": ["y"]},
@@ -100,7 +100,7 @@ fn a_task_without_a_time_needs_none_at_scale_zero() {
 }
 
 #[test]
-fn names_are_valid_and_each_once() {
+fn names_are_valid_and_unique() {
     let long = "x".repeat(200);
     let ids = ["a b", "a_b", "a/b", "-c", "", long.as_str(), "ü", "a b "];
     let names = names::of(ids.into_iter());
@@ -112,7 +112,7 @@ fn names_are_valid_and_each_once() {
 }
 
 #[test]
-fn the_format_is_known_by_its_content() {
+fn the_format_is_detected_from_the_content() {
     assert!(is_wfformat(&cake()));
     assert!(!is_wfformat(br#"{"id": "a", "nodes": {"workflow": {"tool": "noop"}}}"#));
     assert!(!is_wfformat(b"id: a\nnodes: {b: {tool: noop}}"));

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_called_by_its_graph_and_its_name() {
+    fn a_node_path_is_a_graph_and_a_node_name() {
         let path = |graph: &str, node: &str| Ok(NodePath { graph: graph.to_owned(), node: node.to_owned() });
         assert_eq!("nightly/clean".parse(), path("nightly", "clean"));
         assert_eq!("nightly/fan[3]".parse(), path("nightly", "fan[3]"));

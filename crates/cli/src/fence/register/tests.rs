@@ -29,7 +29,7 @@ fn admits(disk: &dyn Disk, fence: u64) -> Admission {
 }
 
 #[test]
-fn a_higher_fence_and_the_same_again_are_admitted_and_a_lower_one_is_not() {
+fn higher_and_equal_fences_are_admitted_and_lower_ones_are_refused() {
     let disk = disk();
     assert_eq!(highest(&disk, &path(), &key()).expect("the disk works"), None);
     let answers = [5, 5, 9, 8, 5, 9, u64::MAX, 10].map(|fence| admits(&disk, fence));
@@ -63,7 +63,7 @@ fn a_power_cut_after_any_step_leaves_the_old_fence_or_the_new_one() {
 }
 
 #[test]
-fn a_fence_that_a_killed_process_left_half_durable_is_durable_before_it_is_admitted_again() {
+fn a_record_left_unsynced_by_a_kill_is_synced_before_its_fence_is_admitted() {
     let disk = disk();
     assert_eq!(admits(&disk, 5), Admission::Admitted);
     for left in 0.. {
@@ -80,7 +80,7 @@ fn a_fence_that_a_killed_process_left_half_durable_is_durable_before_it_is_admit
 }
 
 #[test]
-fn what_is_no_record_is_an_error_and_stays_as_it_is() {
+fn an_invalid_record_is_an_error_and_is_left_unchanged() {
     let long = vec![b'x'; 1 << 20];
     let other = record::encode(&Key::new(b"nightly/other").expect("a key"), Fence(5));
     let newer = "antfarm fence 2\nkey nightly/clean\n".to_owned();

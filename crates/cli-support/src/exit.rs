@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_can_tell_the_ends_apart() {
+    fn each_outcome_has_its_own_exit_status() {
         let problem = Problem {
             r#type: "urn:antfarm:problem:conflict".to_owned(),
             title: String::new(),
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_ends_the_worst_counts() {
+    fn the_worst_exit_status_wins() {
         assert!(Exit::Done < Exit::Failed && Exit::Failed < Exit::Usage);
         assert!(Exit::Usage < Exit::Refused && Exit::Refused < Exit::Unknown);
     }

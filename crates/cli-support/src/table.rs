@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_stand_below_each_other() {
+    fn field_values_are_aligned() {
         let text = fields(&[("state", "failed".to_owned()), ("why", "one\ntwo".to_owned()), ("x", String::new())]);
         let expected = expect![[r"
             state  failed

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_end_is_told_as_what_it_was() {
+    fn exit_codes_and_signals_are_described() {
         assert!(was_told_to_end(ExitStatus::from_raw(9)));
         assert!(!was_told_to_end(ExitStatus::from_raw(6)));
         assert_eq!(how(ExitStatus::from_raw(9)), "was killed by signal 9");

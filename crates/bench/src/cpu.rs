@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_time_of_a_process_is_that_of_all_that_it_started() {
+    fn cpu_time_includes_descendants() {
         let stat = |parent, ticks| format!("42 (a) b) S {parent} 40 40 0 -1 0 1 0 0 0 {ticks} 20 0 1 0 9 0 0");
         let lines =
             [(7, stat(1, "10 5 200 0")), (8, stat(7, "1 1 0 0")), (9, stat(8, "0 0 0 3")), (10, stat(1, "9 9 9 9"))];
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn this_process_has_used_some() {
+    fn this_process_has_nonzero_cpu_time() {
         let mut sum = 0_u64;
         while CpuTimes::now().is_ok_and(|times| times.of(std::process::id().cast_signed()).is_zero()) {
             sum = (0..100_000).fold(sum, |sum, number| sum.rotate_left(1) ^ number); // until a tick has passed

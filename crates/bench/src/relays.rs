@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_greeting_names_its_sender_behind_the_cluster() {
+    fn the_sender_follows_the_cluster_name_in_a_hello() {
         // The golden bytes of a hello (`crates/replication/src/transport/hello.rs`), after the length and checksum.
         let body = [0x10, 1, 0, 0x41, 0x4e, 0x54, 0x46, 0x51, 0x55, 0x45, 0x4e, 1, 4, 0x61, 0x6e, 0x74, 0x73, 3, 2, 0];
         let greeting = [&[20, 0, 0, 0, 9, 9, 9, 9][..], &body].concat();

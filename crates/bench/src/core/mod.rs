@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_farm_is_measured_and_every_assignment_of_it_comes_to_its_end() {
+    fn a_small_farm_is_measured_and_all_its_assignments_finish() {
         let cost = farm::measure(Size { nodes: 1_000, foragers: 3, graphs: 4, tools: 5, history: 500 });
         assert!(cost.assignment_ns > 0.0 && cost.end_ns > 0.0, "{cost:?}");
     }

@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_what_happened_to_which_instance_and_when() {
+    fn a_line_is_parsed_into_its_event_instance_and_time() {
         let line = "1234567 TRACE antfarm_timing: ready 12 3 45";
         assert_eq!(moment(line, "ready"), Some(([12, 3, 45], Duration::from_micros(1_234_567))));
         assert_eq!(moment(line, "called"), None);

@@ -241,7 +241,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_line_of_a_forager_tells_its_calls() {
+    fn the_call_count_is_parsed_from_a_foragers_last_log_line() {
         let line = "2026-11-30T16:00:00.000000Z  INFO antfarm::commands::forager::run: stopped calls=12 digest=345";
         assert_eq!(said(line), Some(Calls { number: 12, digest: 345 }));
         assert_eq!(said("2026-11-30T16:00:00.000000Z  INFO antfarm::commands::queen: stopped"), None);

@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_pattern_is_a_sound_graph_with_as_many_instances_as_it_says() {
+    fn every_pattern_is_a_valid_graph_with_the_stated_instance_count() {
         for pattern in Pattern::value_variants() {
             for document in pattern.documents("work", 60, 3) {
                 let graph = document::parse_ndjson_graph(document.body.as_bytes(), &Limits::default());
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_is_not_cut() {
+    fn a_chain_is_never_split() {
         let documents = Pattern::Chains.documents("work", 12, 1);
         assert_eq!(documents[0].instance_count(), 20);
     }

@@ -33,7 +33,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: saturates the machine with 40,000 nodes"]
-    fn a_burst_of_nodes_and_clients_that_ask_without_a_pause_elect_nobody() {
+    fn a_large_submission_and_continuous_reads_cause_no_election() {
         let cluster = Cluster::spec().default_timeouts().exclusive().start();
         let (leader, term) = (cluster.leader().id(), cluster.leader().epoch());
         let (is_over, answers) = (AtomicBool::new(false), AtomicUsize::new(0));

@@ -3,7 +3,7 @@
 use antfarm_testkit::{Command, Turn};
 
 #[test]
-fn a_schedule_is_measured_of_which_each_instance_ran_once() {
+fn bench_schedule_runs_each_instance_once_in_every_shape() {
     let _turn = Turn::exclusive();
     for (shape, nodes, graphs) in [
         ("array", 300, 1),
@@ -28,7 +28,7 @@ fn a_schedule_is_measured_of_which_each_instance_ran_once() {
 }
 
 #[test]
-fn latencies_are_those_of_nodes_that_were_started() {
+fn bench_latency_reports_plausible_percentiles_and_rates() {
     let _turn = Turn::exclusive();
     let call = ["bench", "latency", "--json", "--rate", "100", "--seconds", "1", "--trips", "5", "--runs", "1"];
     let report = Command::antfarm(call).run().exits(0).json();
@@ -80,7 +80,7 @@ fn a_binary_that_is_not_antfarm_is_refused() {
 }
 
 #[test]
-fn more_than_twice_the_slots_is_no_prefetch_to_measure() {
+fn a_prefetch_above_twice_the_slots_is_refused() {
     let finished = Command::antfarm(["bench", "schedule", "--slots", "4", "--prefetch", "9"]).run().exits(2);
     assert!(finished.stderr.contains("--prefetch 9 with --slots 4"), "{}", finished.stderr);
 }

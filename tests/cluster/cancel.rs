@@ -6,7 +6,7 @@ use anyhow::ensure;
 use crate::given::{SOON, append, array, reaches};
 
 #[test]
-fn nothing_of_a_cancelled_graph_starts_and_what_runs_ends() {
+fn cancelling_stops_running_nodes_and_starts_no_others() {
     let cluster = Cluster::spec().foragers(1).slots(2).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("long", "append", 10, &append(&ledger, 60_000)));

@@ -3,7 +3,7 @@
 use antfarm_testkit::Command;
 
 #[test]
-fn all_faults_of_a_graph_are_told_at_once_by_path() {
+fn all_errors_of_a_graph_are_reported_with_their_paths() {
     let graph = "id: nightly\nnodes:\n  fetch: {tool: noop, timeout: soon}\n  clean: {tool: noop, after: [fetsh]}\n  \
                  score: {tool: noop, args: {of: {$ref: clean}}, retires: 3}\n  a: {tool: noop, after: [b]}\n  b: {tool: noop, after: [a]}\n";
     let checked = Command::antfarm(["check", "-", "--json"]).stdin(graph).run().exits(4);
@@ -21,14 +21,14 @@ fn all_faults_of_a_graph_are_told_at_once_by_path() {
 }
 
 #[test]
-fn a_sound_graph_is_counted() {
+fn a_valid_graph_is_reported_with_its_node_and_instance_counts() {
     let graph = "id: sound\nnodes:\n  fan: {tool: noop, array: {count: 7}}\n  all: {tool: noop, after: [fan]}\n";
     let checked = Command::antfarm(["check", "-"]).stdin(graph).run().exits(0);
     assert!(checked.stdout.contains("2 nodes, 8 instances"), "{}", checked.stdout);
 }
 
 #[test]
-fn a_file_that_is_not_there_is_a_matter_of_usage() {
+fn a_missing_file_is_a_usage_error() {
     let checked = Command::antfarm(["check", "no-such-file.yaml"]).run().exits(2);
     assert!(checked.stderr.contains("no-such-file.yaml"), "{}", checked.stderr);
 }

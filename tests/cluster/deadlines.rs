@@ -38,7 +38,7 @@ fn sum(cluster: &Cluster, counter: &str) -> u64 {
 }
 
 #[test]
-fn ten_thousand_nodes_whose_deadline_passes_while_all_slots_are_busy_expire_once_and_nothing_is_sent() {
+fn ten_thousand_queued_nodes_expire_once_and_are_never_dispatched() {
     let cluster = Cluster::spec().foragers(2).slots(2).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("busy", "append", 4, &append(&ledger, 60_000)));
@@ -64,7 +64,7 @@ fn ten_thousand_nodes_whose_deadline_passes_while_all_slots_are_busy_expire_once
 }
 
 #[test]
-fn what_runs_when_its_deadline_passes_is_ended_and_its_slot_is_free() {
+fn a_running_node_is_stopped_at_its_deadline_and_frees_its_slot() {
     let cluster = Cluster::spec().foragers(1).slots(1).start();
     let ledger = cluster.ledger();
     let args = append(&ledger, 600_000);
@@ -85,7 +85,7 @@ fn what_runs_when_its_deadline_passes_is_ended_and_its_slot_is_free() {
 }
 
 #[test]
-fn a_graph_that_may_miss_its_deadline_by_its_own_time_outs_is_warned_of_and_taken() {
+fn a_graph_whose_timeouts_exceed_its_deadline_is_accepted_with_a_warning() {
     let cluster = Cluster::spec().foragers(1).start();
     let file = cluster.scratch().path("late.json");
     let graph = json!({"id": "warned", "nodes": {

@@ -44,7 +44,7 @@ fn decide(cluster: &Cluster, fence: u64, arguments: &[&str], exit: i32) -> Strin
 }
 
 #[test]
-fn a_payment_whose_forager_died_is_decided_once_and_it_is_kept_by_whom_and_why() {
+fn an_interrupted_payment_is_decided_once_and_records_who_and_why() {
     let (cluster, fence) = undecided();
     let told = cluster.antfarm(&["node", "explain", "payroll/only"]).exits(0).stdout;
     assert!(told.contains(&format!("--fence {fence} --why TEXT")), "it says what to type: {told}");
@@ -71,7 +71,7 @@ fn a_payment_whose_forager_died_is_decided_once_and_it_is_kept_by_whom_and_why()
 }
 
 #[test]
-fn a_retry_that_somebody_takes_responsibility_for_runs_once_more() {
+fn a_decision_to_retry_runs_the_node_once_more() {
     let (cluster, fence) = undecided();
     let decision = ["retry", "--assume-ended", "--why", "the machine was switched off"];
     decide(&cluster, fence, &decision, 0);

@@ -56,7 +56,7 @@ fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
 }
 
 #[test]
-fn children_are_direct_and_begin_with_what_they_are() {
+fn daemons_are_direct_children_named_by_their_role() {
     let dev = Dev::start(&[]);
     dev.is_up();
     let lines: Vec<String> = dev.children().into_iter().map(|(_, line)| line).collect();
@@ -102,7 +102,7 @@ fn no_child_outlives_a_parent_that_was_killed() {
 }
 
 #[test]
-fn no_program_outlives_a_parent_that_was_killed_not_even_one_without_a_forager() {
+fn no_program_outlives_a_killed_dev_even_if_its_forager_is_gone() {
     let files = Scratch::new();
     let tools = "[tools.sleeper]\ncommand = [\"/bin/sleep\", \"617\"]\ncost_class = \"cpu\"\neffects = \"pure\"\n";
     let tools = files.write("tools.toml", tools);
@@ -134,7 +134,7 @@ fn no_program_outlives_a_parent_that_was_killed_not_even_one_without_a_forager()
 }
 
 #[test]
-fn a_graph_with_faults_is_refused_before_any_process_starts() {
+fn an_invalid_graph_is_refused_before_any_process_starts() {
     let scratch = Scratch::new();
     let graph = scratch.write("faulty.yaml", "id: faulty\nnodes:\n  a: {tool: noop, after: [b]}\n");
     let refused = Command::antfarm(["dev", "--exec", graph.to_str().expect("UTF-8")]).run().exits(4);
@@ -142,7 +142,7 @@ fn a_graph_with_faults_is_refused_before_any_process_starts() {
 }
 
 #[test]
-fn a_port_that_is_taken_is_told_with_the_way_out() {
+fn a_port_in_use_is_reported_with_a_remedy() {
     let ports = Ports::take();
     let _taken = TcpListener::bind(ports.http(1)).expect("a free port");
     let refused = Command::antfarm(["dev", "--base-port", &ports.base().to_string()]).run().exits(2);
@@ -151,7 +151,7 @@ fn a_port_that_is_taken_is_told_with_the_way_out() {
 }
 
 #[test]
-fn a_folder_whose_cluster_lives_at_other_ports_is_refused_with_those() {
+fn a_changed_base_port_is_refused_and_the_original_is_named() {
     let dev = Dev::start(&[]);
     let children = dev.is_up();
     dev.running.interrupt();

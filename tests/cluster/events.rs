@@ -10,7 +10,7 @@ fn ended(event: &Value) -> bool {
 }
 
 #[test]
-fn a_reader_goes_on_at_another_queen_where_it_broke_off() {
+fn a_reader_resumes_its_stream_on_another_queen() {
     let cluster = Cluster::start();
     let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
     cluster.submit(&array("watched", "sleep", 50, &json!({"ms": 5})));
@@ -34,7 +34,7 @@ fn a_reader_goes_on_at_another_queen_where_it_broke_off() {
 }
 
 #[test]
-fn the_command_line_prints_what_has_happened_one_document_a_line() {
+fn the_events_command_prints_one_json_document_per_line() {
     let cluster = Cluster::start();
     let start = cluster.leader().status().expect("it answers")["applied_index"].to_string();
     cluster.submit(&array("printed", "noop", 10, &json!({})));

@@ -61,7 +61,7 @@ fn every_example_is_valid_with_the_tools_beside_it() {
 }
 
 #[test]
-fn the_pipeline_hands_parts_of_results_on() {
+fn the_pipeline_passes_parts_of_results_to_successors() {
     let dev = dev();
     let _ = run(&dev, "pipeline.yaml").exits(0);
     let summary = result(&dev, "pipeline", "summary");
@@ -93,7 +93,7 @@ fn deadlines_and_pins_are_kept() {
 }
 
 #[test]
-fn a_failing_branch_keeps_nothing_back_but_what_needs_it() {
+fn a_failing_branch_skips_only_its_dependents() {
     let dev = dev();
     let ended = run(&dev, "failing-branch.yaml").exits(1);
     assert!(ended.stdout.contains("4 of 6 nodes succeeded, 1 failed, 1 skipped"), "{}", ended.stdout);
@@ -112,7 +112,7 @@ fn a_failing_branch_keeps_nothing_back_but_what_needs_it() {
 }
 
 #[test]
-fn an_irrevocable_step_waits_until_somebody_has_looked_and_decided() {
+fn an_irrevocable_step_waits_for_an_operators_decision() {
     let dev = dev();
     let outbox = dev.scratch.path("outbox");
     let text = fs::read_to_string(example("irrevocable.yaml")).expect("the example");

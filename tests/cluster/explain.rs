@@ -16,7 +16,7 @@ pub(crate) fn explained(cluster: &Cluster, node: &str, reason: &str) -> String {
 }
 
 #[test]
-fn a_node_says_what_it_waits_for() {
+fn explain_names_what_a_node_waits_for() {
     let cluster = Cluster::spec().foragers(1).slots(1).script("rare", "echo 1").start();
 
     let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;

@@ -115,7 +115,7 @@ fn blocks(page: &str) -> Vec<(Block, Vec<&str>)> {
 }
 
 #[test]
-fn the_first_hour_is_as_its_page_says() {
+fn the_first_hour_tutorial_works_as_written() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-hour.md");
     let page = fs::read_to_string(page).expect("the page");
     // `dev` has the default election timeouts, and the page shows no election.
@@ -142,7 +142,7 @@ fn the_first_hour_is_as_its_page_says() {
 }
 
 #[test]
-fn any_text_may_stand_where_the_page_leaves_it_open() {
+fn an_ellipsis_in_expected_output_matches_any_text() {
     assert!(is_like("queen-… leads, in term …", "queen-2 leads, in term 3"));
     assert!(is_like("…poem…", "cat: poem.txt"));
     assert!(!is_like("queen-… leads", "queen-2 leads, in term 3"));

@@ -55,7 +55,7 @@ impl Watched {
 }
 
 #[test]
-fn submit_wait_outlives_the_queen_that_it_listens_to_and_the_leader() {
+fn submit_wait_survives_losing_its_streaming_queen_and_the_leader() {
     let watched = Watched::with_failovers();
     let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
     let graph = array("outlived", "append", 90, &append(&ledger, 700));
@@ -124,7 +124,7 @@ fn counted_on(nodes: &Value, events: &[Value]) -> Value {
 }
 
 #[test]
-fn a_queen_that_stands_still_while_it_streams_is_left() {
+fn the_client_leaves_a_queen_that_stalls_while_streaming() {
     let watched = Watched::with_failovers();
     let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
     cluster.submit(&single("patient", "append", &append(&ledger, 10_000)));
@@ -141,7 +141,7 @@ fn a_queen_that_stands_still_while_it_streams_is_left() {
 }
 
 #[test]
-fn a_queen_that_lost_the_others_ends_its_streams() {
+fn a_queen_without_a_quorum_ends_its_streams() {
     let cluster = Cluster::spec().default_timeouts().start();
     let (leader, followers) = cluster.leader_and_followers();
     let (alone, other) = (followers[0], followers[1]);
@@ -162,7 +162,7 @@ fn a_queen_that_lost_the_others_ends_its_streams() {
 }
 
 #[test]
-fn nothing_is_asked_while_nothing_happens() {
+fn a_waiting_client_does_not_poll() {
     let watched = Watched::start();
     let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
     cluster.submit(&single("quiet", "append", &append(&ledger, 7_000)));
@@ -200,7 +200,7 @@ fn a_graph_that_has_ended_is_not_waited_for() {
 }
 
 #[test]
-fn waiting_for_a_graph_that_nobody_knows_is_refused() {
+fn waiting_for_an_unknown_graph_is_refused() {
     let cluster = Cluster::start();
     for arguments in [["graph", "wait", "nobody"].as_slice(), &["graph", "show", "nobody", "--follow"]] {
         let refused = cluster.antfarm(arguments).exits(4);

@@ -52,7 +52,7 @@ fn a_guarded_attempt_of_a_killed_forager_is_reissued_only_when_its_lease_is_over
 }
 
 #[test]
-fn a_forager_that_comes_back_says_which_attempts_its_death_interrupted() {
+fn a_restarted_forager_reports_its_interrupted_attempts() {
     let cluster = cluster(LONG_LEASE_MS);
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger);
@@ -69,7 +69,7 @@ fn a_forager_that_comes_back_says_which_attempts_its_death_interrupted() {
 }
 
 #[test]
-fn a_drained_forager_finishes_what_runs_and_gets_nothing_more() {
+fn a_drained_forager_finishes_its_attempts_and_gets_no_new_ones() {
     let cluster = cluster(LONG_LEASE_MS);
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger);

@@ -53,7 +53,7 @@ fn state_of(cluster: &Cluster, forager: &str) -> anyhow::Result<String> {
 }
 
 #[test]
-fn a_killed_forager_is_found_in_time() {
+fn a_killed_forager_is_declared_lost_in_time() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 3_000);
@@ -65,7 +65,7 @@ fn a_killed_forager_is_found_in_time() {
 }
 
 #[test]
-fn a_killed_forager_is_found_in_time_by_a_leader_that_did_not_know_it() {
+fn a_killed_forager_is_declared_lost_in_time_by_a_new_leader() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 3_000);
@@ -85,7 +85,7 @@ fn a_killed_forager_is_found_in_time_by_a_leader_that_did_not_know_it() {
 }
 
 #[test]
-fn what_a_forager_that_was_stopped_for_twice_its_lease_still_writes_is_refused_by_the_fence() {
+fn a_forager_paused_for_two_leases_makes_no_late_write() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 2 * LEASE_MS);
@@ -111,7 +111,7 @@ fn what_a_forager_that_was_stopped_for_twice_its_lease_still_writes_is_refused_b
 }
 
 #[test]
-fn a_forager_that_is_restarted_within_a_heartbeat_takes_over_from_itself_at_once() {
+fn a_quickly_restarted_forager_registers_without_waiting_for_its_lease() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let incarnation = |forager: &str| -> anyhow::Result<u64> {
@@ -135,7 +135,7 @@ fn a_forager_that_is_restarted_within_a_heartbeat_takes_over_from_itself_at_once
 }
 
 #[test]
-fn a_result_that_a_leader_took_with_it_is_told_to_the_next_one() {
+fn a_result_lost_with_the_leader_is_resent_to_the_next_one() {
     let cluster = Cluster::spec().default_timeouts().foragers(2).start();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 700);

@@ -17,7 +17,7 @@ fn prints(finished: &Finished, expected: &str) {
 }
 
 #[test]
-fn malformed_json_is_an_error_with_its_place() {
+fn malformed_json_is_reported_with_its_position() {
     let cases = [
         ("[4\n 5]", "2:2: invalid JSON: expected ',' or ']'"),
         ("8 // shards\n", "JSON has no comments"),

@@ -12,7 +12,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
-fn the_slot_of_a_cancelled_graph_returns_when_nothing_of_it_runs() {
+fn a_cancelled_attempt_is_closed_only_after_its_processes_exit() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     submit(&cluster, "guarded");
@@ -32,7 +32,7 @@ fn the_slot_of_a_cancelled_graph_returns_when_nothing_of_it_runs() {
 }
 
 #[test]
-fn nothing_of_another_attempt_starts_while_the_slot_is_taken_by_one_that_dies() {
+fn a_slot_is_not_reused_until_its_cancelled_attempt_has_exited() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     submit(&cluster, "pure");
@@ -44,7 +44,7 @@ fn nothing_of_another_attempt_starts_while_the_slot_is_taken_by_one_that_dies() 
 }
 
 #[test]
-fn an_attempt_past_its_time_is_gone_before_the_next_begins() {
+fn a_timed_out_attempt_exits_before_its_retry_starts() {
     let cluster = cluster();
     let defaults = json!({"retries": 1, "timeout": "2s"});
     let args = json!(cluster.scratch().folder());

@@ -98,7 +98,7 @@ impl Running {
 }
 
 #[test]
-fn with_a_stopped_forager() {
+fn the_lease_is_enforced_with_a_paused_forager() {
     let running = Running::start();
     running.forager().pause();
     running.only_guarded_dies_with_the_lease();
@@ -112,7 +112,7 @@ fn with_a_stopped_forager() {
 }
 
 #[test]
-fn with_a_killed_forager() {
+fn the_lease_is_enforced_with_a_killed_forager() {
     let running = Running::start();
     running.forager().kill();
     running.only_guarded_dies_with_the_lease();
@@ -121,7 +121,7 @@ fn with_a_killed_forager() {
 }
 
 #[test]
-fn with_a_stopped_keeper() {
+fn the_lease_is_enforced_with_a_paused_keeper() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     pause(keeper);
@@ -131,7 +131,7 @@ fn with_a_stopped_keeper() {
 }
 
 #[test]
-fn with_a_stopped_forager_and_a_stopped_keeper() {
+fn the_lease_is_enforced_with_a_paused_forager_and_keeper() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     pause(keeper);
@@ -143,7 +143,7 @@ fn with_a_stopped_forager_and_a_stopped_keeper() {
 }
 
 #[test]
-fn with_a_stopped_forager_and_a_stopped_sentry() {
+fn the_lease_is_enforced_with_a_paused_forager_and_sentry() {
     let running = Running::start();
     let sentry = sentry(&running.cluster, running.guarded[0]);
     pause(sentry);
@@ -154,7 +154,7 @@ fn with_a_stopped_forager_and_a_stopped_sentry() {
 }
 
 #[test]
-fn with_a_stopped_keeper_and_a_stopped_sentry_and_no_queen() {
+fn the_lease_is_enforced_with_a_paused_keeper_and_sentry_and_no_queen() {
     let running = Running::start();
     let sentry = sentry(&running.cluster, running.guarded[0]);
     pause(running.forager().keeper());
@@ -166,7 +166,7 @@ fn with_a_stopped_keeper_and_a_stopped_sentry_and_no_queen() {
 }
 
 #[test]
-fn a_killed_keeper_takes_all_that_it_kept_with_it_and_that_is_said() {
+fn killing_the_keeper_kills_its_programs_and_reports_their_attempts() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     kill(keeper);
@@ -180,7 +180,7 @@ fn a_killed_keeper_takes_all_that_it_kept_with_it_and_that_is_said() {
 }
 
 #[test]
-fn a_killed_forager_and_a_killed_keeper_leave_nothing_behind_and_that_is_said() {
+fn killing_forager_and_keeper_kills_the_programs_and_reports_their_attempts() {
     let running = Running::start();
     running.forager().kill();
     kill(running.forager().keeper());
@@ -193,7 +193,7 @@ fn a_killed_forager_and_a_killed_keeper_leave_nothing_behind_and_that_is_said() 
 }
 
 #[test]
-fn a_killed_sentry_takes_its_own_program_with_it_and_no_other() {
+fn killing_a_sentry_kills_only_its_program() {
     let running = Running::start();
     kill(sentry(&running.cluster, running.guarded[0]));
     Running::dead_within(&running.guarded, AT_ONCE);
@@ -202,7 +202,7 @@ fn a_killed_sentry_takes_its_own_program_with_it_and_no_other() {
 }
 
 #[test]
-fn a_forager_that_ends_as_it_should_takes_its_keeper_with_it() {
+fn a_clean_forager_shutdown_stops_its_keeper() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     go(&running.cluster);

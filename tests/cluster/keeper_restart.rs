@@ -48,7 +48,7 @@ fn a_guarded_program_outlives_a_forager_that_is_killed() {
 }
 
 #[test]
-fn a_second_forager_with_the_same_data_folder_is_refused_and_told_why() {
+fn a_second_forager_on_the_same_data_directory_is_refused_with_the_reason() {
     let cluster = Cluster::spec().foragers(1).start();
     let config = cluster.scratch().path("forager-1.toml");
     let refused = cluster.antfarm(&["forager", "run", "--config", config.to_str().expect("UTF-8")]).exits(1);

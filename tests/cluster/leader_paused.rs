@@ -11,7 +11,7 @@ use crate::given::{MONTAGE, SOON, now_ms, ran_as_recorded, reaches, submit_workf
 const PAUSE: Duration = Duration::from_secs(5);
 
 #[test]
-fn nothing_takes_effect_that_a_paused_leader_had_in_hand() {
+fn in_flight_work_of_a_paused_leader_has_no_effect() {
     let mut dice = Dice::named("leader_paused");
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());

@@ -25,7 +25,7 @@ fn incarnations(cluster: &Cluster) -> Vec<Value> {
 }
 
 #[test]
-fn a_killed_leader_is_replaced_on_proof_in_the_next_term_and_no_forager_or_attempt_is_lost() {
+fn fast_failover_replaces_a_killed_leader_in_one_term_and_loses_no_forager_or_attempt() {
     let cluster = Cluster::spec().queen_settings(PATIENT).start();
     let ledger = cluster.ledger();
     let graph = json!({"id": "across", "nodes": {"each": {

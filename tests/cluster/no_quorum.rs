@@ -11,12 +11,12 @@ use crate::given::{GRAPH_WITHIN, append, array, reaches, single};
 const REFUSED_WITHIN: Duration = Duration::from_secs(8);
 
 #[test]
-fn a_queen_whose_peers_were_killed_refuses_and_work_goes_on_when_one_is_back() {
+fn a_queen_with_killed_peers_refuses_requests_until_one_returns() {
     refuses_and_goes_on(|lost| lost.kill(), |lost| lost.start());
 }
 
 #[test]
-fn a_queen_whose_peers_stand_still_refuses_and_work_goes_on_when_one_is_back() {
+fn a_queen_with_paused_peers_refuses_requests_until_one_returns() {
     refuses_and_goes_on(|lost| lost.pause(), |lost| lost.resume());
 }
 

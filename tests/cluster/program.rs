@@ -28,7 +28,7 @@ fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Vec<Value>) {
 }
 
 #[test]
-fn a_program_gets_arguments_and_names_and_gives_a_result() {
+fn a_program_receives_its_arguments_and_environment_and_returns_a_result() {
     let script = r#"
         echo "about to work" >&2
         printf '{"args": %s, "graph": "%s", "node": "%s", "key": "%s", "attempt": "%s", "fence": "%s"}' \
@@ -64,7 +64,7 @@ fn a_program_that_asks_for_a_retry_gets_one() {
 }
 
 #[test]
-fn a_program_that_the_fence_refused_says_so() {
+fn a_fenced_program_is_reported_as_fenced() {
     let cluster = cluster(&[("fenced", "exit 76")]);
     let (node, attempts) = run(&cluster, "fenced", &json!({}));
     assert_eq!(node["state"], "failed", "{node}");
@@ -72,7 +72,7 @@ fn a_program_that_the_fence_refused_says_so() {
 }
 
 #[test]
-fn a_failure_carries_the_end_of_what_the_program_said() {
+fn a_failure_includes_the_end_of_the_programs_log() {
     let cluster = cluster(&[("fails", "echo 'out of acorns' >&2; exit 3")]);
     let (node, attempts) = run(&cluster, "fails", &json!({}));
     assert_eq!(node["state"], "failed", "{node}");
@@ -82,7 +82,7 @@ fn a_failure_carries_the_end_of_what_the_program_said() {
 }
 
 #[test]
-fn a_result_that_is_no_json_or_too_large_is_a_failure_that_says_so() {
+fn an_invalid_or_oversized_result_fails_with_the_reason() {
     let cluster = cluster(&[
         ("babbles", "echo hello"),
         ("floods", "printf '\"'; head -c 70000 /dev/zero | tr '\\0' x; printf '\"'"),
@@ -95,7 +95,7 @@ fn a_result_that_is_no_json_or_too_large_is_a_failure_that_says_so() {
 }
 
 #[test]
-fn a_program_that_cannot_be_executed_is_a_failure_that_says_so() {
+fn a_program_that_cannot_be_executed_fails_with_the_reason() {
     let cluster = cluster(&[]);
     let (node, attempts) = run(&cluster, "not-a-program", &json!({}));
     assert_eq!(node["state"], "failed", "{node}");
@@ -104,7 +104,7 @@ fn a_program_that_cannot_be_executed_is_a_failure_that_says_so() {
 }
 
 #[test]
-fn a_program_past_its_time_is_ended_with_all_that_it_started() {
+fn a_timed_out_program_is_killed_with_its_descendants() {
     let cluster = cluster(&[("hangs", "sleep 613 & sleep 613")]);
     cluster.submit(
         &json!({"id": "hangs", "defaults": {"retries": 0, "timeout": "300ms"}, "nodes": {"only": {"tool": "hangs"}}}),

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::given::{GRAPH_WITHIN, MONTAGE, append, array, ran_as_recorded, reaches, single, submit_workflow};
 
 #[test]
-fn what_was_acknowledged_survives_the_death_of_all_queens() {
+fn acknowledged_writes_survive_the_death_of_all_queens() {
     let mut dice = Dice::named("queens_killed");
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
@@ -36,7 +36,7 @@ fn what_was_acknowledged_survives_the_death_of_all_queens() {
 }
 
 #[test]
-fn what_runs_while_all_queens_die_is_not_started_again() {
+fn running_attempts_are_not_restarted_after_all_queens_die() {
     let cluster = Cluster::spec().default_timeouts().foragers(2).slots(4).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("running", "append", 8, &append(&ledger, 4_000)));

@@ -16,7 +16,7 @@ fn complete_status(cluster: &Cluster) -> Value {
 }
 
 #[test]
-fn all_replicas_come_to_the_same_state() {
+fn all_replicas_converge_to_the_same_state() {
     let cluster = Cluster::start();
     cluster.submit(&array("some", "echo", 100, &json!({"a": 1})));
     cluster.wait_for_success("some", GRAPH_WITHIN);
@@ -30,7 +30,7 @@ fn all_replicas_come_to_the_same_state() {
 }
 
 #[test]
-fn a_queen_tells_whether_it_is_alive_and_whether_it_is_ready() {
+fn a_queen_reports_liveness_and_readiness() {
     let cluster = Cluster::start();
     for queen in cluster.queens() {
         for path in ["/healthz", "/readyz", "/", "/openapi.json"] {
@@ -50,7 +50,7 @@ fn a_queen_tells_whether_it_is_alive_and_whether_it_is_ready() {
 }
 
 #[test]
-fn a_script_can_wait_until_all_queens_are_there_again() {
+fn a_script_can_wait_until_all_queens_are_healthy() {
     let cluster = Cluster::start();
     complete_status(&cluster);
     let away = cluster.followers()[0];
@@ -123,7 +123,7 @@ fn leadership_can_be_handed_over() {
 }
 
 #[test]
-fn a_queen_that_is_told_to_stop_hands_over_first() {
+fn a_stopping_leader_transfers_leadership_first() {
     let cluster = Cluster::start();
     let leader = cluster.leader();
     let status = leader.stop();

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::given::single;
 
 #[test]
-fn a_graph_that_is_submitted_twice_is_there_once() {
+fn a_graph_submitted_twice_exists_once() {
     let cluster = Cluster::start();
     let graph = single("twice", "echo", &json!({"word": "ants"})).to_string();
     let statuses: Vec<u16> = cluster
@@ -37,7 +37,7 @@ fn another_graph_under_a_taken_id_is_refused() {
 }
 
 #[test]
-fn a_graph_with_faults_is_refused_with_all_of_them() {
+fn an_invalid_graph_is_refused_with_all_its_errors() {
     let cluster = Cluster::start();
     let graph = json!({"id": "faulty", "nodes": {
         "a": {"tool": "no-such-tool"},
@@ -52,7 +52,7 @@ fn a_graph_with_faults_is_refused_with_all_of_them() {
 }
 
 #[test]
-fn results_travel_along_references() {
+fn references_pass_results_to_successors() {
     let cluster = Cluster::start();
     let graph = json!({"id": "joined", "nodes": {
         "one": {"tool": "echo", "args": {"rows": ["first", "second"]}},
@@ -68,7 +68,7 @@ fn results_travel_along_references() {
 }
 
 #[test]
-fn a_failed_graph_is_an_exit_status_and_a_reason() {
+fn a_failed_graph_sets_the_exit_status_and_prints_the_reason() {
     let cluster = Cluster::start();
     let graph = json!({"id": "failing", "defaults": {"retries": 0}, "nodes": {
         "bad": {"tool": "fail", "args": {"message": "the dog ate it"}},

@@ -53,7 +53,7 @@ fn attempts(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
 }
 
 #[test]
-fn five_hundred_foragers_survive_twenty_leaders_and_nothing_is_given_out_twice() {
+fn five_hundred_foragers_survive_twenty_leaders_without_a_reassignment() {
     let begun = Instant::now();
     let cluster = Cluster::spec().default_timeouts().exclusive().foragers(0).queen_settings(LEASE).start();
     for (tool, effects) in TOOLS {

@@ -12,7 +12,7 @@ use crate::fence::given::{Fences, KEY, text};
 const SOON: Duration = Duration::from_secs(20);
 
 #[test]
-fn higher_fences_and_the_same_again_pass_and_lower_ones_end_with_76() {
+fn higher_and_equal_fences_pass_and_lower_ones_exit_with_76() {
     let fences = Fences::new();
     for (fence, code) in [(5, 0), (5, 0), (9, 0), (8, 76), (5, 76), (9, 0), (u64::MAX, 0), (9, 76)] {
         let answer = fences.check(fence);
@@ -25,7 +25,7 @@ fn higher_fences_and_the_same_again_pass_and_lower_ones_end_with_76() {
 }
 
 #[test]
-fn in_a_tool_it_needs_no_more_than_the_folder() {
+fn inside_a_tool_the_key_and_fence_come_from_the_environment() {
     let fences = Fences::new();
     let run = |node: &str, index: Option<&str>, fence: &str| {
         let command = Command::antfarm(["fence", "--json"]).env("ANTFARM_FENCE_DIR", &fences.dir());
@@ -42,7 +42,7 @@ fn in_a_tool_it_needs_no_more_than_the_folder() {
 }
 
 #[test]
-fn what_makes_no_sense_is_a_matter_of_usage_and_never_no_fence() {
+fn an_invalid_key_or_fence_is_a_usage_error() {
     let fences = Fences::new();
     let dir = fences.dir();
     let without_key = Command::antfarm(["fence", "--dir", &dir, "--fence", "5"]).run().exits(2);
@@ -57,7 +57,7 @@ fn what_makes_no_sense_is_a_matter_of_usage_and_never_no_fence() {
 }
 
 #[test]
-fn a_folder_that_nobody_made_is_an_error_and_nothing_runs() {
+fn an_uninitialized_directory_is_an_error_and_nothing_runs() {
     let scratch = Scratch::new();
     std::fs::create_dir(scratch.path("mount-point")).expect("it can be made");
     let effect = text(scratch.path("effect"));
@@ -99,7 +99,7 @@ fn keys_of_any_bytes_stay_inside_the_folder() {
 }
 
 #[test]
-fn a_command_has_the_input_the_output_and_the_exit_status_of_its_own() {
+fn a_command_keeps_its_input_output_and_exit_status() {
     let fences = Fences::new();
     let run = fences.command(5, &[], &["sh", "-c", "tr a-z A-Z; exit 7"]).stdin("hello").run().exits(7);
     assert_eq!(run.stdout, "HELLO");
@@ -128,7 +128,7 @@ fn a_stale_command_does_not_start_even_while_a_newer_one_runs() {
 }
 
 #[test]
-fn the_lock_lasts_as_long_as_anything_that_the_command_left_behind() {
+fn the_lock_is_held_until_the_commands_descendants_exit() {
     let fences = Fences::new();
     // It changes to the test's directory, because cleanup kills every process that works there.
     let script = r#"cd "$1"; sleep 613 & echo runs; wait"#;
@@ -145,7 +145,7 @@ fn the_lock_lasts_as_long_as_anything_that_the_command_left_behind() {
 }
 
 #[test]
-fn of_eight_processes_with_random_fences_the_effects_never_go_back() {
+fn effects_of_eight_concurrent_processes_occur_in_fence_order() {
     const PROCESSES: usize = 8;
     const EACH: usize = 25;
     let fences = Fences::new();

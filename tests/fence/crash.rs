@@ -9,7 +9,7 @@ use crate::fence::given::{Fences, text};
 const ROUNDS: u64 = 60;
 
 #[test]
-fn a_fence_that_was_admitted_is_known_after_any_kill() {
+fn an_admitted_fence_survives_a_kill_at_any_moment() {
     let fences = Fences::new();
     let log = text(fences.scratch.path("log"));
     let mut dice = Dice::named("when to kill");

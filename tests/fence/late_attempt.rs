@@ -129,7 +129,7 @@ fn slow_program(scratch: &Scratch, path: &Path) {
 }
 
 #[test]
-fn an_attempt_that_is_later_than_its_lease_is_refused_and_changes_nothing() {
+fn an_attempt_that_outlived_its_lease_is_refused_and_changes_nothing() {
     let publishing = Publishing::start(SHORT_LEASE_MS);
     let late = publishing.standing(1);
     let forager = publishing.stop_the_forager_of(&late);

@@ -63,7 +63,7 @@ fn a_lower_fence_publishes_nothing_and_the_same_fence_may_try_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn who_is_overtaken_between_reading_and_writing_looks_again() {
+fn an_attempt_overtaken_between_its_read_and_write_reads_again() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().put(POINTER, b"3");
@@ -77,7 +77,7 @@ fn who_is_overtaken_between_reading_and_writing_looks_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn of_two_that_find_nothing_there_the_second_looks_again() {
+fn the_loser_of_a_race_to_create_the_pointer_reads_again() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().overtaken = Some((POINTER.to_owned(), "7".to_owned()));
@@ -87,7 +87,7 @@ fn of_two_that_find_nothing_there_the_second_looks_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn an_attempt_that_lost_its_answer_succeeds_when_it_tries_again() {
+fn a_retry_after_a_lost_response_succeeds() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().answer_lost = Some(POINTER.to_owned());
@@ -99,7 +99,7 @@ fn an_attempt_that_lost_its_answer_succeeds_when_it_tries_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn what_is_no_pointer_is_left_alone() {
+fn an_object_that_is_not_a_pointer_is_left_unchanged() {
     let publisher = Publisher::new("");
     let store = Store::start();
     for foreign in ["", "five", "-5", "<html></html>"] {
@@ -111,7 +111,7 @@ fn what_is_no_pointer_is_left_alone() {
 
 #[test]
 #[ignore = "needs curl"]
-fn of_several_processes_with_random_fences_the_pointer_never_goes_back() {
+fn concurrent_publishers_never_lower_the_pointers_fence() {
     const PROCESSES: usize = 4;
     const EACH: usize = 10;
     let publisher = Publisher::new("");
@@ -184,7 +184,7 @@ impl Drop for Moto {
 
 #[test]
 #[ignore = "needs curl, and moto_server at ANTFARM_MOTO"]
-fn an_s3_interface_that_is_not_ours_understands_the_recipe() {
+fn the_recipe_works_against_moto() {
     let publisher = Publisher::new(SIGNED);
     let moto = Moto::start();
     let url = format!("{}{POINTER}", moto.url);
@@ -203,7 +203,7 @@ fn an_s3_interface_that_is_not_ours_understands_the_recipe() {
 
 #[test]
 #[ignore = "needs curl, and moto_server at ANTFARM_MOTO"]
-fn a_fence_in_metadata_leaves_no_trace_in_the_etag() {
+fn a_fence_in_metadata_does_not_change_the_etag() {
     let moto = Moto::start();
     let etag = |fence: &str| {
         let fence = format!("x-amz-meta-fence: {fence}");

@@ -90,7 +90,7 @@ fn an_overwrite_with_a_lower_fence_changes_nothing_and_the_same_fence_may_try_ag
 
 #[test]
 #[ignore = "needs sqlite3"]
-fn of_several_processes_with_random_fences_the_overwrites_never_go_back() {
+fn concurrent_overwrites_never_lower_the_fence() {
     const EACH: usize = 40;
     let database = Database::new();
     let admitted: usize = std::thread::scope(|scope| {
@@ -119,7 +119,7 @@ fn of_several_processes_with_random_fences_the_overwrites_never_go_back() {
 
 #[test]
 #[ignore = "needs sqlite3"]
-fn an_addition_happens_once_whichever_attempts_there_are() {
+fn an_addition_is_applied_once_across_attempts() {
     const INSTANCES: usize = 10;
     let database = Database::new();
     std::thread::scope(|scope| {

@@ -32,7 +32,7 @@ fn rejects(cluster: &Cluster) -> u64 {
 }
 
 #[test]
-fn what_is_not_acknowledged_is_sent_again_as_the_same_attempt() {
+fn an_unacknowledged_assignment_is_resent_as_the_same_attempt() {
     let cluster = patient().queen_settings("scheduler.assign_timeout = \"1s\"\n").start();
     let mut session = registered(&cluster, "deaf");
     let first = assigned(&cluster, "deaf", &mut session);
@@ -45,7 +45,7 @@ fn what_is_not_acknowledged_is_sent_again_as_the_same_attempt() {
 }
 
 #[test]
-fn a_forager_that_rejects_everything_is_asked_a_few_times_and_then_not_for_a_while() {
+fn a_forager_that_rejects_everything_is_quarantined() {
     let cluster = cluster();
     let mut session = registered(&cluster, "sulky");
     let nodes: Map<String, Value> = (0..20).map(|number| (format!("n{number}"), json!({"tool": "sulky"}))).collect();

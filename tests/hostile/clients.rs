@@ -57,7 +57,7 @@ fn a_client_that_sends_its_headers_a_byte_a_second_is_cut_off() {
 }
 
 #[test]
-fn a_thousand_clients_that_finish_no_header_hinder_nobody() {
+fn a_thousand_incomplete_headers_do_not_block_other_clients() {
     let cluster = cluster();
     let leader = cluster.leader();
     let mut slow = Vec::new();
@@ -76,7 +76,7 @@ fn a_thousand_clients_that_finish_no_header_hinder_nobody() {
 }
 
 #[test]
-fn bodies_that_are_announced_and_never_come_hold_nobody_up() {
+fn bodies_that_never_arrive_do_not_block_other_clients() {
     let cluster = cluster();
     // Together they exceed the memory budget for bodies, and the small ones would fill any remainder.
     let lengths = [33_000_000, 1_000_000, 100_000, 10_000, 1_000].into_iter().flat_map(|length| [length; 12]);
@@ -100,7 +100,7 @@ fn bodies_that_are_announced_and_never_come_hold_nobody_up() {
 }
 
 #[test]
-fn what_is_no_request_is_answered_as_such_or_not_at_all() {
+fn malformed_requests_get_a_4xx_status() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let long = format!("GET / HTTP/1.1\r\nx: {}\r\n\r\n", "y".repeat(200_000));
@@ -126,7 +126,7 @@ fn what_is_no_request_is_answered_as_such_or_not_at_all() {
 }
 
 #[test]
-fn garbage_at_the_port_of_the_peers_disturbs_no_peer() {
+fn garbage_on_the_raft_port_disturbs_no_queen() {
     let cluster = cluster();
     let status = cluster.leader().status().expect("it answers");
     let members = status["members"].as_array().expect("a list").clone();

@@ -103,7 +103,7 @@ fn a_frame_that_is_too_large_ends_its_session_before_it_is_read() {
 }
 
 #[test]
-fn half_a_frame_is_not_waited_for_for_long() {
+fn a_session_with_an_incomplete_frame_times_out() {
     let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         let mut sessions: Vec<Session> = (0..50).map(|_| Session::open(cluster.leader(), JSON)).collect();
@@ -118,7 +118,7 @@ fn half_a_frame_is_not_waited_for_for_long() {
 }
 
 #[test]
-fn a_session_that_says_nothing_is_ended() {
+fn a_silent_session_is_closed() {
     let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         let sessions: Vec<Session> = cluster
@@ -172,7 +172,7 @@ fn a_forager_of_another_cluster_is_refused_with_the_reason() {
 }
 
 #[test]
-fn numbers_at_their_ends_break_nothing() {
+fn extreme_numbers_cause_no_harm() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "extreme");
@@ -218,7 +218,7 @@ fn a_forager_that_claims_a_higher_epoch_is_refused_and_deposes_nobody() {
 }
 
 #[test]
-fn a_result_that_is_larger_than_results_may_be_fails_its_attempt_alone() {
+fn an_oversized_result_fails_only_its_attempt() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "boaster");
@@ -234,7 +234,7 @@ fn a_result_that_is_larger_than_results_may_be_fails_its_attempt_alone() {
 }
 
 #[test]
-fn ends_of_attempts_that_nobody_knows_are_discarded_and_not_written_down() {
+fn results_of_unknown_attempts_are_discarded_without_a_log_entry() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "liar");
@@ -257,7 +257,7 @@ fn ends_of_attempts_that_nobody_knows_are_discarded_and_not_written_down() {
 }
 
 #[test]
-fn an_end_that_is_told_again_and_again_counts_once() {
+fn a_repeated_result_counts_once() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "parrot");
@@ -274,7 +274,7 @@ fn an_end_that_is_told_again_and_again_counts_once() {
 }
 
 #[test]
-fn a_hello_with_more_attempts_than_an_entry_holds_is_taken_for_what_is_true_of_it() {
+fn a_hello_with_more_unknown_attempts_than_an_entry_holds_still_registers() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let attempt =

@@ -32,14 +32,14 @@ fn told(faults: &[String], parts: &[&str]) {
 }
 
 #[test]
-fn a_cycle_is_told_node_by_node() {
+fn a_cycle_error_lists_its_nodes() {
     let cluster = cluster();
     let text = "id: g\nnodes:\n  a: {tool: noop, after: [c]}\n  b: {tool: noop, args: {$ref: a}}\n  c: {tool: noop, after: [b]}\n";
     told(&faults(&cluster, YAML, text.as_bytes()), &["nodes.a", "a → c → b → a"]);
 }
 
 #[test]
-fn an_unknown_reference_is_told_with_what_was_meant() {
+fn an_unknown_reference_is_reported_with_a_suggestion() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"fetch": {"tool": "noop"}, "clean": {"tool": "noop", "args": {"$ref": "fecth#/rows"}}}}"#;
     told(
@@ -49,7 +49,7 @@ fn an_unknown_reference_is_told_with_what_was_meant() {
 }
 
 #[test]
-fn an_unknown_tool_is_told_with_the_way_to_declare_it() {
+fn an_unknown_tool_is_reported_with_how_to_declare_it() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "no-such-tool"}}}"#;
     told(
@@ -59,7 +59,7 @@ fn an_unknown_tool_is_told_with_the_way_to_declare_it() {
 }
 
 #[test]
-fn a_duplicate_id_is_told() {
+fn a_duplicate_id_is_reported() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": [{"id": "x", "tool": "noop"}, {"id": "x", "tool": "noop"}]}"#;
     told(&faults(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
@@ -68,7 +68,7 @@ fn a_duplicate_id_is_told() {
 }
 
 #[test]
-fn a_duplicate_key_is_told_wherever_it_stands() {
+fn a_duplicate_key_is_reported_at_any_level() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "noop", "args": {"k": 1, "k": 2}}, "a": {"tool": "noop"}}}"#;
     let faults = faults(&cluster, JSON, text.as_bytes());
@@ -77,7 +77,7 @@ fn a_duplicate_key_is_told_wherever_it_stands() {
 }
 
 #[test]
-fn a_wrong_type_is_told_for_every_field() {
+fn a_wrong_type_is_reported_for_every_field() {
     let cluster = cluster();
     let text = r#"{"id": 7, "on_failure": [], "defaults": "none", "nodes": {"a": {"tool": {}, "after": "b", "retries": 1.5, "array": 3}}}"#;
     let faults = faults(&cluster, JSON, text.as_bytes());
@@ -110,7 +110,7 @@ fn an_id_of_129_characters_is_refused_and_one_of_128_runs() {
 }
 
 #[test]
-fn ids_of_other_alphabets_are_refused_by_the_character() {
+fn a_non_ascii_id_is_refused_with_the_offending_character() {
     let cluster = cluster();
     for id in [
         "граф",
@@ -177,7 +177,7 @@ fn more_than_a_million_nodes_are_refused() {
 }
 
 #[test]
-fn invalid_utf_8_is_refused_at_its_place() {
+fn invalid_utf_8_is_refused_with_its_position() {
     let cluster = cluster();
     for bytes in [&b"\xff"[..], b"\xc3", b"\xed\xa0\x80", b"\xf8\x88\x80\x80\x80"] {
         let body = [b"id: g\nnodes:\n  a: {tool: ", bytes, b"}\n"].concat();
@@ -188,7 +188,7 @@ fn invalid_utf_8_is_refused_at_its_place() {
 }
 
 #[test]
-fn a_yaml_bomb_does_not_go_off() {
+fn a_yaml_bomb_is_refused() {
     let cluster = cluster();
     let mut text =
         String::from("id: g\nnodes:\n  a:\n    tool: noop\n    args:\n      a0: &a0 [x, x, x, x, x, x, x, x, x]\n");
@@ -271,7 +271,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: replicates a million nodes"]
-    fn a_million_nodes_are_taken_and_depose_no_leader() {
+    fn a_million_nodes_are_accepted_without_an_election() {
         /// Covers the text, its tree, the graph, its log entries and its state, some of which coexist.
         const MILLION_NODES_MIB: u64 = 2_048;
         let cluster = patient().exclusive().start();
@@ -296,7 +296,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: parses twelve graphs of 8 MB"]
-    fn many_graphs_of_many_values_are_not_read_all_at_once() {
+    fn concurrent_large_submissions_stay_within_the_memory_bound() {
         const AT_ONCE: usize = 12;
         let text =
             format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "noop", "args": [{}0]}}}}}}"#, "0,".repeat(4_000_000));

@@ -61,7 +61,7 @@ fn a_reference_to_a_failed_node_is_never_run() {
 }
 
 #[test]
-fn references_that_would_swell_the_arguments_fail_the_node() {
+fn references_that_exceed_the_argument_limit_fail_the_node() {
     let cluster = cluster();
     let many: Vec<_> = (0..1_000).map(|_| json!({"$ref": "large"})).collect();
     unharmed(&cluster, || {

@@ -62,13 +62,13 @@ fn pid_in(path: &std::path::Path) -> i32 {
 }
 
 #[test]
-fn a_tool_that_prints_no_json_fails_with_what_it_printed() {
+fn a_tool_that_prints_invalid_json_fails_with_its_output() {
     let cluster = cluster();
     fails(&cluster, "no-json", "bad_result", "ants: 3");
 }
 
 #[test]
-fn a_tool_that_prints_no_text_fails() {
+fn a_tool_that_prints_invalid_utf_8_fails() {
     let cluster = cluster();
     fails(&cluster, "no-text", "bad_result", "not UTF-8");
 }
@@ -80,7 +80,7 @@ fn a_tool_that_prints_10_mib_fails_with_the_limit() {
 }
 
 #[test]
-fn a_tool_that_prints_without_end_is_ended_by_its_time_out() {
+fn a_tool_that_prints_endlessly_times_out() {
     let cluster = cluster();
     let (node, attempt) = run(&cluster, "endless", &json!({}));
     assert_eq!((&node["state"], &attempt["state"]), (&json!("failed"), &json!("timed_out")), "{attempt}");
@@ -108,7 +108,7 @@ fn children_that_outlive_their_tool_are_killed_and_its_result_stands() {
 }
 
 #[test]
-fn a_child_that_left_the_group_of_its_tool_holds_nothing_up() {
+fn a_child_outside_the_process_group_does_not_delay_the_result() {
     let cluster = cluster();
     // The child sleeps much longer than the test waits for the node.
     let (node, _) = run(&cluster, "run-away", &json!({}));
@@ -124,7 +124,7 @@ fn a_tool_that_closes_its_input_may_succeed() {
 }
 
 #[test]
-fn a_tool_that_fills_its_standard_error_is_remembered_by_the_end_of_it() {
+fn the_end_of_a_flood_on_standard_error_is_kept() {
     let cluster = cluster();
     fails(&cluster, "loud", "exit", "the-end");
     let logs = cluster.antfarm(&["node", "logs", "loud/only"]).exits(0);
@@ -140,7 +140,7 @@ fn a_tool_that_ends_by_a_signal_fails_with_its_number() {
 }
 
 #[test]
-fn a_tool_that_is_not_executable_fails_with_the_way_out() {
+fn a_tool_that_is_not_executable_fails_with_a_remedy() {
     let cluster = cluster();
     fails(&cluster, "not-executable", "not_started", "/etc/passwd is not executable: set its x permission");
 }

@@ -46,7 +46,7 @@ fn fill(site: &Site, id: &str, ms: u64) {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn work_of_a_forager_that_is_back_before_its_lease_is_over_is_not_started_again() {
+fn work_is_not_restarted_if_its_forager_reconnects_within_its_lease() {
     let site = Site::set_up();
     fill(&site, "short", 6_000);
     site.hosts.isolate(FORAGER);
@@ -60,7 +60,7 @@ fn work_of_a_forager_that_is_back_before_its_lease_is_over_is_not_started_again(
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn guarded_work_of_a_forager_that_is_away_for_longer_is_ended_there_and_then_given_to_another() {
+fn guarded_work_is_killed_and_then_reassigned_if_the_cut_outlasts_the_lease() {
     let site = Site::set_up();
     let ledger = site.ledger().0;
     fill(&site, "long", LEASE_MS + 4_000);

@@ -18,7 +18,7 @@ const SLOTS: usize = 8;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn its_guarded_work_is_ended_there_and_given_to_another_a_lease_and_at_most_a_second_later() {
+fn guarded_work_is_killed_and_reassigned_within_a_second_after_the_lease() {
     let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let leader = site.leader_among(&crate::machines::site::QUEENS);

@@ -13,7 +13,7 @@ const EACH_MS: u64 = 1_000;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn the_guide_is_true_from_its_first_line_to_its_last() {
+fn the_whole_guide_works_as_written() {
     let site = Site::empty();
     let (ledger, path) = site.ledger();
     let mut section = String::new();

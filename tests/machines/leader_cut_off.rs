@@ -19,13 +19,13 @@ const EACH_MS: u64 = 1_200;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_leader_that_nobody_hears_refuses_and_work_goes_on_under_another() {
+fn a_fully_isolated_leader_refuses_requests_and_is_replaced() {
     cut_off_and_back(|site, leader, _| site.hosts.isolate(leader));
 }
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_leader_that_only_foragers_hear_refuses_and_work_goes_on_under_another() {
+fn a_leader_that_only_foragers_reach_refuses_requests_and_is_replaced() {
     cut_off_and_back(|site, leader, others| others.iter().for_each(|other| site.hosts.cut(leader, other)));
 }
 

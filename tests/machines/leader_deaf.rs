@@ -12,13 +12,13 @@ const LED_AGAIN_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_leader_that_hears_nobody_is_followed_by_one_that_does() {
+fn a_leader_that_can_send_but_not_receive_is_replaced() {
     is_led_again(|site, leader, other| site.hosts.cut_one_way(other, leader));
 }
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_leader_that_nobody_hears_though_it_hears_them_is_followed_by_another() {
+fn a_leader_that_can_receive_but_not_send_is_replaced() {
     is_led_again(|site, leader, other| site.hosts.cut_one_way(leader, other));
 }
 

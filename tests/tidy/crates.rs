@@ -123,7 +123,7 @@ fn crates_depend_in_one_direction() {
 }
 
 #[test]
-fn one_crate_alone_names_the_consensus_one_the_store_and_one_the_encoding() {
+fn each_restricted_library_is_used_by_only_one_crate() {
     let wrong = packages().into_iter().flat_map(|package| {
         let foreign =
             ONLY_IN.into_iter().filter(|(library, home)| package.name != *home && depends_on(&package, library));
@@ -166,7 +166,7 @@ fn only_cli_has_a_binary_that_ships() {
 }
 
 #[test]
-fn versions_of_dependencies_stand_in_the_workspace_only() {
+fn dependency_versions_are_set_only_in_the_workspace() {
     let wrong = packages().into_iter().flat_map(|package| {
         let own = package.dependencies().filter(|(_, value)| value.get("workspace").is_none());
         own.map(|(name, _)| format!("{}: {name}", package.name)).collect::<Vec<_>>()
@@ -175,7 +175,7 @@ fn versions_of_dependencies_stand_in_the_workspace_only() {
 }
 
 #[test]
-fn the_lints_of_the_workspace_hold_in_every_crate() {
+fn every_crate_has_the_workspace_lints() {
     let without = packages().into_iter().filter(|package| {
         package.manifest.get("lints").and_then(|lints| lints.get("workspace")?.as_bool()) != Some(true)
     });

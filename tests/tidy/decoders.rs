@@ -57,7 +57,7 @@ fn decodes(file: &File) -> bool {
 }
 
 #[test]
-fn every_decoder_stands_in_the_table() {
+fn every_decoder_is_listed_in_the_table() {
     let listed: BTreeSet<&str> = rows().into_iter().map(|(path, _)| path).collect();
     let decoders = files().iter().filter(|file| {
         let is_source = file.is_rust() && file.path.starts_with("crates/") && file.path.contains("/src/");
@@ -69,7 +69,7 @@ fn every_decoder_stands_in_the_table() {
 }
 
 #[test]
-fn every_row_of_the_table_is_true() {
+fn every_listed_file_and_target_exists() {
     let there: BTreeSet<&str> = files().iter().filter(|file| is_fuzz(file)).flat_map(targets).collect();
     let mut wrong = Vec::new();
     for (path, cell) in rows() {
@@ -85,7 +85,7 @@ fn every_row_of_the_table_is_true() {
 }
 
 #[test]
-fn every_target_stands_in_the_table() {
+fn every_fuzz_target_is_listed_in_the_table() {
     let listed: BTreeSet<&str> = rows().into_iter().flat_map(|(_, cell)| quoted(cell)).collect();
     let made = files().iter().filter(|file| is_fuzz(file)).flat_map(|file| {
         let tests = file.text.split("#[test]\nfn ").skip(1);

@@ -47,7 +47,7 @@ fn commands(page: &str) -> Vec<&'static str> {
 }
 
 #[test]
-fn every_page_is_there() {
+fn every_required_page_exists() {
     let missing = EXPECTED.iter().filter(|path| !root().join(path).is_file());
     nothing_is_wrong("it is expected and missing", missing.map(ToString::to_string));
 }
@@ -66,18 +66,18 @@ fn the_readme_starts_with_an_example_and_has_a_test_command() {
 }
 
 #[test]
-fn continuous_checks_run_the_tests_as_the_readme_says() {
+fn ci_runs_the_test_command_of_the_readme() {
     assert!(file(".ci/run").text.contains("README.md"), ".ci/run takes its test command from the README");
 }
 
 #[test]
-fn the_map_is_short() {
+fn the_architecture_page_is_short() {
     let lines = file("docs/ARCHITECTURE.md").text.lines().count();
     assert!(lines <= MOST_LINES_OF_ARCHITECTURE, "it has {lines} lines, and {MOST_LINES_OF_ARCHITECTURE} are allowed");
 }
 
 #[test]
-fn links_between_pages_lead_somewhere() {
+fn links_between_pages_resolve() {
     let pages = files().iter().filter(|file| file.has_extension("md"));
     let wrong = pages.flat_map(|page| {
         let folder = root().join(&page.path);

@@ -21,7 +21,7 @@ const UNFINISHED: [&str; 5] = [
 const MACHINE_PATHS: [&str; 3] = [concat!("/wo", "rk/"), concat!("/ro", "ot/"), concat!("/ho", "me/")];
 
 #[test]
-fn every_file_says_in_its_first_line_what_it_is() {
+fn every_file_starts_with_a_module_comment() {
     let wrong = files().iter().filter(|file| file.is_rust()).filter(|file| {
         let first = file.text.lines().next().unwrap_or_default();
         !first.starts_with("//! ") || first.len() < "//! A few words.".len()
@@ -30,7 +30,7 @@ fn every_file_says_in_its_first_line_what_it_is() {
 }
 
 #[test]
-fn no_file_is_longer_than_one_can_hold_in_mind() {
+fn no_file_exceeds_the_line_limit() {
     let is_source =
         |file: &&File| file.is_rust() || (file.path.starts_with("dashboard/src/") && !file.path.ends_with(".d.ts"));
     let wrong = files().iter().filter(is_source).filter_map(|file| {
@@ -42,7 +42,7 @@ fn no_file_is_longer_than_one_can_hold_in_mind() {
 }
 
 #[test]
-fn nothing_is_left_for_later() {
+fn no_file_has_a_marker_of_unfinished_work() {
     let wrong = files().iter().filter(|file| file.is_rust()).flat_map(|file| {
         let lines = file.text.lines().enumerate();
         lines.filter_map(|(number, line)| {
@@ -54,7 +54,7 @@ fn nothing_is_left_for_later() {
 }
 
 #[test]
-fn tests_are_sentences_that_run_and_do_not_sleep() {
+fn tests_have_no_prefix_early_return_or_sleep() {
     let mut wrong = Vec::new();
     for file in files().iter().filter(|file| file.is_rust()) {
         let is_test_file = file.path.starts_with("tests/") || file.path.contains("/tests/");
@@ -91,7 +91,7 @@ fn ignoring_a_test_takes_a_reason() {
 }
 
 #[test]
-fn nothing_names_a_place_of_one_machine() {
+fn no_file_has_a_machine_specific_path() {
     let wrong = files().iter().flat_map(|file| {
         let lines = file.text.lines().enumerate();
         lines.filter_map(|(number, line)| {

@@ -42,7 +42,7 @@ fn is_there(path: &str, name: &str) -> bool {
 }
 
 #[test]
-fn every_test_that_the_table_of_incidents_names_is_there() {
+fn every_test_in_the_table_of_incidents_exists() {
     let named = rows().into_iter().flat_map(|(row, shown_by)| tests(shown_by).into_iter().map(move |test| (row, test)));
     let missing = named.filter(|(_, (path, name))| !is_there(path, name));
     nothing_is_wrong("a test is missing", missing.map(|(row, (path, name))| format!("{row}: {path} {name}")));

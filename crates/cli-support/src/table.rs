@@ -22,8 +22,7 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// Renders titles and rows. Columns of whole numbers are right-aligned, and others left-aligned. Ends with a line
-    /// break.
+    /// Renders titles and rows, with a final line break. Only columns of whole numbers are right-aligned.
     pub fn render(&self) -> String {
         let columns = 0..self.titles.len();
         let widths: Vec<usize> = columns.clone().map(|column| self.width(column)).collect();

@@ -118,8 +118,7 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     tokio::select! {
         () = until_restart(run, &queen) => restart = true,
         failure = queen.failed() => {
-            // Removal from the cluster is intentional. Exit with status 0, so that a supervisor does not restart the
-            // queen.
+            // Removal is intentional, so exit with status 0: a supervisor need not restart this queen.
             anyhow::ensure!(failure == Failure::Removed, "the queen stopped: {failure}");
             tracing::warn!("{failure}");
             return Ok(Exit::Done);

@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-/// A path such as `nodes.fetch.args.url` or `nodes[3].after[0]`. Keys that are not plain words are quoted: `args["a
-/// b"]`.
+/// A path such as `nodes.fetch.args.url` or `nodes[3].after[0]`. Unusual keys are quoted: `args["a b"]`.
 #[derive(Clone, Copy)]
 pub(super) enum Path<'p> {
     /// The whole document.

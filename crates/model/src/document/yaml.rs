@@ -1,5 +1,4 @@
-//! Parses YAML 1.2 into a [`Tree`]. Accepts only values that JSON has, and expands aliases and merge keys within a
-//! budget.
+//! Parses YAML 1.2 into a [`Tree`]. Accepts only JSON values, and expands aliases and merge keys within a budget.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -8,6 +8,14 @@ const MIN_LINE_BYTES: usize = 8;
 /// A longer secret is not used as a password in an HTTP header.
 const MAX_PASSWORD_BYTES: usize = 1 << 10;
 
+/// Ordinary text would contain a shorter pattern, such as the Base64 of a two-letter secret in Latin-1.
+const MIN_PATTERN_BYTES: usize = 4;
+
+/// The punctuation that a form encoder leaves as it is, and its spelling of a space: in Go and Python, in Java and
+/// `URLSearchParams`, in PHP, and in `encodeURIComponent`.
+const FORM_ENCODERS: [(&[u8], &str); 5] =
+    [(b"-._~", "+"), (b"-._~", "%20"), (b"-._*", "+"), (b"-._", "+"), (b"-._~!*'()", "%20")];
+
 /// A quote inside quotes: in shells (two ways), in SQL and YAML, and in CSV.
 const QUOTES: [(char, &str); 4] = [('\'', r"'\''"), ('\'', r#"'"'"'"#), ('\'', "''"), ('"', r#""""#)];
 
@@ -29,9 +37,10 @@ pub(super) fn of(value: &str) -> Vec<Vec<u8>> {
     patterns.extend(base64(value.as_bytes()));
     if value.len() <= MAX_PASSWORD_BYTES {
         // In `Authorization: Basic`, some clients send Latin-1, and those of OAuth 2 encode the secret as a form value.
-        patterns.extend(base64(&latin_1(value)).into_iter().chain(base64(form_encoded(value).as_bytes())));
+        patterns.extend(base64(&latin_1(value)));
+        patterns.extend(FORM_ENCODERS.iter().flat_map(|encoder| base64(form_encoded(value, *encoder).as_bytes())));
     }
-    patterns.retain(|pattern| !pattern.is_empty());
+    patterns.retain(|pattern| pattern.len() >= MIN_PATTERN_BYTES);
     patterns.sort_unstable();
     patterns.dedup();
     patterns
@@ -49,12 +58,12 @@ fn latin_1(text: &str) -> Vec<u8> {
     bytes
 }
 
-fn form_encoded(text: &str) -> String {
+fn form_encoded(text: &str, (kept, space): (&[u8], &str)) -> String {
     let mut encoded = String::new();
     for byte in text.bytes() {
         match byte {
-            b' ' => encoded.push('+'),
-            _ if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) => encoded.push(byte.into()),
+            b' ' => encoded.push_str(space),
+            _ if byte.is_ascii_alphanumeric() || kept.contains(&byte) => encoded.push(byte.into()),
             _ => drop(write!(encoded, "%{byte:02X}")),
         }
     }

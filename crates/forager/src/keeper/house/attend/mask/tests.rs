@@ -88,6 +88,20 @@ fn invalid_escapes_pass_through_and_do_not_prevent_masking() {
 }
 
 #[test]
+fn a_basic_header_is_masked_whichever_library_form_encoded_the_secret() {
+    for encoded in ["a~b%2Ac%21+d", "a~b%2Ac%21%20d", "a%7Eb*c%21+d", "a%7Eb%2Ac%21+d", "a~b*c!%20d"] {
+        let header = base64(format!("id:{encoded}").as_bytes(), "+/");
+        let padding = &header[header.trim_end_matches('=').len()..];
+        check(&["a~b*c! d"], &header, &format!("aWQ6***{padding}"));
+    }
+}
+
+#[test]
+fn a_short_secret_masks_no_ordinary_text() {
+    check(&["ää"], "ää 5O Tk k5 5OQ", "*** 5O Tk k5 5OQ");
+}
+
+#[test]
 fn a_secret_is_masked_under_any_three_encoders() {
     let mut dice = Dice::named("encoders");
     for _ in 0..ROUNDS {

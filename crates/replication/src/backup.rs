@@ -61,21 +61,21 @@ pub struct Verified {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// It does not start like one.
+    /// The file does not start with the magic bytes.
     #[error("not an Antfarm backup; if it is compressed or encrypted, unpack it first")]
     NotABackup,
-    /// Its format is unknown.
+    /// The format version is unknown.
     #[error(
         "the backup has format version {0}, but this build reads version {VERSION}: it is damaged, or needs a newer build"
     )]
     UnknownVersion(u16),
-    /// It ends early, or a length in it is wrong.
+    /// The file ends early, or a frame length is wrong.
     #[error("the backup is truncated or damaged: it ends before its checksum")]
     Truncated,
-    /// Its content has changed.
+    /// The content does not match the checksum.
     #[error("the backup is damaged: its checksum does not match")]
     Checksum,
-    /// Something was appended to it.
+    /// The file has bytes after the checksum.
     #[error("the backup is damaged: there is data after its checksum")]
     TrailingData,
     /// It is intact, but its header cannot be decoded.

@@ -1,11 +1,11 @@
-//! How a replica that is empty becomes a member.
+//! Makes an empty replica a cluster member, by bootstrapping a new cluster or joining an existing one.
 //!
-//! A cluster is initialised only when all its initial members say that they are empty.
-//! The initial member with the lowest id asks all others. Everybody who is empty asks, too: a member that lost its disk
-//! learns in the handshake that the others knew it with another one, and stops.
+//! The initial member with the lowest id initialises the cluster once all others report that they are empty. The other
+//! empty members poll their peers too: a member that lost its disk is then refused in the handshake, because the peers
+//! recorded a different disk id for it, and stops.
 //!
-//! A replica that joins has no initial members: it initialises nothing, and waits until a leader that was told to add it
-//! sends it the log. Meanwhile it knocks at the addresses that it knows, to be told if it has to wait in vain.
+//! A joining replica has no initial members and initialises nothing. It waits until a leader adds it and sends it the
+//! log. Meanwhile it polls its `join` addresses, so that it stops if the cluster refuses it permanently.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,18 +20,18 @@ use crate::transport::{Context, Door, Peers, Purpose, Refusal, Request, Response
 
 const ASK_WITHIN: Duration = Duration::from_millis(500);
 
-/// How long to wait before asking again.
+/// Interval between status polls during bootstrap.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
-/// How long a replica that joins waits before it knocks again.
+/// Interval between a joining replica's polls of its `join` addresses.
 const KNOCK_EVERY: Duration = Duration::from_millis(500);
 
-/// A replica that may be empty.
+/// The Raft operations that bootstrapping and joining need.
 pub(crate) trait Initialise: Send + Sync {
-    /// Whether it has a configuration or a vote; nothing if it has stopped.
+    /// Whether the replica has a configuration or a vote. Returns `None` if it has stopped.
     fn is_initialised(&self) -> impl Future<Output = Option<bool>> + Send;
 
-    /// Makes it the first member of a cluster of these. That another has done so already is no error.
+    /// Initialises a cluster of `members`. It is not an error if the cluster is already initialised.
     fn initialise(&self, members: BTreeMap<MemberId, Member>) -> impl Future<Output = ()> + Send;
 }
 
@@ -42,15 +42,15 @@ pub(crate) struct Bootstrap {
     pub(crate) peers: Arc<Peers>,
 }
 
-/// A replica that is to be added to a cluster.
+/// A replica that waits to be added to an existing cluster.
 pub(crate) struct Joining {
     pub(crate) context: Arc<Context>,
-    /// Where members of the cluster may be.
+    /// The Raft addresses in the `join` setting.
     pub(crate) addresses: Vec<String>,
 }
 
 impl Joining {
-    /// Ends when the replica has a configuration, or will not get one.
+    /// Returns once the replica is initialised or has stopped. Fails if the cluster refuses it.
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
         let mut told = false;
         while replica.is_initialised().await == Some(false) {
@@ -75,7 +75,7 @@ impl Joining {
 }
 
 impl Bootstrap {
-    /// Ends when the replica has a configuration, or must not get one.
+    /// Returns once the replica is initialised or has stopped. Fails if a peer refuses it.
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
         while replica.is_initialised().await == Some(false) {
             let answers = self.ask_all().await;
@@ -113,7 +113,7 @@ impl Bootstrap {
         futures_util::future::join_all(asked).await.into_iter().flatten().collect()
     }
 
-    /// Whether all others answered that they are empty and were told of the same members.
+    /// Whether all other members reported that they are empty and have the same initial members.
     fn may_begin(&self, answers: &BTreeMap<MemberId, StatusV1>) -> bool {
         let ours: Vec<u64> = self.initial_members.keys().map(|id| id.0).collect();
         for (id, status) in answers {

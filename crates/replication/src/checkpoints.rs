@@ -48,7 +48,7 @@ impl Checkpoints {
         self.history().digests.clone()
     }
 
-    /// Adds a checkpoint at the current position, if the time budget allows. Idle replicas all rest at the same one.
+    /// Adds a checkpoint at the current index, if the time budget allows. Idle replicas are all at the same index.
     pub fn take_while_idle(&self) {
         let applied = *self.feed.applied().borrow();
         self.take_if(|history| {

@@ -1,41 +1,41 @@
-//! Versioned bytes of what is stored and sent: `[kind u8][version u16, little endian][bincode payload]`.
+//! The encoding of stored and sent values: `[kind u8][version u16, little endian][bincode payload]`.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// What a blob is. Numbers are only ever added.
+/// The type tag of an encoded value. Existing numbers must never change or be reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Kind {
-    /// In the vote of the log engine.
+    /// The vote in the log engine.
     Vote = 1,
-    /// In the facts «committed» and «purged».
+    /// The value of `Fact::Committed` and `Fact::Purged`.
     LogId = 2,
-    /// In a log record of a membership entry.
+    /// The payload of a membership log entry.
     Membership = 3,
-    /// In the fact «identity».
+    /// The value of `Fact::Identity`.
     Identity = 4,
-    /// In the fact «peer disk».
+    /// The value of `Fact::PeerDisk`.
     PeerDisk = 5,
-    /// In the head of a snapshot file.
+    /// The metadata in a snapshot file's header.
     SnapshotHead = 6,
     /// The first frame of a backup file.
     BackupHeader = 7,
     /// The feature level agreed at bootstrap.
     InitialLevel = 8,
-    /// First frame of a connection, from the one who connects.
+    /// The first frame of a connection, sent by the connecting side.
     Hello = 16,
-    /// Its answer.
+    /// The reply to `Hello`.
     Welcome = 17,
     /// A request to a peer.
     Request = 18,
-    /// Its answer.
+    /// The reply to a `Request`.
     Response = 19,
     /// The last frame of a handshake in protocol version 2.
     Lineage = 20,
 }
 
-/// Why bytes could not be read.
+/// Why a value could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CodecError {
     #[error("the data is of kind {found}, not of kind {expected:?}: it was stored or sent by something else")]
@@ -46,7 +46,7 @@ pub(crate) enum CodecError {
     Malformed(Kind),
 }
 
-/// The newest version of every kind.
+/// The current format version, shared by all kinds.
 pub(crate) const VERSION: u16 = 1;
 const HEADER_BYTES: usize = 3;
 

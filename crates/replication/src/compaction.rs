@@ -19,7 +19,7 @@ const PAUSE_FACTOR: u32 = 2;
 /// The additional pause after a snapshot that did not fit on the disk.
 const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
 
-/// Tracks what a replica writes to its disk, and takes requests to compact it. Cheap to clone.
+/// Tracks a replica's disk usage and accepts requests to compact its log. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Compaction(Arc<Inner>);
 
@@ -27,11 +27,11 @@ pub struct Compaction(Arc<Inner>);
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StorageUsage {
-    /// All entries that this process has applied.
+    /// The total size of the entries that this process has applied.
     pub applied_bytes: u64,
-    /// The latest complete snapshot.
+    /// The size of the latest complete snapshot.
     pub snapshot_bytes: u64,
-    /// The written part of a snapshot in progress.
+    /// The bytes written so far of a snapshot in progress.
     pub partial_bytes: u64,
 }
 

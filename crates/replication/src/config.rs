@@ -1,4 +1,4 @@
-//! What a replica is told at its start, and what openraft is told because of it.
+//! The replica's configuration, and the openraft settings derived from it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,85 +10,86 @@ use openraft::{Config, SnapshotPolicy};
 use crate::disk_watch::STANDSTILL_TIMEOUTS;
 use crate::member::Member;
 
-/// What a replica is told at its start. [`ReplicaConfig::new`] fills in what the defaults are for.
+/// The configuration of a replica. [`ReplicaConfig::new`] fills in the defaults.
 #[derive(Debug, Clone)]
 pub struct ReplicaConfig {
-    /// The cluster. A replica of another one is refused.
+    /// The cluster name. Peers with a different one are refused.
     pub cluster: Name,
     /// The upper 16 bits of every epoch of a new cluster. A restored cluster ignores it.
     pub generation: u16,
-    /// This member.
+    /// This replica's member id.
     pub member: MemberId,
-    /// Where it takes connections of its peers (`host:port`).
+    /// The address on which it accepts peer connections (`host:port`).
     pub raft_listen: String,
-    /// The members that the cluster begins with, this one among them; none if it joins.
+    /// The founding members, including this one. Empty if this replica joins an existing cluster.
     pub initial_members: BTreeMap<MemberId, Member>,
-    /// Where members of the cluster take connections of their peers, if this one joins: it waits until it is added.
+    /// Raft addresses of the existing cluster that this replica joins. The replica waits until a leader adds it.
     pub join: Vec<String>,
     /// Interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// A follower that hears no leader campaigns after at least this, at least three heartbeats.
+    /// The minimum time without a leader before a follower campaigns. Must be at least three heartbeat intervals.
     pub election_timeout_min: Duration,
-    /// The longest such wait, and how long a leader counts as alive after it was heard. Measured latency is added to both.
+    /// The maximum election timeout, and how long a leader counts as alive after its last message. Measured latency is
+    /// added to both.
     pub election_timeout_max: Duration,
-    /// No snapshot is taken before that much was applied since the last one.
+    /// The minimum size of the entries applied between two automatic snapshots.
     pub snapshot_floor_bytes: u64,
-    /// How many entries stay in the log behind a snapshot, for followers that are a little behind.
+    /// How many entries before a snapshot stay in the log, so that slightly lagging followers need no snapshot.
     pub entries_kept: u64,
-    /// How many proposals may be under way; more wait.
+    /// The maximum number of proposals in flight. Further ones wait.
     pub proposals_in_flight: usize,
-    /// How many outcomes a reader of [`Replica::outcomes`](crate::Replica::outcomes) may be behind.
+    /// How many outcomes a reader of [`Replica::outcomes`](crate::Replica::outcomes) may lag before it misses some.
     pub outcomes_kept: usize,
-    /// How large entries and frames may be.
+    /// Size limits for entries and frames.
     pub limits: Limits,
 }
 
-/// Why a [`ReplicaConfig`] makes no sense.
+/// Why a [`ReplicaConfig`] is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidConfig {
-    /// The times contradict each other.
+    /// The heartbeat interval and the election timeouts are inconsistent.
     #[error(
         "invalid election timeout ({election_min:?} to {election_max:?}): the minimum must be at least three \
          heartbeats ({heartbeat:?}), the maximum must be greater, and all must be at least a millisecond"
     )]
     Times {
-        /// The heartbeat.
+        /// The heartbeat interval.
         heartbeat: Duration,
-        /// The least time-out.
+        /// The minimum election timeout.
         election_min: Duration,
-        /// The greatest.
+        /// The maximum election timeout.
         election_max: Duration,
     },
-    /// A bound is zero or too small to work with.
+    /// A setting is below its minimum.
     #[error("{name} is {value}, and must be at least {least}")]
     TooSmall {
-        /// Its name.
+        /// The name of the setting.
         name: &'static str,
-        /// What was given.
+        /// The configured value.
         value: u64,
-        /// The least that works.
+        /// The minimum value.
         least: u64,
     },
-    /// Two members have one address.
+    /// Two initial members have the same Raft address.
     #[error("members {first} and {second} have the same address {address}: each needs its own")]
     SharedAddress {
-        /// One member.
+        /// The member with the lower id.
         first: MemberId,
-        /// The other.
+        /// The member with the higher id.
         second: MemberId,
-        /// The address.
+        /// The shared address.
         address: String,
     },
 }
 
-/// Frames carry an entry and what surrounds it.
+/// The room that a frame needs in addition to its entries.
 const FRAME_OVERHEAD_BYTES: u32 = 64 << 10;
 
-/// Of one AppendEntries request.
+/// The size limit for the entries of one `AppendEntries` request.
 const BATCH_BYTES: u32 = 512 << 10;
 
 impl ReplicaConfig {
-    /// A configuration with the defaults: heartbeat 50 ms, election time-out 150 to 300 ms.
+    /// A configuration with the defaults: heartbeat 50 ms, election timeout 150 to 300 ms.
     pub fn new(
         cluster: Name,
         member: MemberId,
@@ -113,7 +114,7 @@ impl ReplicaConfig {
         }
     }
 
-    /// Checks the relations between the values.
+    /// Checks that the settings are in range and consistent with each other.
     pub fn check(&self) -> Result<(), InvalidConfig> {
         let (heartbeat, min, max) = (self.heartbeat, self.election_timeout_min, self.election_timeout_max);
         if heartbeat < Duration::from_millis(1) || min < heartbeat * 3 || max <= min {
@@ -139,13 +140,13 @@ impl ReplicaConfig {
         Ok(())
     }
 
-    /// How many bytes of entries go into one message, unless one entry alone has more: it must fit the frame of a
+    /// The size limit for a batch of entries; a single larger entry is sent alone. A batch must fit in the frame of a
     /// 0.1.0 peer with the same limits.
     pub(crate) fn entries_bytes(&self) -> usize {
         BATCH_BYTES.min(self.limits.frame_bytes - FRAME_OVERHEAD_BYTES) as usize
     }
 
-    /// Not much more than what is kept in any case may gather before a snapshot is asked for.
+    /// Entries between checks for a due snapshot. Scales with `entries_kept`, so the log does not grow far beyond that.
     fn entries_between_questions(&self) -> u64 {
         if planted(Bug::PurgedAtOnce) {
             return 1;
@@ -153,12 +154,12 @@ impl ReplicaConfig {
         (self.entries_kept / 2).clamp(1, MOST_ENTRIES_BETWEEN_QUESTIONS)
     }
 
-    /// After how long a disk that syncs nothing stands still.
+    /// How long pending writes may make no progress before the disk counts as stalled.
     pub(crate) fn standstill(&self) -> Duration {
         self.election_timeout_max * STANDSTILL_TIMEOUTS
     }
 
-    /// What openraft is told. Each value that differs from its default has its reason in `DESIGN.md`.
+    /// Builds the openraft configuration. `DESIGN.md` explains each value that differs from openraft's default.
     pub(crate) fn to_openraft(&self) -> Result<Config, openraft::ConfigError> {
         Config {
             cluster_name: self.cluster.to_string(),
@@ -181,15 +182,15 @@ impl ReplicaConfig {
     }
 }
 
-/// With ticks off, openraft uses these two only as request deadlines and as its leader lease. `election/` and the transport
-/// enforce shorter, measured ones.
+/// With ticks off, openraft uses these two only as request deadlines and as its leader lease. `election/` and the
+/// transport enforce shorter, measured ones.
 const OPENRAFT_HEARTBEAT_MS: u64 = 10 * 1000;
 const OPENRAFT_ELECTION_MS: u64 = 60 * 60 * 1000;
 
-/// One whole transfer of a snapshot; its chunks have deadlines of their own.
+/// The timeout for a whole snapshot transfer. Each chunk also has its own deadline.
 const SNAPSHOT_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
-/// openraft asks at least this often whether a snapshot is due; the state machine answers by bytes.
+/// openraft checks at least this often whether a snapshot is due. The state machine decides by the bytes applied.
 const MOST_ENTRIES_BETWEEN_QUESTIONS: u64 = 256;
 
 const PURGE_BATCH_ENTRIES: u64 = 64;

@@ -1,4 +1,4 @@
-//! The running replica behind the handle: openraft behind a trait object.
+//! Implements the operations of `Replica` on openraft, behind a trait object.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -39,17 +39,17 @@ use crate::types::{Payload, Types};
 
 pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// A proposal under way.
+/// A proposal in flight. Resolves to its outcome.
 pub(crate) type Proposal = BoxFuture<'static, Result<Arc<Outcome>, ProposeError>>;
 
-/// A leader that was elected just now refuses for a moment, until a quorum has answered it once.
+/// How often a quorum read is retried. A new leader refuses reads until a quorum has responded to it once.
 const LEASE_RETRIES: u32 = 250;
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(1);
 
 /// The limit for each step of a quorum read while a quorum keeps responding: the heartbeat round, and applying the log.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The least timeout of a leadership transfer. It covers syncs that have become slow since the last write.
+/// The minimum timeout of a leadership transfer. It covers syncs that have become slow since the last write.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The operations behind the handle. The futures are boxed because the body of an `async fn` is compiled in every crate
@@ -234,7 +234,7 @@ impl RaftCore {
         matches!(*self.leadership.borrow(), Leadership::Leading { .. })
     }
 
-    /// Resolves when no quorum responds, but not before one had the time to.
+    /// Resolves when no quorum responds. Waits at least one contact timeout, to give the quorum time to respond.
     async fn quorum_lost(&self) {
         let timing = &self.context.timing;
         tokio::time::sleep(timing.contact_timeout()).await;
@@ -243,7 +243,7 @@ impl RaftCore {
         }
     }
 
-    /// One quorum read: the term comes from its answer, which belongs to the leadership that the quorum confirmed.
+    /// Confirms leadership with one quorum read. The term comes from the read, so it is the term the quorum confirmed.
     async fn confirm(&self) -> Result<Office, NotLeading> {
         let read = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_TIMEOUT);
         let linearizer = match self.raft.get_read_linearizer(read).await {
@@ -268,7 +268,7 @@ impl RaftCore {
         }
     }
 
-    /// Who leads instead of this member.
+    /// The leader that `forward` names, unless it is this member.
     pub(crate) fn other(&self, forward: &ForwardToLeader<Types>) -> Option<MemberId> {
         forward.leader_id.map(MemberId).filter(|leader| *leader != self.config.member)
     }
@@ -360,8 +360,8 @@ impl Initialise for Raft<Types, StateMachine> {
     }
 }
 
-/// Keeps the hints of leadership and members up to date, and notices when the replica stops by itself. Whose disk stands
-/// still does not lead, whatever consensus says, which may be waiting for that disk.
+/// Publishes the leadership and membership hints, and reports a fatal error of openraft. A leader whose disk has
+/// stalled is published as a follower, because openraft may be blocked on that disk and still report it as leader.
 pub(crate) async fn watch_metrics(
     metrics: Metrics,
     mut still: watch::Receiver<bool>,

@@ -1,10 +1,10 @@
-//! Whether the disk stands still: something waits to become durable, and for long nothing has.
+//! Detects a stalled disk: writes are pending, and none has become durable for a long time.
 //!
-//! A disk that fails says so, and ends the replica. One that hangs says nothing: the others commit without it, so its queen
-//! would lead for as long as it hangs, with an ever longer tail that only its memory has.
-//! Such a leader gives up office until its disk goes on: it does not show as leading any more, and its
-//! [gate](crate::transport::Gate) is shut, so that the others elect another one. That asks nothing of the disk. If all disks
-//! hang, nobody is elected, and nobody tries again before one goes on.
+//! A failing disk returns an error, which stops the replica. A hung disk returns nothing, and the followers commit
+//! without it, so its queen would keep leading with a growing log tail that it holds only in memory.
+//! Such a leader steps down until its disk recovers: it stops reporting itself as leader and closes its
+//! [gate](crate::transport::Gate), so that the followers elect another. This needs no disk write. If all disks hang,
+//! no leader is elected, and no member campaigns again until a disk recovers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,13 +14,13 @@ use antfarm_planted::{Bug, planted};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// A disk stands still when it has made nothing durable for so many of the longest election time-outs.
+/// A disk counts as stalled after this many maximum election timeouts without a completed write.
 pub(crate) const STANDSTILL_TIMEOUTS: u32 = 10;
 
-/// How often it is looked at, in that time.
+/// The number of checks per stall limit.
 const LOOKS: u32 = 6;
 
-/// What waits for the disk, and since when. A clone is the same one.
+/// Tracks pending writes and when they last made progress. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct DiskWatch {
     env: Env,
@@ -30,17 +30,16 @@ pub(crate) struct DiskWatch {
 #[derive(Debug, Default)]
 struct Queue {
     waiting: u64,
-    /// When something last became durable, or began to wait where nothing did.
+    /// When a write last completed, or was added to an empty queue.
     moved_at: Duration,
 }
 
 impl DiskWatch {
-    /// Nothing waits.
     pub(crate) fn new(env: Env) -> Self {
         Self { env, queue: Arc::default() }
     }
 
-    /// One change more waits.
+    /// Records that a write was queued.
     pub(crate) fn queued(&self) {
         let now = self.env.monotonic();
         let mut queue = self.queue();
@@ -50,7 +49,7 @@ impl DiskWatch {
         queue.waiting += 1;
     }
 
-    /// One waits no more, however it ended.
+    /// Records that a write completed, successfully or not.
     pub(crate) fn done(&self) {
         let now = self.env.monotonic();
         let mut queue = self.queue();
@@ -58,7 +57,7 @@ impl DiskWatch {
         queue.moved_at = now;
     }
 
-    /// For how long nothing has moved although something waits.
+    /// How long the pending writes have made no progress. Zero if there are none.
     pub(crate) fn still_for(&self) -> Duration {
         let now = self.env.monotonic();
         let queue = self.queue();
@@ -69,7 +68,7 @@ impl DiskWatch {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Tells when the disk stands still, which it does after `limit`, and when it goes on. Never returns.
+    /// Sets `still` while the disk has made no progress for more than `limit`, and logs each change. Never returns.
     pub(crate) async fn run(self, limit: Duration, still: watch::Sender<bool>) {
         loop {
             sleep(limit / LOOKS).await;
@@ -95,7 +94,7 @@ mod tests {
 
     use super::*;
 
-    /// A clock that a test sets, in milliseconds.
+    /// A manually advanced clock, in milliseconds.
     #[derive(Clone, Default)]
     struct ByHand(Arc<AtomicU64>);
 

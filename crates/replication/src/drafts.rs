@@ -1,8 +1,8 @@
-//! Graphs are read before their submission is applied, and never while the state is locked.
+//! Decodes and compiles graphs into drafts before their submission is applied, outside the state lock.
 //!
-//! A large graph comes in parts. Each replica begins to read it when the last part is applied, beside the log, on a thread
-//! that may be held up; the leader submits it when all voters within reach say that they have read it. What was read
-//! follows from the bytes alone, so it matters to nobody who has read them, and when.
+//! A large graph is uploaded in parts. After applying the last part, each replica builds the draft on a blocking thread
+//! while it keeps applying the log. The leader proposes the submission once all reachable voters have their drafts.
+//! A draft depends only on the uploaded bytes, so the state does not depend on when each replica builds it.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,35 +20,35 @@ use crate::feed::Feed;
 use crate::member::Member;
 use crate::transport::{Peers, Purpose, ReadV1, Request, Response};
 
-/// Graphs with more bytes in the command itself are read on a thread that may be held up, too.
+/// An inline graph larger than this is also built on a blocking thread.
 const MAX_AT_ONCE_BYTES: usize = 64 << 10;
 
-/// How much longer than this replica the others may take to read a graph, at most.
+/// How long the leader waits for the other voters' drafts after finishing its own.
 const OTHERS_BEHIND: Duration = Duration::from_secs(1);
 
-/// Who does not answer for so long is not waited for.
+/// The leader stops waiting for a voter that does not respond within this time.
 const ANSWER_WITHIN: Duration = Duration::from_millis(250);
 
-/// How long another replica that is still reading is left alone.
+/// Interval between polls of a voter that is still building its draft.
 const ASK_EVERY: Duration = Duration::from_millis(5);
 
-/// The graphs that this replica reads ahead: no more than the state has uploads. Cheap to clone.
+/// The drafts that this replica builds in advance, at most one per upload in the state. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Drafting {
     env: Env,
     feed: Feed,
-    /// The last entry of which the graphs were begun.
+    /// The index of the last entry that was checked for completed uploads.
     followed: Arc<AtomicU64>,
-    /// By upload.
+    /// The drafts that were started, by upload id.
     begun: Arc<Mutex<BTreeMap<u64, Reading>>>,
 }
 
-/// A graph that is being read.
+/// A draft that is being built or is ready.
 #[derive(Clone)]
 struct Reading {
-    /// Closed when it is over.
+    /// Closed when the draft is ready.
     over: watch::Receiver<()>,
-    /// What was read, until it is taken.
+    /// The finished draft, until it is taken.
     draft: Arc<Mutex<Option<Draft>>>,
 }
 
@@ -57,7 +57,7 @@ impl Drafting {
         Self { env, feed, followed: Arc::default(), begun: Arc::default() }
     }
 
-    /// What was read of the graphs that an entry submits, which is about to be applied. Waits for what is being read.
+    /// Returns the drafts of the graphs that `entry` submits, waiting for unfinished ones. Call before applying it.
     pub(crate) async fn drafts_for(&self, entry: &Entry) -> Drafts {
         let mut drafts = Drafts::default();
         for command in &entry.commands {
@@ -80,17 +80,17 @@ impl Drafting {
             GraphSource::Uploaded { upload, parts } => {
                 let begun = self.begun().remove(upload);
                 if let Some(mut reading) = begun {
-                    let _ = reading.over.changed().await; // it is closed, and never changes
+                    let _ = reading.over.changed().await; // only ever closed, never sent to
                     return reading.draft.lock().unwrap_or_else(PoisonError::into_inner).take();
                 }
-                // It was not begun: the parts are from a snapshot. If some are missing, apply says so.
+                // No draft was started because the parts came from a snapshot. `apply` reports missing parts.
                 self.feed.read(|state| state.uploaded(*upload, *parts))?
             }
         };
         Some(self.env.blocking(move || Draft::read(parts)).await)
     }
 
-    /// An entry was applied: begins to read the graphs whose last part it brought, and forgets those that are gone.
+    /// Call after applying `entry`. Starts drafts for the uploads that it completed, and drops those of removed ones.
     pub(crate) fn follow(&self, index: LogIndex, entry: &Entry) {
         let mut begun = self.begun();
         if !begun.is_empty() {
@@ -119,29 +119,29 @@ impl Drafting {
         });
     }
 
-    /// Waits until an upload that is complete was read here, or is gone.
+    /// Waits until this replica has built the draft of a complete upload. Returns at once if none was started.
     pub(crate) async fn drafted(&self, upload: u64) {
         let begun = self.begun().get(&upload).cloned();
         if let Some(mut reading) = begun {
-            let _ = reading.over.changed().await; // it is closed, and never changes
+            let _ = reading.over.changed().await; // only ever closed, never sent to
         }
     }
 
-    /// Whether there is nothing to wait for: an upload that is complete was read here, or is gone.
+    /// Whether this replica has applied up to `asked.applied`, and the upload's draft is ready or not needed.
     pub(crate) fn has_read(&self, asked: ReadV1) -> bool {
-        let is_over = |reading: &Reading| reading.over.has_changed().is_err(); // it is closed
+        let is_over = |reading: &Reading| reading.over.has_changed().is_err(); // an error means closed
         self.followed.load(Ordering::Acquire) >= asked.applied && self.begun().get(&asked.upload).is_none_or(is_over)
     }
 
-    /// Waits until others have read an upload that was read here, too: who comes to its submission first would hold up the
-    /// entries behind it. The submission is right in any case.
+    /// Waits until `others` have their drafts too, because a replica that reaches the submission without its draft
+    /// delays the entries after it. This affects only latency, not correctness.
     pub(crate) async fn drafted_by(&self, others: BTreeMap<MemberId, Member>, peers: &Peers, upload: u64) {
         let asked = ReadV1 { upload, applied: self.followed.load(Ordering::Acquire) };
         let all = others.iter().map(|(id, member)| has_read_it(peers, *id, member, asked));
         let _ = timeout(OTHERS_BEHIND, join_all(all)).await;
     }
 
-    /// Another state, which has applied so much, has taken the place of the one whose uploads were read.
+    /// Drops all drafts, after a snapshot at index `applied` has replaced the state.
     pub(crate) fn clear(&self, applied: LogIndex) {
         self.begun().clear();
         self.followed.store(applied.0, Ordering::Release);
@@ -152,7 +152,7 @@ impl Drafting {
     }
 }
 
-/// Waits until a member has read a graph. One that cannot be asked is not waited for.
+/// Polls a member until it has its draft. Gives up if a request fails.
 async fn has_read_it(peers: &Peers, id: MemberId, member: &Member, asked: ReadV1) {
     let request = Request::HasRead(asked);
     let ask = || peers.call(id, &member.raft, Purpose::Control, &request, ANSWER_WITHIN);

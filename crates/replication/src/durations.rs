@@ -1,10 +1,10 @@
-//! How long something takes that is done again and again.
+//! Timing statistics for repeated operations.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Where one kind of thing is timed. Cheap to clone.
+/// Accumulates the durations of one kind of operation. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Durations(Arc<Micros>);
 
@@ -15,19 +15,19 @@ struct Micros {
     longest: AtomicU64,
 }
 
-/// How often something was done since the start of the process, and how long it took.
+/// How often an operation ran since the process started, and how long it took.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Timed {
-    /// How often.
+    /// The number of runs.
     pub number: u64,
-    /// All together.
+    /// The total duration of all runs.
     pub total: Duration,
-    /// The longest.
+    /// The duration of the longest run.
     pub longest: Duration,
 }
 
 impl Durations {
-    /// Once more, which took so long.
+    /// Records one run.
     pub(crate) fn add(&self, took: Duration) {
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         self.0.total.fetch_add(micros, Ordering::Relaxed);
@@ -35,7 +35,7 @@ impl Durations {
         self.0.number.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// What there was until now.
+    /// The statistics so far.
     pub(crate) fn timed(&self) -> Timed {
         let micros = |of: &AtomicU64| Duration::from_micros(of.load(Ordering::Relaxed));
         let Micros { number, total, longest } = &*self.0;

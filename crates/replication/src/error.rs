@@ -1,4 +1,4 @@
-//! What each operation of a replica can answer, and what the caller should do.
+//! The errors of each replica operation.
 
 use antfarm_model::{MemberId, Name};
 use antfarm_storage::StorageError;
@@ -9,48 +9,48 @@ use crate::member::Member;
 /// Why a replica did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The configuration makes no sense.
+    /// The configuration is invalid.
     #[error("invalid replica configuration: {0}")]
     Config(#[from] InvalidConfig),
-    /// openraft refuses its part of the configuration.
+    /// openraft rejected its configuration.
     #[error("invalid replica configuration: {0}")]
     RaftConfig(#[from] openraft::ConfigError),
-    /// The data folder belongs to another cluster.
+    /// The data directory belongs to another cluster.
     #[error(
         "the data directory belongs to cluster {found}, not to {expected}: correct the directory or the cluster id"
     )]
     OtherCluster {
         /// The cluster in the configuration.
         expected: Name,
-        /// The cluster in the folder.
+        /// The cluster recorded in the data directory.
         found: Name,
     },
-    /// The data folder belongs to another member.
+    /// The data directory belongs to another member.
     #[error("the data directory belongs to member {found}, not to {expected}: correct the directory or the member id")]
     OtherMember {
         /// The member in the configuration.
         expected: MemberId,
-        /// The member in the folder.
+        /// The member recorded in the data directory.
         found: MemberId,
     },
-    /// The data folder has a log or a vote but no identity, or one that cannot be read.
+    /// The data directory has a log or a vote but no identity, or its identity cannot be decoded.
     #[error(
         "the data directory has lost its identity and will not be used. Remove this member from the cluster, wipe the \
          directory, and join again under a new member id"
     )]
     IdentityLost,
-    /// The address for peers cannot be listened at.
+    /// The Raft address cannot be bound.
     #[error("cannot listen for peers at {address}: {source}")]
     Listen {
-        /// The address.
+        /// The configured listen address.
         address: String,
-        /// The operating system's answer.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// The storage failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// What is stored cannot be used.
+    /// The stored identity, log or snapshot cannot be loaded.
     #[error("the stored log or snapshot cannot be used: {0}")]
     Stored(String),
 }
@@ -58,10 +58,10 @@ pub enum StartError {
 /// Why a replica cannot act as the leader now.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotLeading {
-    /// Another member leads, or nobody that this one knows of.
+    /// Another member is the leader, or no leader is known.
     #[error("this member is not the leader{}", leader_hint(.leader.as_ref()))]
     NotLeader {
-        /// Who seems to lead.
+        /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
     /// No quorum answered in time.
@@ -72,41 +72,41 @@ pub enum NotLeading {
     Stopped,
 }
 
-/// What became of a proposal that has no outcome.
+/// Why a proposal returned no outcome.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Nothing was appended: this member does not lead in that epoch.
     #[error("this member is not the leader in that epoch{}; nothing was appended", leader_hint(.leader.as_ref()))]
     NotLeading {
-        /// Who seems to lead.
+        /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
     /// Nothing was appended: the entry is too large.
     #[error("an entry of {bytes} bytes is larger than entry_bytes ({limit}); nothing was appended")]
     TooLarge {
-        /// Its size.
+        /// The size of the encoded entry.
         bytes: u64,
-        /// The limit.
+        /// The `entry_bytes` limit.
         limit: u32,
     },
     /// Nothing was appended: the replica has stopped.
     #[error("the replica has stopped; nothing was appended")]
     Stopped,
-    /// Leadership was lost while the entry was under way: it may be committed, now or later, or never.
+    /// Leadership was lost while the entry was in flight: it may be committed now, later or never.
     #[error("leadership was lost while the entry was in flight: it may or may not take effect")]
     OutcomeUnknown,
 }
 
-/// Why leadership was not handed over.
+/// Why a leadership transfer failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransferError {
-    /// Only the leader can hand over.
+    /// This member is not the leader.
     #[error("this member is not the leader{}", leader_hint(.leader.as_ref()))]
     NotLeader {
-        /// Who seems to lead.
+        /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
-    /// There is no other voter, or not the one that was named.
+    /// There is no other voter, or the named member is not one.
     #[error("there is no such voter to transfer leadership to")]
     NoSuchVoter,
     /// The other voter did not take over in time; this member may lead again.
@@ -120,27 +120,27 @@ pub enum TransferError {
 /// Why the membership was not changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// Only the leader can.
+    /// This member is not the leader.
     #[error("this member is not the leader{}", leader_hint(.leader.as_ref()))]
     NotLeader {
-        /// Who seems to lead.
+        /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
-    /// Another change has not come to its end.
+    /// Another membership change is in progress.
     #[error(
         "another membership change is in progress: wait for it to finish, check the cluster status, then try again"
     )]
     UnderWay,
-    /// A member with that id is somewhere else.
+    /// A member with that id already exists at different addresses.
     #[error(
         "member {id} already exists, at {} (http) and {} (raft): use those addresses, or another id",
         .member.http,
         .member.raft
     )]
     IdTaken {
-        /// The id.
+        /// The requested id.
         id: MemberId,
-        /// Where that member is.
+        /// The existing member's addresses.
         member: Member,
     },
     /// A member with that id was removed.
@@ -151,18 +151,18 @@ pub enum ChangeError {
     /// Another member has that address.
     #[error("{address} is an address of member {id}: each member needs two distinct addresses of its own")]
     AddressTaken {
-        /// The address.
+        /// The conflicting address.
         address: String,
-        /// Whose it is.
+        /// The member that has it.
         id: MemberId,
     },
-    /// There are enough.
+    /// The cluster already has the maximum number of members.
     #[error("the cluster already has the maximum of {0} members: remove one first")]
     TooMany(usize),
-    /// There never was such a member.
+    /// No current or removed member has that id.
     #[error("there is no member {0}: `antfarm cluster status` lists the members")]
     Unknown(MemberId),
-    /// A learner does not have what was committed.
+    /// The learner lacks committed entries.
     #[error(
         "member {id} has yet to catch up: it is {behind} entries behind the commit index and would delay commits as a \
          voter; try again when `antfarm cluster status` shows it has caught up, or check its log if it stays behind"
@@ -173,10 +173,10 @@ pub enum ChangeError {
         /// How many entries it lacks.
         behind: u64,
     },
-    /// A learner does not answer.
+    /// The learner does not respond.
     #[error("member {0} does not respond at its raft address: start it, or check the network")]
     NotReachable(MemberId),
-    /// The change would leave a cluster that can commit nothing.
+    /// No quorum of the resulting voters responds, so the cluster could not commit after the change.
     #[error(
         "no majority of the {voters} voters after this change is reachable (unreachable: {}), so the cluster would be \
          unavailable: bring them back, or add and promote others first",
@@ -185,16 +185,16 @@ pub enum ChangeError {
     NoQuorumLeft {
         /// How many voters there would be.
         voters: usize,
-        /// Those that do not answer.
+        /// The voters that do not respond.
         silent: Vec<MemberId>,
     },
-    /// Nobody would be left to vote.
+    /// The member to remove is the only voter.
     #[error("member {0} is the only voter: add and promote another one first")]
     LastVoter(MemberId),
-    /// The leader is to be removed, and could not hand over.
+    /// The member to remove is the leader, and transferring leadership failed.
     #[error("this member is the leader, and member {0} did not take over in time: try again")]
     NotHandedOver(MemberId),
-    /// It was not committed in time, or leadership was lost meanwhile: it may be in force, now or later, or never.
+    /// The change timed out, or leadership was lost meanwhile: it may take effect now, later or never.
     #[error("the change was not committed in time: it may or may not take effect; a retry is safe")]
     OutcomeUnknown,
     /// The replica has stopped.
@@ -202,29 +202,29 @@ pub enum ChangeError {
     Stopped,
 }
 
-/// Why a replica stopped by itself. The process must say so and exit.
+/// Why a replica stopped on its own. The process must report the failure and exit.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
     /// Storage failed, or a stored or replicated value cannot be read.
     #[error("the replica has stopped because its storage failed: {0}")]
     Storage(String),
-    /// A bug.
+    /// A task panicked, which is a bug.
     #[error("the replica has stopped because one of its tasks panicked: this is a bug")]
     Panicked,
     /// The cluster refuses this member.
     #[error("member {member} refuses this one: {reason}")]
     Refused {
-        /// Who refuses.
+        /// The member that refused.
         member: MemberId,
-        /// In its words.
+        /// The reason that it gave.
         reason: String,
     },
     /// The cluster that this member wants to join refuses it.
     #[error("the queen at {address} refuses this one: {reason}")]
     NotTaken {
-        /// Where.
+        /// The `join` address of the queen that refused.
         address: String,
-        /// In its words.
+        /// The reason that it gave.
         reason: String,
     },
     /// This member was removed from the cluster.

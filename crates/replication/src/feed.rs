@@ -1,4 +1,4 @@
-//! The replicated state for its readers: a lock for short reads, and the outcomes in order.
+//! Shares the replicated state with readers: a lock for short reads, and an ordered stream of outcomes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,17 +9,17 @@ use tokio::sync::{broadcast, watch};
 
 use crate::state_lock::StateLock;
 
-/// Above every Raft term.
+/// An exclusive upper bound for Raft terms. An epoch's upper 16 bits hold the generation.
 const TERM_LIMIT: u64 = 1 << 48;
 
-/// The state, and everybody who is told when it changes. Cheap to clone.
+/// The state and the channels that announce its changes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Feed {
     state: Arc<StateLock<State>>,
     applied: watch::Sender<LogIndex>,
-    /// The epoch of term 0, so that a proposal does not wait for the state's lock.
+    /// The epoch of term 0, cached so that a proposal does not wait for the state lock.
     epoch_base: Arc<AtomicU64>,
-    /// Nothing when the replica has stopped.
+    /// `None` once the replica has stopped.
     outcomes: Arc<Mutex<Option<broadcast::Sender<Item>>>>,
 }
 
@@ -29,17 +29,17 @@ enum Item {
     Installed(LogIndex),
 }
 
-/// Outcomes of applied entries, in order, from the moment of the subscription on.
+/// The outcomes of the entries applied since the subscription, in log order.
 #[derive(Debug)]
 pub struct Outcomes(broadcast::Receiver<Item>);
 
-/// Why the next outcome is not simply the next one.
+/// Why the stream of outcomes was interrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Gap {
-    /// The reader was too slow: that many were dropped. The next call gives what comes after them.
+    /// The reader was too slow and missed this many outcomes. The next call continues after them.
     #[error("the reader was too slow, {0} outcomes are missing: read the state again")]
     Lagged(u64),
-    /// A snapshot replaced the state: what led up to this index has no outcomes here.
+    /// A snapshot replaced the state. The entries that it covers, up to this index, produce no outcomes.
     #[error("a snapshot up to index {0} replaced the state: read it again")]
     Installed(LogIndex),
     /// The replica has stopped.
@@ -48,9 +48,9 @@ pub enum Gap {
 }
 
 impl Outcomes {
-    /// Waits for the next outcome. After [`Gap::Lagged`] and [`Gap::Installed`] the stream goes on.
+    /// Waits for the next outcome. The stream continues after [`Gap::Lagged`] and [`Gap::Installed`].
     ///
-    /// Safe to drop half-way: nothing is lost.
+    /// Cancel safe: dropping the future loses no outcome.
     pub async fn next(&mut self) -> Result<Arc<Outcome>, Gap> {
         self.next_with_time().await.map(|(outcome, _)| outcome)
     }
@@ -83,11 +83,11 @@ impl Feed {
         self.state.with(f)
     }
 
-    /// Applies an entry, with what was read for it, and tells everybody. What it discarded is for the caller to free.
+    /// Applies an entry with its drafts and publishes the outcome. The caller frees the returned garbage.
     pub(crate) fn apply(&self, position: Position, entry: &Entry, drafts: &mut Drafts) -> (Arc<Outcome>, Garbage) {
         let (outcome, garbage) = self.write(|state| {
             let outcome = state.apply_drafted(position, entry, drafts);
-            trace_ready(&outcome); // before anybody can see it and send what is assigned in the same entry
+            trace_ready(&outcome); // under the lock, so it is logged before this entry's assignments are sent
             (outcome, state.take_garbage())
         });
         let outcome = Arc::new(outcome);
@@ -95,19 +95,19 @@ impl Feed {
         (outcome, garbage)
     }
 
-    /// Steps over an entry that carries no commands.
+    /// Advances past an entry that carries no commands.
     pub(crate) fn skip(&self, position: Position) {
         self.write(|state| state.skip(position));
         self.applied.send_replace(position.index);
     }
 
-    /// Steps over a change of the membership by which these were removed.
+    /// Advances past a membership entry and records the members that it removed.
     pub(crate) fn skip_membership(&self, position: Position, removed: impl IntoIterator<Item = MemberId>) {
         self.write(|state| state.skip_membership(position, removed));
         self.applied.send_replace(position.index);
     }
 
-    /// Puts another state in place of this one, which is for the caller to free.
+    /// Replaces the state. Returns the old one for the caller to free.
     pub(crate) fn install(&self, state: State) -> State {
         let index = state.applied().index;
         let former = self.write(|current| std::mem::replace(current, state));
@@ -146,7 +146,7 @@ impl Feed {
         })
     }
 
-    /// Nobody listening is not an error.
+    /// Publishes `item` and the applied index. It is not an error if there are no subscribers.
     fn tell(&self, item: Item, index: LogIndex) {
         if let Some(outcomes) = self.outcomes.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
             let _ = outcomes.send(item);
@@ -155,7 +155,7 @@ impl Feed {
     }
 }
 
-/// Tells which instances have become ready, for who measures how soon they are started.
+/// Logs the instances that became ready, for measuring dispatch latency.
 fn trace_ready(outcome: &Outcome) {
     if !tracing::enabled!(target: "antfarm_timing", tracing::Level::TRACE) {
         return;

@@ -1,4 +1,4 @@
-//! Hostile bytes for what disks hold of Raft.
+//! Fuzzes the decoders of stored Raft data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -23,10 +23,10 @@ use crate::types::{Membership, Payload, RaftEntry, SnapshotMeta, StoredMembershi
 
 pub(crate) const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// A list that grows is there twice, once of them with room for as much again.
+/// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
 pub(crate) const GROWTH: usize = 3;
 
-/// What a B-tree takes for each small element, its nodes half full: eleven places, pointers and neighbours.
+/// Memory per small B-tree element, with its eleven-slot nodes half full, including pointers.
 const TREE_ELEMENT_BYTES: usize = 64;
 
 pub(crate) fn decode<T: DeserializeOwned>(kind: Kind) -> impl Fn(&[u8]) -> Option<T> + Sync {
@@ -140,7 +140,7 @@ fn contents_of_snapshots() {
     };
     Target::new(FOLDER, "contents_of_snapshots")
         .sample(State::new(0).snapshot().records().flat_map(framed).collect::<Vec<u8>>())
-        // As snapshot files have it: the content is written to a disk in memory first, and a chunk gets its room at once.
+        // The limits of snapshot files: the content is copied to a memory disk, and a chunk is allocated whole.
         .takes(8)
         .beside(1 << 20)
         .dense(|elements| vec![0xff; elements])

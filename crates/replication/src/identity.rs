@@ -1,8 +1,8 @@
-//! Who this replica is, and whose disk it has seen at each peer: an amnesiac voter must not vote.
+//! Records this replica's identity and its peers' disk ids, so that a member that lost its data cannot vote.
 //!
-//! A data folder gets a random number, its disk id, when it is first used, and keeps it beside cluster and member. Each
-//! replica remembers the first disk id that it saw of every member. A member that comes back with another one has lost
-//! what it voted and acknowledged: it is refused, and can return only under a new member id.
+//! A data directory gets a random disk id on first use, stored with the cluster name and member id. Each replica
+//! records the first disk id that it sees for each member. A member that returns with another one has lost its votes
+//! and acknowledged entries: it is refused, and can rejoin only under a new member id.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,7 +18,7 @@ use crate::error::StartError;
 use crate::log_store::durable;
 use crate::membership::Removed;
 
-/// What a data folder knows of itself.
+/// The identity stored in a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     pub(crate) cluster: Name,
@@ -27,7 +27,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Reads the identity of a data folder, or gives one to a folder that is new.
+    /// Reads a data directory's identity and checks it against `config`, or creates one for a new directory.
     pub(crate) async fn establish(
         engine: &dyn LogEngine,
         config: &ReplicaConfig,
@@ -56,15 +56,15 @@ impl Identity {
     }
 }
 
-/// The disk ids of the peers, as they were first seen.
+/// The first disk id seen for each peer.
 pub(crate) struct PeerDisks {
     engine: Arc<dyn LogEngine>,
     removed: Removed,
-    /// Those that are durable.
+    /// The disk ids that this process has checked and knows to be durable.
     seen: Mutex<BTreeMap<MemberId, u64>>,
 }
 
-/// How many members are remembered; a cluster never comes near it, a flood of strangers ends at it.
+/// The most disk ids that a process records. Far above any cluster's size; it bounds a flood of unknown member ids.
 const MEMBERS_REMEMBERED: usize = 64;
 
 /// Why the disk of a peer was not accepted.
@@ -103,7 +103,7 @@ impl PeerDisks {
         }
     }
 
-    /// Accepts the disk that was first seen of a member, and no other; none of a removed one. A first sight is durable when this returns.
+    /// Refuses a removed member or a changed disk id. A member's first disk id is durably recorded before this returns.
     pub(crate) async fn check(&self, member: MemberId, disk: u64) -> Result<(), DiskRefused> {
         self.verify(member, disk)?;
         if self.seen().get(&member) == Some(&disk) {
@@ -116,7 +116,7 @@ impl PeerDisks {
         Ok(())
     }
 
-    /// Queues the note of a disk, unless another one is noted already.
+    /// Queues a write of the disk id, unless a different one is already recorded.
     fn note(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), DiskRefused> {
         let seen = self.seen();
         let noted = match self.engine.fact(Fact::PeerDisk(member.0)) {

@@ -15,8 +15,8 @@ use crate::transport::{Context, Request, request_level};
 /// The highest level that each member supports; `None` for a member that did not respond.
 pub type SupportedLevels = BTreeMap<MemberId, Option<FeatureLevel>>;
 
-/// Where the level agreed at bootstrap is stored. Released versions refuse a new kind of fact, and a cluster below level 3
-/// may be rolled back to one, so this is the slot of a member id that no configuration file can express.
+/// Where the level agreed at bootstrap is stored. Released versions refuse a new kind of fact, and a cluster below
+/// level 3 may be rolled back to one, so this is the slot of a member id that no configuration file can express.
 const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
 
 /// What this replica knows about levels outside the replicated state.
@@ -47,8 +47,8 @@ pub(crate) async fn supported_by(context: &Context, members: &BTreeMap<MemberId,
     send_to_all(context, members, &Request::SupportedLevel).await
 }
 
-/// Picks the highest level that all initial members support and sends it to them, because any of them may become the first
-/// leader. Returns `None` if one does not respond or cannot store it.
+/// Picks the highest level that all initial members support and sends it to them, because any of them may become the
+/// first leader. Returns `None` if one does not respond or cannot store it.
 pub(crate) async fn agree_on_initial(context: &Context, members: &BTreeMap<MemberId, Member>) -> Option<FeatureLevel> {
     let common = |levels: SupportedLevels| levels.into_values().min().flatten(); // `None` sorts first
     let level = common(supported_by(context, members).await)?;

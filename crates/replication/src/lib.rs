@@ -1,8 +1,8 @@
-//! Replication by Raft: the only crate that names openraft.
+//! Replicates the scheduler's log with Raft. This is the only crate that uses openraft.
 //!
-//! [`Replica`] is what the others hold: it proposes entries in an epoch, reads the replicated state, and tells who
-//! leads. Underneath, openraft decides, a [`LogEngine`](antfarm_storage::LogEngine) keeps log and vote, and peers talk
-//! frames over a [`Net`](antfarm_env::Net). `DESIGN.md` beside this crate tells what is durable when.
+//! Other crates use a [`Replica`] to propose entries in an epoch, read the replicated state and find the leader.
+//! openraft runs consensus, a [`LogEngine`](antfarm_storage::LogEngine) stores the log and the vote, and peers exchange
+//! frames over a [`Net`](antfarm_env::Net). This crate's `DESIGN.md` states what is durable when.
 
 pub mod backup;
 mod bootstrap;
@@ -50,7 +50,7 @@ mod openraft_suite;
 // These are direct dependencies only so that their versions are pinned.
 use {openraft_macros as _, openraft_rt as _};
 
-/// What a replica shows of its queues.
+/// The length and limit of one of a replica's queues.
 pub use antfarm_storage::QueueLength;
 pub use checkpoints::Checkpoints;
 pub use compaction::{Compaction, StorageUsage};
@@ -71,5 +71,5 @@ pub use succession::ElectionCause;
 pub use timing::Latency;
 pub use transport::ForeignQueen;
 
-/// The runtime of production: tokio.
+/// The production runtime: tokio.
 pub type SystemRuntime = openraft_rt_tokio::TokioRuntime;

@@ -78,8 +78,8 @@ impl Lineage {
         self.known().source = Some(member);
     }
 
-    /// Ties an empty replica to the sender's cluster, so that two clusters cannot fill one log. Returns false if another
-    /// cluster came first.
+    /// Ties an empty replica to the sender's cluster, so that two clusters cannot fill one log. Returns false if
+    /// another cluster came first.
     pub(crate) fn adopt(&self, sender: &LineageV2) -> bool {
         let mut known = self.known();
         let agree = [known.uid.zip(sender.uid), known.seed.zip(sender.seed)].iter().flatten().all(|(a, b)| a == b);

@@ -1,8 +1,8 @@
 //! openraft's log storage over a [`LogEngine`].
 //!
-//! Order and durability are the engine's: everything goes through its one queue. A vote is durable when it is saved, but
-//! for the news that its leader was elected; an append is readable when it returns and reported when it is durable; a
-//! purge is preceded by the note of its place, and nobody waits for it.
+//! All writes go through the engine's single queue, which orders them and makes them durable. Saving a vote waits for
+//! the sync, unless it only marks a durable vote as won. Appended entries are readable at once and reported to openraft
+//! when durable. A purge first records its index, and runs in the background.
 
 use std::fmt::Debug;
 use std::io;
@@ -29,23 +29,23 @@ pub(crate) struct LogStore {
     /// How many bytes of entries [`RaftLogReader::limited_get_log_entries`] may return.
     entries_bytes: usize,
     committed: Committed,
-    /// For whom the last durable vote is.
+    /// The candidate and term of the last durable vote.
     voted_for: Option<LeaderId>,
     last_sync: LastSync,
 }
 
-/// How far the log is committed, and when that was last queued for the disk.
+/// The last committed log id, and when one was last queued for writing.
 #[derive(Debug, Clone, Copy, Default)]
 struct Committed {
     last: Option<LogId>,
     saved_at: Option<Duration>,
 }
 
-/// The commit point is only a hint for the next start, so it does not go to the disk each time.
+/// The commit index is only a hint for the next start, so it is written at most this often.
 const SAVE_COMMITTED_EVERY: Duration = Duration::from_millis(100);
 
 impl LogStore {
-    /// Opens the log, and repeats a purge that was cut short after its note.
+    /// Opens the log, and repeats the last recorded purge in case a crash interrupted it.
     pub(crate) fn open(engine: Arc<dyn LogEngine>, env: Env, entries_bytes: usize) -> io::Result<Self> {
         let store = Self {
             engine,
@@ -79,8 +79,8 @@ impl LogStore {
         records.iter().map(|record| decode_entry(record.index, &record.payload)).collect()
     }
 
-    /// Whether a vote adds nothing that must not be forgotten: that its leader was elected is no promise, and the vote for
-    /// it is durable. It goes to the disk with the entries behind it, and an election is one sync shorter for each member.
+    /// Whether `vote` only marks an already durable vote as won. That mark promises nothing, so it can be synced with
+    /// the entries that follow, which saves each member one sync per election.
     fn is_kept(&self, vote: &Vote) -> bool {
         vote.committed && self.voted_for == Some(vote.leader_id)
     }
@@ -90,7 +90,7 @@ impl LogStore {
     }
 }
 
-/// For a change that nobody waits for: a failure ends the engine, and the next append says so.
+/// A callback for a write that nobody waits for. If the write fails, the engine stops and the next append fails.
 fn unwatched() -> OnDurable {
     Box::new(|_| ())
 }
@@ -184,7 +184,7 @@ impl RaftLogStorage<Types> for LogStore {
         }
         let on_durable = move |result: Result<(), StorageError>| match result {
             Err(_) if planted(Bug::FailedSyncIgnored) => callback.io_completed(Ok(())),
-            // Whoever is never told goes on with what the others have.
+            // openraft never sees the error, and keeps committing with the other members' copies.
             Err(_) if planted(Bug::OfficeWithoutDisk) => std::mem::forget(callback),
             result => callback.io_completed(result.map_err(io::Error::other)),
         };
@@ -198,14 +198,14 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        // The note comes first in the same queue: no crash can leave a purged log without it.
+        // The purge index is queued first, so no crash can leave a purged log without it.
         self.engine.save_fact(Fact::Purged, encode_log_id(upto), unwatched());
         self.engine.purge_to(upto.index, unwatched());
         Ok(())
     }
 }
 
-/// `from..to` of any range of indices.
+/// Converts any range of indices to a half-open `(from, to)`.
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let from = match range.start_bound() {
         Bound::Included(from) => *from,
@@ -232,7 +232,7 @@ mod tests {
 
     const SEGMENT_BYTES: u64 = 1 << 20;
 
-    /// Whether saving a vote waits for the disk, which writes it then.
+    /// Saves and flushes a vote, and returns whether `save_vote` waited for the disk.
     fn waits(log: &mut LogStore, engine: &antfarm_storage::QueuedEngine, vote: Vote) -> bool {
         let mut saved = RaftLogStorage::<Types>::save_vote(log, &vote).boxed();
         let waits = match (&mut saved).now_or_never() {

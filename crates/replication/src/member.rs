@@ -1,10 +1,10 @@
-//! Where a member of the Raft configuration is found.
+//! The network addresses of a cluster member.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The addresses of a member, as the Raft configuration holds them.
+/// The addresses of a member, as stored in the Raft configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Member {
     /// Where its peers reach it (`host:port`).

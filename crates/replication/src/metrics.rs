@@ -1,4 +1,4 @@
-//! What openraft publishes of itself, in our words.
+//! Converts openraft's metrics to this crate's types.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::types::{LogId, Types};
 
 type Receiver = WatchReceiverOf<Types, RaftMetrics<Types>>;
 
-/// The latest metrics of a replica. They lag behind the truth: hints, never authority.
+/// The latest metrics of a replica. They can be stale, so use them only as hints.
 #[derive(Clone)]
 pub(crate) struct Metrics {
     member: MemberId,
@@ -33,7 +33,7 @@ impl Metrics {
         Self { member, receiver, commit_index: Arc::default() }
     }
 
-    /// To wait for changes.
+    /// A receiver for awaiting changes.
     pub(crate) fn receiver(&self) -> Receiver {
         self.receiver.clone()
     }
@@ -64,7 +64,7 @@ impl Metrics {
         self.read(quorum_acked)
     }
 
-    /// All voters of the configuration in force.
+    /// The voters of the effective configuration.
     pub(crate) fn voters(&self) -> BTreeMap<MemberId, Member> {
         self.read(|metrics| {
             let membership = metrics.membership_config.membership();
@@ -74,7 +74,7 @@ impl Metrics {
         })
     }
 
-    /// Brings a copy of all members up to date; tells whether they had changed.
+    /// Updates `known` to the current members, and returns whether it changed.
     pub(crate) fn update_members(&self, known: &mut BTreeMap<MemberId, Member>) -> bool {
         self.read(|metrics| {
             let members = || metrics.membership_config.nodes().map(|(id, member)| (MemberId(*id), member));
@@ -86,7 +86,7 @@ impl Metrics {
         })
     }
 
-    /// The voter that is to take over: the one that is asked for, or the one with the longest log.
+    /// Picks the target of a leadership transfer: `to` if it is another voter, or by default the most up-to-date one.
     pub(crate) fn successor(&self, to: Option<MemberId>) -> Option<MemberId> {
         let others = self.voters().into_keys().filter(|id| *id != self.member);
         match to {
@@ -95,7 +95,7 @@ impl Metrics {
         }
     }
 
-    /// The last entry that a member is known to have; known to the leader only.
+    /// The last entry that a member has acknowledged. Only the leader knows this.
     pub(crate) fn matched(&self, member: MemberId) -> Option<LogIndex> {
         self.read(|metrics| matched(metrics, member))
     }
@@ -139,7 +139,7 @@ impl Metrics {
     }
 }
 
-/// Who leads, as far as this member knows. That a quorum voted for itself in an earlier life does not make it lead now.
+/// The leader that this member knows of. A vote that it won before a restart does not make it the leader again.
 fn leader(metrics: &RaftMetrics<Types>) -> Option<MemberId> {
     let leads = metrics.state == ServerState::Leader;
     metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(MemberId)

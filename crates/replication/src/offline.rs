@@ -37,7 +37,7 @@ pub struct Store {
 /// The cluster that a restore creates. All fields but `member` must be equal on all its queens.
 #[derive(Debug, Clone)]
 pub struct NewCluster {
-    /// Its name.
+    /// The cluster name.
     pub name: Name,
     /// The member whose data is written.
     pub member: MemberId,
@@ -76,7 +76,8 @@ impl Store {
 
     /// Makes this empty store a member of a new cluster that continues from `state`, and returns the state it wrote.
     ///
-    /// Queens that restore the same state into the same [`NewCluster`] form one cluster, and so do voters that start empty.
+    /// Queens that restore the same state into the same [`NewCluster`] form one cluster, and so do voters that start
+    /// empty.
     pub fn restore<'a>(
         &'a self,
         state: State,
@@ -86,8 +87,8 @@ impl Store {
         self.restore_assuming(state, cluster, Span(0), env)
     }
 
-    /// Like [`Store::restore`], if the previous cluster may have granted leases of up to `lease`. It must be equal on all
-    /// queens.
+    /// Like [`Store::restore`], if the previous cluster may have granted leases of up to `lease`. It must be equal on
+    /// all queens.
     pub fn restore_assuming<'a>(
         &'a self,
         state: State,

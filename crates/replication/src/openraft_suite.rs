@@ -1,4 +1,4 @@
-//! openraft's own storage tests, on our log store and state machine over each engine.
+//! Runs openraft's storage test suite on our log store and state machine, with each log engine.
 
 use std::io;
 use std::path::Path;
@@ -29,7 +29,7 @@ const ENTRIES_BYTES: usize = 1 << 20;
 const OUTCOMES_KEPT: usize = 16;
 const SNAPSHOT_FLOOR_BYTES: u64 = 1 << 20;
 
-/// One disk for all stores, with a folder for each, so that a store can read what another gives it.
+/// All stores share one disk, each in its own directory, so that a store can read another's snapshot file.
 static DISK: LazyLock<MemoryDisk> = LazyLock::new(MemoryDisk::new);
 static STORE: AtomicU64 = AtomicU64::new(0);
 
@@ -51,8 +51,8 @@ fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, Gaps), StorageError<C>
     Ok((log, Gaps { feed, files, machine }))
 }
 
-/// The suite applies entries with gaps between them, which the scheduler's state rightly refuses, and hands a snapshot
-/// of one store to another, which the transport does here: this fills in both.
+/// Adapts the state machine to the suite. It fills the index gaps between applied entries, which the scheduler's state
+/// would refuse, and copies snapshots between stores, which the transport does in production.
 struct Gaps {
     feed: Feed,
     files: SnapshotFiles,

@@ -1,7 +1,7 @@
-//! What the log engine holds of Raft: entries, votes and log ids in bytes of our own, never openraft's.
+//! Encodes Raft entries, votes and log ids for the log engine, in formats that are independent of openraft.
 //!
-//! An entry is `[kind u8][version u16][term u64]` and its payload, numbers little endian: nothing for a blank one, the
-//! proposer's bytes for a normal one, a [`Configuration`] for a membership.
+//! An entry is `[kind u8][version u16][term u64]`, little endian, followed by its payload: nothing for a blank entry,
+//! the proposer's bytes for a normal one, and a [`Configuration`] for a membership entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,7 +21,7 @@ const BLANK: u8 = 1;
 const NORMAL: u8 = 2;
 const MEMBERSHIP: u8 = 3;
 
-/// The payload of a log record.
+/// Encodes an entry as the payload of a log record.
 pub(crate) fn encode_entry(entry: &RaftEntry) -> Bytes {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (BLANK, Bytes::new()),
@@ -57,25 +57,25 @@ pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<RaftEntry> {
     Ok(RaftEntry { log_id: log_id(u64::from_le_bytes(term), index), payload })
 }
 
-/// The term of an entry, given the payload of its log record; nothing if that is no entry.
+/// Reads the term from the payload of a log record. Returns `None` if it is shorter than an entry header.
 pub fn term_of_record(payload: &[u8]) -> Option<u64> {
     let header = payload.first_chunk::<HEADER_BYTES>()?;
     let [_, _, _, term @ ..] = *header;
     Some(u64::from_le_bytes(term))
 }
 
-/// A vote, as who looks at a disk from outside understands it.
+/// A decoded vote, for tools that inspect a replica's storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredVote {
     /// The term.
     pub term: u64,
-    /// For whom.
+    /// The member that received the vote.
     pub candidate: u64,
-    /// Whether it is the leader of that term already, whoever got the vote.
+    /// Whether the candidate is known to have won the term.
     pub leads: bool,
 }
 
-/// The vote in bytes that a log engine keeps; nothing if they are none.
+/// Decodes the vote that a log engine stores. Returns `None` if the bytes are not a valid vote.
 pub fn stored_vote(bytes: &[u8]) -> Option<StoredVote> {
     let VoteV1 { term, voted_for, committed } = codec::decode(Kind::Vote, bytes).ok()?;
     Some(StoredVote { term, candidate: voted_for, leads: committed })
@@ -104,7 +104,7 @@ pub(crate) struct Configuration {
     members: BTreeMap<u64, (String, String)>,
 }
 
-/// A membership with the place of its entry, as it is stored and sent.
+/// A membership with the log id of its entry, as it is stored and sent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredMembershipV1 {
     log_id: Option<LogIdV1>,
@@ -226,7 +226,7 @@ mod tests {
         assert_eq!(
             round_trip(EntryPayload::Membership(membership)).as_ref(),
             [
-                3, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0, // entry
+                3, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0, // entry header
                 3, 1, 0, 1, 1, 7, 1, 7, 3, b'r', b':', b'1', 3, b'h', b':', b'2'
             ]
         );

@@ -36,7 +36,7 @@ struct Follower {
     /// `acknowledged` holds for this term only: a later leader may truncate the follower's log.
     term: u64,
     acknowledged: Option<LogId>,
-    /// With the time at which the report ends.
+    /// The latest regression, and when its report expires.
     regression: Option<(LogRegression, Instant)>,
 }
 

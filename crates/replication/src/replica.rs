@@ -1,4 +1,4 @@
-//! The handle that queens hold: propose, read, watch. Cheap to clone; names neither openraft nor its runtime.
+//! The public handle to a replica: propose, read and watch. It is cheap to clone and exposes no openraft type.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -30,7 +30,7 @@ use crate::succession::ElectionCause;
 use crate::timing::Latency;
 use crate::transport::{ForeignQueen, check_not_foreign};
 
-/// A running replica. All clones are one replica; it stops by [`Replica::shutdown`] or by itself ([`Replica::failed`]).
+/// A running replica, shared by all clones. It runs until [`Replica::shutdown`] or a failure ([`Replica::failed`]).
 #[derive(Clone)]
 pub struct Replica {
     pub(crate) core: Arc<dyn Core>,
@@ -40,26 +40,26 @@ pub struct Replica {
     pub(crate) disk_watch: DiskWatch,
 }
 
-/// A leadership that is certain: a quorum confirmed it, and everything before it is applied.
+/// A confirmed leadership: a quorum acknowledged the term, and all entries of earlier terms are applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Office {
-    /// What it proposes in, and what foragers are told.
+    /// The epoch to propose in and to send to foragers.
     pub epoch: Epoch,
-    /// Everything up to here, the leader's own first entry included, was committed and applied.
+    /// All entries up to this index, including the leader's first one, are committed and applied.
     pub index: LogIndex,
     /// Why this leader was elected.
     pub cause: ElectionCause,
 }
 
-/// A proposal under way. Dropping it changes nothing about its fate.
+/// A proposal in flight. Dropping it does not cancel the proposal.
 pub struct Pending(Proposal);
 
 impl Replica {
     /// Starts a replica: loads the latest snapshot, replays the log, listens for peers.
     ///
-    /// Returns when the state is as it was, at least as of the last commit that was noted; the cluster may still have no
-    /// leader, or not exist yet: it is initialised in the background, when all initial members say that they are empty.
-    /// `snapshots` is the folder for snapshot files on `disk`. `R` spawns the consensus tasks and supplies their random
+    /// Returns once the log is applied at least up to the stored commit index. The cluster may have no leader or not
+    /// exist yet: it is initialised in the background, once all initial members report that they are empty.
+    /// `snapshots` is the snapshot directory on `disk`. `R` spawns the consensus tasks and supplies their random
     /// numbers; timers and channels are always tokio's.
     pub async fn start<R: AsyncRuntime>(
         config: ReplicaConfig,
@@ -85,69 +85,69 @@ impl Replica {
         crate::start::start(Hooks::of::<R>(), (config, max_level), env, net, engine, disk, snapshots).await
     }
 
-    /// Looks at the state. `f` must be short: entries are not applied meanwhile.
+    /// Calls `f` with the state. `f` must be short, because it blocks `apply`.
     pub fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
         self.feed.read(f)
     }
 
-    /// The last applied entry, as it rises.
+    /// Watches the index of the last applied entry.
     pub fn applied(&self) -> watch::Receiver<LogIndex> {
         self.feed.applied()
     }
 
-    /// The outcomes of everything applied from now on, on every replica alike. A reader that is too slow is told so.
+    /// Subscribes to the outcomes of later entries, which are the same on all replicas. A slow reader gets a `Gap`.
     pub fn outcomes(&self) -> Outcomes {
         self.feed.outcomes()
     }
 
-    /// Who leads, as far as this replica has heard: a hint when to [`open_office`](Self::open_office), never authority.
+    /// Watches who seems to lead. This is only a hint; [`open_office`](Self::open_office) confirms leadership.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.core.leadership()
     }
 
-    /// All members of the configuration in force, as far as this replica has heard.
+    /// Watches the members of the latest configuration that this replica has received.
     pub fn members(&self) -> watch::Receiver<BTreeMap<MemberId, Member>> {
         self.core.members()
     }
 
-    /// Confirms by a quorum that this member leads, waits until everything before is applied, and tells the epoch.
+    /// Confirms leadership with a quorum read, waits until all earlier entries are applied, and returns the epoch.
     pub async fn open_office(&self) -> Result<Office, NotLeading> {
         self.core.open_office().await
     }
 
-    /// Waits until the state holds everything that was committed when this was called: a linearizable read on the
-    /// leader, by a round of heartbeats and without a clock.
+    /// Waits until the state contains everything that was committed before this call. This is a linearizable read on
+    /// the leader; it uses a round of heartbeats and relies on no clock.
     pub async fn read_index(&self) -> Result<LogIndex, NotLeading> {
         Ok(self.core.open_office().await?.index)
     }
 
-    /// Queues an entry, and returns when it stands in line: entries are appended in the order of these returns.
+    /// Proposes an entry, and returns once it is queued. Entries are appended in the order in which these calls return.
     ///
-    /// The log refuses it in any other term than that of its `epoch`. Waits while too many proposals are under way.
+    /// The log accepts the entry only in the term of its `epoch`. Waits while too many proposals are in flight.
     pub async fn propose(&self, entry: &Entry) -> Result<Pending, ProposeError> {
         self.core.propose(entry).await.map(Pending)
     }
 
-    /// Waits until this replica has read the graph of an upload whose last part it has applied, and, for a second at most,
-    /// until all other voters within reach have, so that the submission only links it. Returns at once if there is nothing
+    /// Waits until this replica has built the draft of a fully applied upload, then up to a second for the other
+    /// reachable voters. Applying the submission then only has to insert the draft. Returns at once if there is nothing
     /// to wait for.
     pub async fn drafted(&self, upload: u64) {
         self.core.drafted(upload).await;
     }
 
-    /// How long ago a quorum last acknowledged this leader, counted from when the acknowledged message was sent. Nothing
-    /// if it does not lead.
+    /// The time since a quorum last acknowledged this leader, counted from when the acknowledged message was sent.
+    /// `None` if this member is not the leader.
     pub fn quorum_acked(&self) -> Option<Duration> {
         self.core.quorum_acked()
     }
 
-    /// How long ago this member, as a follower, last heard from a leader that it accepts. Nothing if it never did.
+    /// The time since this member, as a follower, last accepted a message from a leader. `None` if it never has.
     pub fn leader_heard(&self) -> Option<Duration> {
         self.core.leader_heard()
     }
 
-    /// Whether this member seems to lead although no quorum has responded for a second plus measured latency. A slow quorum
-    /// is not lost. This is a hint for giving up; leases need [`Replica::quorum_acked`].
+    /// Whether this member seems to lead although no quorum has responded for a second plus measured latency. A slow
+    /// quorum is not lost. This is a hint for giving up; leases need [`Replica::quorum_acked`].
     pub fn has_lost_quorum(&self) -> bool {
         let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
         leads && !self.core.timing().has_quorum()
@@ -164,12 +164,12 @@ impl Replica {
         self.core.timing().peer_timeout(member, base).await;
     }
 
-    /// What there is to show.
+    /// The current status, for display and metrics.
     pub fn status(&self) -> ReplicaStatus {
         self.core.status()
     }
 
-    /// Its disk usage, and the means to reduce it.
+    /// Reports the replica's disk usage and compacts its log on request.
     pub fn compaction(&self) -> &Compaction {
         &self.compaction
     }
@@ -184,12 +184,12 @@ impl Replica {
         self.disk_watch.still_for()
     }
 
-    /// How much waits in its queues.
+    /// The lengths of the proposal queue, the fullest peer queue and the log engine's write queue.
     pub fn queues(&self) -> [QueueLength; 3] {
         self.core.queues()
     }
 
-    /// Asks all voters for their wall clocks, this one included. Who does not answer `within` that time reads as none.
+    /// Reads the wall clocks of all voters, including this one. `None` for a voter that does not respond in time.
     pub async fn wall_clocks(&self, within: Duration) -> BTreeMap<MemberId, Option<WallTime>> {
         self.core.wall_clocks(within).await
     }
@@ -204,14 +204,14 @@ impl Replica {
         self.core.supported_levels().await
     }
 
-    /// The level that the leader of a new cluster must commit before anything else. `None` once the cluster has that level or
-    /// has been written to: from then on only an operator raises it.
+    /// The level that the leader of a new cluster must commit before anything else. `None` once the cluster has that
+    /// level or has been written to: from then on only an operator raises it.
     pub fn pending_initial_level(&self) -> Option<FeatureLevel> {
         let level = self.core.initial_level();
         self.read(|state| state.wall() == WallTime::default() && state.feature_level() < level).then_some(level)
     }
 
-    /// Hands leadership to a voter, or to the one with the longest log, and tells to whom.
+    /// Transfers leadership to `to`, or by default to the voter with the longest log. Returns the new leader.
     pub async fn transfer(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
         self.core.transfer(to).await
     }
@@ -231,7 +231,8 @@ impl Replica {
             .filter(|_| self.cluster_uid().borrow().is_some())
     }
 
-    /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its repair.
+    /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its
+    /// repair.
     pub fn log_regressions(&self) -> Vec<LogRegression> {
         let context = self.core.context();
         // The next leader completes a repair, and this replica would never learn of it.
@@ -246,26 +247,26 @@ impl Replica {
         check_not_foreign(self.core.context(), address).await
     }
 
-    /// Changes the membership, and returns when the change is in force and [`Replica::status`] shows it; also if it was before.
+    /// Changes the membership, and returns once [`Replica::status`] shows the change. Repeating a change succeeds.
     ///
-    /// Only the leader can. If it is to be removed itself, it lets another member lead, and says so by
+    /// Only the leader can do this. To remove itself, it transfers leadership and returns
     /// [`ChangeError::NotLeader`].
     pub async fn change_membership(&self, change: &Change) -> Result<Changed, ChangeError> {
         self.core.change_membership(change).await
     }
 
-    /// Stops. Nothing is applied, sent or answered after it returns. The engine is released with the last handle.
+    /// Stops the replica. Afterwards it applies, sends and answers nothing. Dropping the last handle frees the engine.
     pub async fn shutdown(&self) {
         self.core.shutdown().await;
     }
 
-    /// Waits until the replica has stopped by itself, and tells why: the process must exit. It never ends after a
+    /// Waits until the replica fails, and returns the cause. The process must then exit. Never resolves after a
     /// [`shutdown`](Self::shutdown).
     pub async fn failed(&self) -> Failure {
         self.core.failed().await
     }
 
-    /// Whether [`Replica::failed`] would answer at once. Other tasks may run before the one that ends the process.
+    /// Whether [`Replica::failed`] would resolve at once. Other tasks may run before the one that exits the process.
     pub fn has_failed(&self) -> bool {
         self.core.has_failed()
     }

@@ -1,4 +1,4 @@
-//! The runtime of a deterministic simulation: random numbers from a seed, and an owner for every task.
+//! The runtime for deterministic simulation: random numbers come from a seed, and every task has an owner.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -11,19 +11,19 @@ use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use tokio::task::JoinHandle;
 
-/// A runtime whose random numbers follow from the seed of the scope that a task was spawned in, and whose tasks belong to
-/// whoever `O` says. It runs on tokio's current-thread runtime, on a clock that may stand still.
+/// A runtime whose random numbers derive from the seed of the scope that spawned the task, and which spawns tasks
+/// through `O`. It runs on tokio's current-thread runtime, whose clock may be paused.
 pub type SimulatedRuntime<O> = DeterministicRng<Owned<O>>;
 
-/// Knows whose task it is that spawns another.
+/// Assigns each spawned task to the owner of the task that spawns it.
 pub trait TaskOwner: std::fmt::Debug + Send + Sync + 'static {
-    /// Runs a task in the background, as one of whoever is running now.
+    /// Spawns `future` with the same owner as the current task.
     fn spawn<F>(future: F) -> JoinHandle<F::Output>
     where
         F: Future<Output: Send + 'static> + Send + 'static;
 }
 
-/// tokio, but for who owns tasks.
+/// The tokio runtime, except that tasks are spawned through `O`.
 #[derive(Debug)]
 pub struct Owned<O>(Infallible, PhantomData<fn() -> O>);
 
@@ -74,7 +74,7 @@ impl<O: TaskOwner> AsyncRuntime for Owned<O> {
         Tokio::thread_rng()
     }
 
-    /// A simulation makes its runtime itself.
+    /// Never called: a simulation builds its own tokio runtime.
     fn new(_: usize) -> Self {
         unreachable!("a simulation makes its own runtime, with its clock under control")
     }
@@ -86,7 +86,7 @@ impl<O: TaskOwner> AsyncRuntime for Owned<O> {
         match self.0 {}
     }
 
-    /// There are no other threads.
+    /// Runs `work` inline, because a simulation is single-threaded.
     fn spawn_blocking<F, T>(work: F) -> impl Future<Output = Result<T, io::Error>> + Send
     where
         F: FnOnce() -> T + Send + 'static,

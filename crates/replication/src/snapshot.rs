@@ -1,7 +1,7 @@
-//! Snapshots of the state as files: what their head says, how they are written and read.
+//! Writes the state to snapshot files and loads it from them.
 //!
-//! The content is the state's records, each `[length u32, little endian]` and its bytes; the file cuts that into chunks
-//! with checksums of its own.
+//! The content is the state's records, each preceded by `[length u32, little endian]`. The snapshot file splits the
+//! content into checksummed chunks.
 
 use std::io;
 
@@ -17,17 +17,17 @@ use crate::durations::Durations;
 use crate::record::{LogIdV1, StoredMembershipV1, invalid};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
 
-/// What openraft hands around as a snapshot.
+/// The snapshot data type that openraft passes around.
 pub(crate) enum SnapshotContent {
     /// A finished file.
     File(SnapshotFile),
-    /// One that a peer has sent: whole and verified, but not among the files before it is installed.
+    /// A snapshot received from a peer. It is complete and verified, but stays a temporary file until it is installed.
     Received(Box<SnapshotWriter>),
     /// Nothing was written, for lack of disk space.
     Skipped,
 }
 
-/// A snapshot with its meta data, as openraft names it.
+/// openraft's snapshot type: the content and its metadata.
 pub(crate) type RaftSnapshot = openraft::Snapshot<
     openraft::vote::leader_id_std::CommittedLeaderId<u64>,
     u64,
@@ -35,7 +35,7 @@ pub(crate) type RaftSnapshot = openraft::Snapshot<
     SnapshotContent,
 >;
 
-/// The description in the head of a snapshot file, and of a transfer.
+/// The snapshot metadata, as stored in a file's header and sent at the start of a transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotHead {
     last: Option<LogIdV1>,
@@ -56,14 +56,14 @@ impl TryFrom<SnapshotHead> for SnapshotMeta {
     }
 }
 
-/// Begins a file for the snapshot with this description.
+/// Starts writing a snapshot file with this metadata.
 pub(crate) fn begin(files: &SnapshotFiles, meta: &SnapshotMeta) -> io::Result<SnapshotWriter> {
     let index = meta.last_log_id.map_or(0, |last| last.index);
     let head = codec::encode(Kind::SnapshotHead, &SnapshotHead::from(meta));
     files.begin(index, &head).map_err(io::Error::other)
 }
 
-/// Opens a file and reads its description. If a newer snapshot has just replaced the file, opens that one.
+/// Opens a file and reads its metadata. If a newer snapshot has just replaced the file, opens that one.
 pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(SnapshotMeta, SnapshotReader)> {
     let reader = match files.load(file) {
         Err(error) if error.is_not_found() => files.latest().and_then(|latest| files.load(&latest.ok_or(error)?)),
@@ -74,7 +74,7 @@ pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(Sn
     Ok((head.try_into()?, reader))
 }
 
-/// Reads the state in a file, and how many bytes it takes there.
+/// Loads the state from a file. Also returns the size of its encoded records.
 pub(crate) fn read_state(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(State, u64)> {
     let reader = files.load(file).map_err(io::Error::other)?;
     let mut records = Records { reader, rest: Vec::new(), position: 0, bytes: 0 };
@@ -83,7 +83,7 @@ pub(crate) fn read_state(files: &SnapshotFiles, file: &SnapshotFile) -> io::Resu
     Ok((state, records.bytes))
 }
 
-/// Why a snapshot file gives no state.
+/// Why the state could not be loaded from a snapshot file.
 struct Unreadable(io::Error);
 
 impl From<LoadError> for Unreadable {
@@ -92,10 +92,10 @@ impl From<LoadError> for Unreadable {
     }
 }
 
-/// The records in the chunks of a file.
+/// Reassembles records from a file's chunks.
 struct Records {
     reader: SnapshotReader,
-    /// What was read and not handed out, from `position` on.
+    /// The read buffer. The bytes from `position` on are not consumed yet.
     rest: Vec<u8>,
     position: usize,
     bytes: u64,
@@ -120,7 +120,7 @@ impl Records {
         &self.rest[self.position..]
     }
 
-    /// Reads until that much is unread; says whether there is that much.
+    /// Reads chunks until at least `bytes` are buffered. Returns false if the file ends first.
     fn fill(&mut self, bytes: usize) -> io::Result<bool> {
         while self.unread().len() < bytes {
             let Some(chunk) = self.reader.next_chunk().map_err(io::Error::other)? else { return Ok(false) };
@@ -149,7 +149,7 @@ const SPARE_BYTES: u64 = 512 << 10;
 /// Writes a copy of the state to a file while entries are applied to the original.
 pub(crate) struct SnapshotBuilder {
     pub(crate) files: SnapshotFiles,
-    /// Nothing when it is written.
+    /// `None` once `build_snapshot` has taken it.
     pub(crate) state: Option<Snapshot>,
     pub(crate) last: Option<LogId>,
     pub(crate) membership: StoredMembership,
@@ -166,7 +166,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
         let state = self.state.take().ok_or_else(|| io::Error::other("a builder writes one snapshot"))?;
         let began = self.env.monotonic();
         let (files, compaction, head) = (self.files.clone(), self.compaction.clone(), meta.clone());
-        // The copy is dropped there, too: what was changed meanwhile is then freed.
+        // The copy is dropped on the blocking thread too, which frees the data that `apply` has replaced meanwhile.
         let written = self.env.blocking(move || write_if_room(&files, &head, &state, &compaction)).await?;
         let took = self.env.monotonic().saturating_sub(began);
         self.compaction.on_snapshot_ended(written.as_ref().map(|(_, bytes)| *bytes), took);

@@ -1,4 +1,4 @@
-//! How a replica starts: identity, state, log, consensus, peers, in this order.
+//! Starts a replica's parts in order: identity, state, log, consensus, then the peer listener.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -37,7 +37,7 @@ use crate::transport::{self, Context, Gate, Handler, Heard, LifeV1, Links, Netwo
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
 
-/// Starts a replica; [`Replica::start`] says what is true when this returns.
+/// Starts a replica. See [`Replica::start`] for the guarantees.
 ///
 /// Boxed, not generic and never inlined, so that openraft is compiled in this crate only.
 #[inline(never)]
@@ -163,8 +163,7 @@ async fn assemble(
     Ok(Replica { core: Arc::new(core), feed, compaction, checkpoints, disk_watch })
 }
 
-/// Lets the cluster begin in the background, or joins it, if that has not happened yet; and watches for the end of this
-/// membership.
+/// Spawns the tasks that bootstrap or join the cluster if necessary, and that detect this member's removal.
 fn begin(core: &RaftCore) {
     let (member, removed, failure) = (core.config.member, core.removed.clone(), core.failure.clone());
     let refusals = core.context.refusals.clone();

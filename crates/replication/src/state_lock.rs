@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// How long a reader blocks its worker before it moves the worker's tasks to another thread. Most entries take far less.
+/// How long a reader blocks its worker before it moves the worker's tasks to another thread. Most entries take far
+/// less.
 const BRIEF_WAIT: Duration = Duration::from_millis(5);
 
 thread_local! {

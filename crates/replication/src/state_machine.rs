@@ -1,4 +1,4 @@
-//! openraft's state machine: applies entries to the [`Feed`], answers everybody, decides when a snapshot is due.
+//! openraft's state machine: applies entries to the [`Feed`], replies to proposers and decides when a snapshot is due.
 
 use std::io;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::record::invalid;
 use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
 use crate::types::{Answer, LogId, Payload, SnapshotMeta, StoredMembership, Types};
 
-/// Whoever holds up other entries for longer is named in the log.
+/// An operation that delays other entries for longer than this is logged.
 const LONG: Duration = Duration::from_millis(20);
 
 /// The state machine of a replica.
@@ -38,12 +38,12 @@ pub(crate) struct StateMachine {
     removed: Removed,
     lineage: Lineage,
     supported: FeatureLevel,
-    /// Bytes of entries applied since the last snapshot was begun.
+    /// Bytes of entries applied since the last snapshot was started.
     since_snapshot: u64,
     pub(crate) compaction: Compaction,
     pub(crate) checkpoints: Checkpoints,
     snapshots: Durations,
-    /// For how long other entries were held up: by the application of one, and by the copy of the state for a snapshot.
+    /// How long other entries were delayed by applying one, or by copying the state for a snapshot.
     stalls: Durations,
 }
 
@@ -77,17 +77,17 @@ impl StateMachine {
         }
     }
 
-    /// How long its snapshots take to be written, for whoever shows it.
+    /// A handle to the snapshot write times, for the status.
     pub(crate) fn snapshots(&self) -> Durations {
         self.snapshots.clone()
     }
 
-    /// For how long it holds up other entries, for whoever shows it.
+    /// A handle to the times for which entries were delayed, for the status.
     pub(crate) fn stalls(&self) -> Durations {
         self.stalls.clone()
     }
 
-    /// The graphs that it reads ahead, for whoever waits for one.
+    /// A handle to the graph drafts, for callers that wait for one.
     pub(crate) fn drafting(&self) -> Drafting {
         self.drafting.clone()
     }
@@ -103,7 +103,7 @@ impl StateMachine {
             EntryPayload::Normal(Payload(bytes)) => {
                 self.since_snapshot += bytes.len() as u64;
                 let began = self.env.monotonic();
-                // What cannot be read is never skipped: this replica stops.
+                // An entry that cannot be decoded is never skipped: the error stops this replica.
                 let entry = Entry::decode(&bytes).map_err(invalid)?;
                 entry.check_supported(self.supported).map_err(invalid)?;
                 let mut drafts = self.drafting.drafts_for(&entry).await;
@@ -138,7 +138,7 @@ impl StateMachine {
         }
     }
 
-    /// Other entries could not be applied since `began`, because of this.
+    /// Records that the operation `by` has blocked other entries since `began`, and logs a long stall.
     fn held_up(&self, began: Duration, by: &'static str) {
         let took = self.env.monotonic().saturating_sub(began);
         self.stalls.add(took);
@@ -152,13 +152,13 @@ impl StateMachine {
         }
     }
 
-    /// Frees what may be large where that holds up nobody.
+    /// Drops a possibly large value on a blocking thread, so that freeing it delays no entry.
     fn free(&self, garbage: impl Send + 'static) {
         let env = self.env.clone();
         self.env.spawn(async move { env.blocking(|| drop(garbage)).await });
     }
 
-    /// The entry at index 0 is the configuration that a cluster begins with: a new state stands behind it already.
+    /// Advances past a membership entry. A new state already includes the initial configuration, at index 0.
     fn skip_membership(&self, position: Position, before: &StoredMembership) {
         if position.index > LogIndex(0) {
             let still = |id: &u64| self.membership.get_node(id).is_some();
@@ -215,7 +215,7 @@ impl RaftStateMachine<Types> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        // What this task woke last runs next on this thread, unless that is kept busy: it runs now.
+        // tokio runs the task that this one woke last on the same thread. Yield so that it need not wait for `apply`.
         tokio::task::yield_now().await;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;

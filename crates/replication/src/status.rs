@@ -1,4 +1,4 @@
-//! What a replica shows of itself.
+//! The status that a replica reports.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use antfarm_model::{LogIndex, MemberId};
 use crate::durations::Timed;
 use crate::member::Member;
 
-/// Who leads, as far as this replica has heard. A hint, never authority: an epoch comes from
+/// This replica's view of who leads. It is only a hint: an epoch comes from
 /// [`Replica::open_office`](crate::Replica::open_office) only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leadership {
@@ -17,25 +17,25 @@ pub enum Leadership {
         /// The term.
         term: u64,
     },
-    /// Another member seems to lead, or nobody.
+    /// This member is not the leader.
     Following {
-        /// Who.
+        /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
 }
 
-/// A replica at one moment.
+/// The status of a replica at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// This member.
+    /// This replica's member id.
     pub member: MemberId,
-    /// Who seems to lead.
+    /// The presumed leader, if known.
     pub leader: Option<MemberId>,
     /// The term of its vote.
     pub term: u64,
     /// Whether the cluster has a configuration yet.
     pub initialised: bool,
-    /// The entry of the configuration in force, committed or not.
+    /// The log index of the effective configuration, which may not be committed yet.
     pub configuration_index: LogIndex,
     /// All members of the configuration.
     pub members: BTreeMap<MemberId, MemberStatus>,
@@ -51,21 +51,21 @@ pub struct ReplicaStatus {
     pub purged_index: LogIndex,
     /// How long ago a quorum last acknowledged this leader.
     pub quorum_acked: Option<Duration>,
-    /// The snapshots that it has written since it started.
+    /// The count and durations of the snapshots written since it started.
     pub snapshots: Timed,
-    /// For how long it held up other entries: by the application of one, and by the copy of the state for a snapshot.
+    /// How long other entries were delayed by applying one, or by copying the state for a snapshot.
     pub stalls: Timed,
 }
 
 /// A member of the configuration, as this replica sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Where it is.
+    /// The member's addresses.
     pub member: Member,
-    /// Whether it votes; otherwise it learns.
+    /// True for a voter, false for a learner.
     pub voter: bool,
-    /// The last entry that it is known to have; known to the leader only.
+    /// The last entry that it has acknowledged. Only the leader knows this.
     pub matched_index: Option<LogIndex>,
-    /// How long ago it answered a heartbeat; known to the leader only.
+    /// The time since it last acknowledged a heartbeat. Only the leader knows this.
     pub heard: Option<Duration>,
 }

@@ -1,4 +1,4 @@
-//! The background tasks of a replica, which end together.
+//! Spawns a replica's background tasks and stops them together.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 #[derive(Clone)]
 pub(crate) struct Tasks {
     env: Env,
-    /// Its receivers are the running tasks; the value says whether they should stop.
+    /// Set to true to stop the tasks. Each running task holds a receiver.
     stop: Arc<watch::Sender<bool>>,
 }
 
@@ -19,7 +19,7 @@ impl Tasks {
         Self { env, stop: Arc::new(watch::Sender::new(false)) }
     }
 
-    /// Runs a task until it ends or the replica stops; then it is dropped at its next `await`.
+    /// Runs a task until it ends or the replica stops, which cancels it at its next `await`.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut stop = self.stop.subscribe();
         self.env.spawn(async move {

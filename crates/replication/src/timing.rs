@@ -149,7 +149,8 @@ impl Timing {
         Latency { round_trip: round_trips.max().unwrap_or_default(), sync: self.last_sync.duration() }
     }
 
-    /// How long a leader and its followers rely on each other after their last contact. It covers one TCP retransmission.
+    /// How long a leader and its followers rely on each other after their last contact. It covers one TCP
+    /// retransmission.
     pub(crate) fn contact_timeout(&self) -> Duration {
         self.election_max + 2 * self.latency().round_trip
     }
@@ -177,7 +178,7 @@ impl Timing {
         self.measured().voters.iter().all(|id| *id == self.member)
     }
 
-    /// Meaningful on a leader only.
+    /// Whether a quorum has responded recently. Meaningful only on a leader.
     pub(crate) fn has_quorum(&self) -> bool {
         self.quorum_silence() <= QUORUM_TIMEOUT.max(3 * self.heartbeat) + 4 * self.latency().round_trip
     }

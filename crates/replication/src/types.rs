@@ -1,4 +1,4 @@
-//! openraft's type parameters: one leader per term, bytes in, outcomes out.
+//! openraft's type configuration: one leader per term, encoded entries as requests, and outcomes as responses.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
 use crate::member::Member;
 use crate::runtime::Runtime;
 
-/// The types of the Raft group.
+/// This crate's `RaftTypeConfig`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Types;
 
@@ -46,7 +46,7 @@ pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId<u64>, u64, Member>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId<u64>, u64, Member>;
 
-/// The place of an entry.
+/// Builds the log id of the entry at `index` in `term`.
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(term), index)
 }

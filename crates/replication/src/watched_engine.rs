@@ -1,8 +1,7 @@
-//! The log engine as a replica uses it: what fails, ends the replica, whether somebody waits for it or not; what waits is
-//! counted.
+//! Wraps the log engine so that any failed write stops the replica, and pending writes are tracked for stall detection.
 //!
-//! openraft stops at a failed append or vote. Notes and purges, for which nobody waits, go to the same engine, which is
-//! ended by the first of them that fails: a replica that did not notice would neither work nor stop.
+//! openraft stops on a failed append or vote, but nobody waits for metadata writes and purges. A failure of one of
+//! those stops the engine too, and a replica that did not notice would neither work nor exit.
 
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use tokio::sync::watch;
 use crate::disk_watch::DiskWatch;
 use crate::error::Failure;
 
-/// Tells the first failure of an engine, and whether it moves.
+/// A log engine that publishes its first fatal error and reports each write to the `DiskWatch`.
 pub(crate) struct WatchedEngine {
     engine: Arc<dyn LogEngine>,
     failure: watch::Sender<Option<Failure>>,
@@ -42,7 +41,7 @@ impl WatchedEngine {
     }
 }
 
-/// A change that was only refused leaves everything as it was.
+/// Whether the error is fatal. A rejected write leaves the engine unchanged and usable.
 fn ends_the_engine(error: &StorageError) -> bool {
     match error {
         StorageError::OutOfOrder { .. } | StorageError::TooLarge { .. } => false,

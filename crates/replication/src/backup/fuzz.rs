@@ -1,4 +1,4 @@
-//! Hostile bytes for the backup file.
+//! Fuzzes the backup file decoder.
 
 use std::io::Cursor;
 

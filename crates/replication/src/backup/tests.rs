@@ -1,4 +1,4 @@
-//! The backup format against its fixture and against damage.
+//! Tests that the backup format matches its fixture and detects corruption.
 
 use std::io::Cursor;
 

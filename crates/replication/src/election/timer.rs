@@ -29,7 +29,7 @@ pub(crate) struct Timer {
     vote: Option<Vote>,
     /// Terms seen since the last one with a leader.
     leaderless_terms: u32,
-    /// Campaigns since the vote changed or a leader was heard.
+    /// Campaigns since the vote changed or a leader's message arrived.
     campaigns: u32,
     wait: Wait,
     had_quorum: bool,
@@ -38,9 +38,10 @@ pub(crate) struct Timer {
 /// One run of the election timeout.
 struct Wait {
     since: Duration,
-    /// Out of [`JITTER_STEPS`].
+    /// The timeout's random part, as a fraction of [`JITTER_STEPS`].
     jitter: u32,
-    /// Set once, so a member that asks for pre-votes but cannot win delays no campaign for long.
+    /// Until when the campaign is deferred for a candidate that got this member's pre-vote. Set only once, so that a
+    /// candidate that cannot win does not keep delaying it.
     yields_until: Option<Duration>,
 }
 
@@ -142,7 +143,8 @@ impl Timer {
             self.log_cause(vote);
         }
         self.wait = Wait::start(&self.context);
-        // openraft starts no pre-vote during its leader lease. A transfer to any other id ends that lease and nothing else.
+        // openraft starts no pre-vote during its leader lease. A transfer to any other id ends that lease and nothing
+        // else.
         let other = !self.context.identity.member.0;
         let _ = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, other, None)).await?;
         self.raft.trigger().elect(true).await
@@ -168,7 +170,8 @@ impl Timer {
     }
 }
 
-/// The range of the timeout's random part. Two campaigns that start within a round trip of each other can split the vote.
+/// The range of the timeout's random part. Two campaigns that start within a round trip of each other can split the
+/// vote.
 ///
 /// Failed pre-votes cause no backoff: they disturb nobody, and a healed partition should end quickly.
 fn jitter_range(configured: Duration, latency: Latency, leaderless_terms: u32) -> Duration {

@@ -13,14 +13,14 @@ use crate::types::Types;
 
 type Reply = Result<VoteResponse<Types>, RaftError<Types>>;
 
-/// This member as a voter.
+/// Handles vote and pre-vote requests.
 pub(crate) struct Voter {
     context: Arc<Context>,
     raft: Raft<Types, StateMachine>,
     granted: Mutex<Granted>,
 }
 
-/// Times are on the monotonic clock.
+/// When this member last granted a vote and a pre-vote, on the monotonic clock.
 #[derive(Clone, Copy, Default)]
 struct Granted {
     vote_at: Option<Duration>,
@@ -64,7 +64,7 @@ impl Voter {
         self.context.heard.at().map_or(Duration::ZERO, |at| at + self.context.timing.contact_timeout())
     }
 
-    /// Until when the candidate that has this member's vote may need to collect the others, connect and send a heartbeat.
+    /// Until when the candidate that this member voted for may take to collect votes, connect and send a heartbeat.
     pub(super) fn awaits_candidate_until(&self) -> Duration {
         let timing = &self.context.timing;
         let latency = timing.latency();
@@ -78,7 +78,7 @@ impl Voter {
         self.granted().pre_vote_at.map_or(Duration::ZERO, |at| at + self.context.timing.latency().commit())
     }
 
-    /// A refusal with the current vote and log, and whether a live leader calls for it.
+    /// Returns a refusal with the current vote and last log id, and whether this member knows of a live leader.
     async fn refusal(&self) -> Result<(VoteResponse<Types>, bool), RaftError<Types>> {
         let read =
             self.raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied(), state.server_state));

@@ -1,14 +1,13 @@
-//! Changes of the membership: one member, one entry, one change at a time.
+//! Changes the membership, one member per log entry and one change at a time.
 //!
 //! ```text
-//!  change ──▶ office ──▶ plan ──▶ caught up? quorum reachable? ──▶ append, if nothing changed meanwhile
-//!             (current)  (pure)   (asked of the members)           (one entry, in this office's term)
+//!  confirm leadership ──▶ plan ──▶ caught up? quorum reachable? ──▶ append, if nothing changed meanwhile
+//!  (quorum read)          (pure)   (polls the members)              (one entry, in the confirmed term)
 //! ```
 //!
-//! A change adds a learner, makes it a voter, or removes one member: the voters of two neighbouring configurations differ by
-//! one at most, so every two quorums of theirs have a member in common, and no joint configuration stands between them that
-//! the next leader would have to finish. The log refuses a change before the leader's first entry and the change before
-//! are committed.
+//! A change adds a learner, promotes it, moves a member or removes one. Successive configurations differ by at most one
+//! voter, so their quorums always intersect, and there is no joint configuration for the next leader to finish.
+//! openraft refuses a change until the leader's first entry and the previous change are committed.
 
 mod plan;
 mod removed;
@@ -36,60 +35,60 @@ use crate::types::{Membership, StoredMembership};
 
 pub(crate) use removed::{Removed, expelled};
 
-/// Who answers within this time can be reached.
+/// A member that responds within this time counts as reachable.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 
-/// How long to wait before asking again.
+/// The pause before a failed status request is retried.
 const ASK_AGAIN: Duration = Duration::from_millis(50);
 
-/// For this long a learner that is a little behind is waited for.
+/// How long a promotion waits for the learner to catch up.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// A change that is not committed by then may be, later.
+/// How long to wait for a change to commit. After that, its outcome is unknown.
 const COMMIT_WITHIN: Duration = Duration::from_secs(3);
 
-/// A change of the membership.
+/// A membership change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// Adds a learner, whose id no member ever had.
+    /// Adds a learner. Its id must never have been used.
     Add {
-        /// Its id.
+        /// The new member's id.
         id: MemberId,
-        /// Where it is.
+        /// Its addresses.
         member: Member,
     },
     /// Makes a learner a voter.
     Promote {
-        /// Its id.
+        /// The learner's id.
         id: MemberId,
     },
-    /// Removes a member for ever.
+    /// Removes a member permanently.
     Remove {
-        /// Its id.
+        /// The member's id.
         id: MemberId,
-        /// Also if no quorum of the others can be reached.
+        /// Whether to remove it even if no quorum of the remaining voters responds.
         forced: bool,
     },
     /// Changes the addresses of a member.
     Move {
-        /// Its id.
+        /// The member's id.
         id: MemberId,
-        /// Where it is now, or is about to be.
+        /// Its new addresses. It need not be listening on them yet.
         member: Member,
     },
 }
 
-/// A change that is in force.
+/// The result of a membership change that has taken effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Changed {
-    /// The entry by which it is, at the latest.
+    /// A log index at which the change is in effect.
     pub index: LogIndex,
-    /// Whether it was not before.
+    /// False if the change was already in effect.
     pub new: bool,
 }
 
 impl RaftCore {
-    /// Makes a change, or finds it made, such as by the same request that came another way.
+    /// Commits a change. Also succeeds if it is already in effect, for example because the request was repeated.
     pub(crate) async fn change(&self, change: &Change) -> Result<Changed, ChangeError> {
         let changed = self.commit_change(change).await?;
         // openraft replies before it publishes its metrics, from which callers read the members.
@@ -129,7 +128,7 @@ impl RaftCore {
         }
     }
 
-    /// Whether the cluster would go on after a change.
+    /// Checks that the cluster would stay available after the change.
     async fn check(&self, change: &Change, next: &Membership, committed: LogIndex) -> Result<(), ChangeError> {
         match *change {
             Change::Add { .. } | Change::Remove { forced: true, .. } => Ok(()),
@@ -158,7 +157,7 @@ impl RaftCore {
         Err(ChangeError::NoQuorumLeft { voters, silent: silent.into_iter().collect() })
     }
 
-    /// Waits until a configuration is committed and applied; tells whether it was before.
+    /// Waits until a configuration is committed and applied. Returns true if it already was.
     async fn await_in_force(&self, stored: &StoredMembership) -> Result<bool, ChangeError> {
         let index = LogIndex(stored.log_id().as_ref().map_or(0, |id| id.index));
         let mut applied = self.feed.applied();
@@ -180,13 +179,13 @@ impl RaftCore {
         })
     }
 
-    /// The configuration in force.
+    /// The effective configuration, which may not be committed yet.
     async fn configuration(&self) -> Result<Arc<StoredMembership>, ChangeError> {
         let looked = self.raft.with_raft_state(|state| state.membership_state.effective().clone());
         looked.await.map_err(|_| ChangeError::Stopped)
     }
 
-    /// Waits until a learner has everything that was committed when it was asked for.
+    /// Waits until a learner has the entries up to `committed`, the commit index at the time of the request.
     async fn await_caught_up(&self, id: MemberId, committed: LogIndex) -> Result<(), ChangeError> {
         let mut metrics = self.metrics.receiver();
         let caught_up = async {
@@ -204,7 +203,7 @@ impl RaftCore {
         })
     }
 
-    /// Asks the voters of a configuration for a sign of life: a quorum must give one, and `required`.
+    /// Checks that a quorum of the voters in `next` responds, and that `required` does.
     async fn check_quorum(&self, next: &Membership, required: Option<MemberId>) -> Result<(), ChangeError> {
         let voters: BTreeSet<MemberId> = next.voter_ids().map(MemberId).collect();
         let reachable = self.responding(next).await;
@@ -252,7 +251,7 @@ impl RaftCore {
         base + 2 * self.context.timing.latency().commit()
     }
 
-    /// Lets another member lead, which is then to remove this one.
+    /// Transfers leadership so that the successor can remove this member. Returns the error to give the caller.
     async fn step_aside(&self) -> ChangeError {
         match self.transfer(None).await {
             Ok(leader) => ChangeError::NotLeader { leader: Some(leader) },
@@ -263,7 +262,7 @@ impl RaftCore {
         }
     }
 
-    /// Appends a configuration, if the one before is still in force and this term's leadership is.
+    /// Appends a configuration, provided that `before` is still the latest one and this member still leads in `term`.
     async fn append_configuration(
         &self,
         change: &Change,

@@ -1,4 +1,4 @@
-//! Which configuration follows from a change, without a socket or a clock.
+//! Computes the configuration that results from a change. Pure: no I/O and no clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use crate::member::Member;
 use crate::membership::Change;
 use crate::types::Membership;
 
-/// The most members that a cluster has: every one costs the leader what a voter does.
+/// The maximum number of members. It includes learners, which cost the leader as much as voters.
 const MAX_MEMBERS: usize = 16;
 
-/// The next configuration; nothing if the change is in force already.
+/// Returns the next configuration, or `None` if the change is already in effect.
 pub(super) fn next(
     current: &Membership,
     removed: &BTreeSet<MemberId>,
@@ -56,7 +56,7 @@ pub(super) fn next(
     Ok(Some(Membership::new(vec![voters], members).expect("every voter is a member, and one is left")))
 }
 
-/// Whether a member is to be added, not there already, and not in conflict with anybody.
+/// Returns false if the member already exists with these addresses. Fails on a conflict or if the cluster is full.
 fn may_be_added(
     members: &BTreeMap<u64, Member>,
     removed: &BTreeSet<MemberId>,
@@ -115,7 +115,7 @@ mod tests {
     /// Voters and learners.
     type Members = (Vec<u64>, Vec<u64>);
 
-    /// The voters and the learners that follow; 9 was removed before.
+    /// The voters and learners after `change`, given that member 9 was removed earlier.
     fn after(change: &Change) -> Result<Option<Members>, ChangeError> {
         let next = next(&current(), &BTreeSet::from([MemberId(9)]), change)?;
         Ok(next.map(|next| (next.voter_ids().collect(), next.learner_ids().collect())))

@@ -1,4 +1,4 @@
-//! Who was removed from the cluster, as far as this member has applied: for ever, so nobody talks to them again.
+//! Tracks the members whose removal this replica has applied, so that the transport refuses them permanently.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +8,9 @@ use tokio::sync::watch;
 use crate::error::Failure;
 use crate::transport::{Refusal, Refusals};
 
-/// The members that were removed. A clone is the same one.
+/// The ids of the removed members. Clones share the set.
 ///
-/// A copy of what the state holds, because whoever asks must not wait while an entry is applied.
+/// This copies the set in the replicated state, so that readers do not wait for `apply`.
 #[derive(Debug, Clone)]
 pub(crate) struct Removed(watch::Sender<BTreeSet<MemberId>>);
 
@@ -19,7 +19,7 @@ impl Removed {
         Self(watch::Sender::new(BTreeSet::new()))
     }
 
-    /// These were removed, as the state has it now.
+    /// Updates the copy from the replicated state.
     pub(crate) fn learn(&self, removed: &BTreeSet<MemberId>) {
         self.0.send_if_modified(|known| {
             let is_news = known != removed;
@@ -35,7 +35,7 @@ impl Removed {
     }
 }
 
-/// Waits until this member is known to be removed: it has applied that itself, or a peer has and says so.
+/// Waits until this member learns of its own removal, by applying it or from a peer's refusal.
 pub(crate) async fn expelled(member: MemberId, removed: Removed, refusals: Refusals) -> Failure {
     let (mut removed, mut refusals) = (removed.0.subscribe(), refusals.subscribe());
     let own = Refusal::Removed(member);

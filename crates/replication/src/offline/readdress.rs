@@ -1,4 +1,4 @@
-//! Copies a replica's data with other member addresses in every configuration.
+//! Copies a replica's data, rewriting the member addresses in every stored configuration.
 //!
 //! No log id changes, so the replica keeps its votes and acknowledgements, and the cluster loses nothing.
 

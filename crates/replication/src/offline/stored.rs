@@ -23,7 +23,7 @@ use crate::types::{Membership, Payload, RaftEntry};
 /// The log is read in batches of this size.
 const BATCH_BYTES: usize = 4 << 20;
 
-/// Everything that a stopped replica knows.
+/// The state and membership recovered from a stopped replica's data.
 #[derive(Debug)]
 pub struct Stored {
     /// The state after the last entry in the log, committed or not.
@@ -32,7 +32,7 @@ pub struct Stored {
     pub committed: LogIndex,
     /// The members in the latest configuration.
     pub members: BTreeMap<MemberId, Member>,
-    /// Those of them that vote.
+    /// The voters among `members`.
     pub voters: BTreeSet<MemberId>,
     identity: Identity,
 }
@@ -48,7 +48,7 @@ impl Stored {
         self.identity.member
     }
 
-    /// Finds out which other members run. `peers` is the replica's network, and `tcp` the same without TLS.
+    /// Finds out which other members are running. `peers` is the replica's network, and `tcp` the same without TLS.
     pub fn survey<'a>(&'a self, tcp: &'a Net, peers: &'a Net) -> BoxFuture<'a, BTreeMap<MemberId, PeerState>> {
         Box::pin(async move {
             let uid = self.state.cluster_uid().map(|uid| uid.bits);
@@ -60,8 +60,8 @@ impl Stored {
 }
 
 impl Store {
-    /// Loads the latest snapshot and applies the whole log. An entry that this replica does not know to be committed may
-    /// still have been acknowledged to a client.
+    /// Loads the latest snapshot and applies the whole log. An entry that this replica does not know to be committed
+    /// may still have been acknowledged to a client.
     pub fn read(&self) -> Result<Stored, OfflineError> {
         let identity = self.identity()?;
         let (mut state, mut membership) = (State::new(0), Membership::default());
@@ -94,7 +94,7 @@ impl Store {
         Ok(codec::decode(Kind::Identity, &bytes).map_err(invalid)?)
     }
 
-    /// The entries from index `next` on.
+    /// Reads the entries from index `next` on, in batches.
     pub(super) fn batches(&self, mut next: u64) -> impl Iterator<Item = io::Result<Vec<RaftEntry>>> + Send + '_ {
         std::iter::from_fn(move || {
             let records = match self.engine.read(next, u64::MAX, BATCH_BYTES) {

@@ -1,4 +1,4 @@
-//! Why elections are held, as far as this member has a part in them.
+//! Records why this member campaigned, for logs and metrics.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,23 +7,23 @@ use antfarm_model::MemberId;
 
 use crate::types::Vote;
 
-/// Why the election was held that a member won.
+/// The cause of an election that this member won.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ElectionCause {
-    /// A quorum stated that the former leader is gone: its connections broke, and its address refuses new ones or is that
-    /// of a new life of its process.
+    /// A quorum reported the former leader dead: its connections broke, and its address refuses new ones or leads to
+    /// a restarted process.
     Proof {
         /// The former leader.
         former: MemberId,
     },
-    /// The former leader handed over.
+    /// The former leader transferred leadership.
     HandOver,
-    /// A quorum found the former leader silent, or no leader was heard for an election timeout.
+    /// A quorum found the former leader silent, or an election timeout expired.
     Silence,
 }
 
 impl ElectionCause {
-    /// A word for each, for metrics.
+    /// The label used in metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Proof { .. } => "proof",
@@ -49,18 +49,18 @@ impl fmt::Display for ElectionCause {
     }
 }
 
-/// What this member campaigned for last for another reason than silence. A clone is the same one.
+/// The term and cause of this member's last campaign that was not caused by silence. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Campaigns(Arc<Mutex<Option<(u64, ElectionCause)>>>);
 
 impl Campaigns {
-    /// This member campaigns because a leader is gone.
+    /// Records a campaign against the dead leader of `vote`.
     pub(super) fn on_proof(&self, vote: &Vote) {
         let former = MemberId(vote.leader_id.voted_for);
         self.note(vote, ElectionCause::Proof { former });
     }
 
-    /// A leader hands over to this member.
+    /// Records that the leader of `vote` is transferring leadership to this member.
     pub(crate) fn handed_over(&self, vote: &Vote) {
         self.note(vote, ElectionCause::HandOver);
     }
@@ -71,7 +71,7 @@ impl Campaigns {
         last.filter(|(of, _)| *of == term).map_or(ElectionCause::Silence, |(_, cause)| cause)
     }
 
-    /// A campaign is for the term after that of the vote it begins with.
+    /// Stores the cause for the term after `vote`'s, which is the one that the campaign is for.
     fn note(&self, vote: &Vote, cause: ElectionCause) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((vote.leader_id.term + 1, cause));
     }

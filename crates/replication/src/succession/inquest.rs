@@ -1,47 +1,47 @@
-//! Who campaigns when a leader is gone, and when: decided from what members state, without a socket or a clock.
+//! Decides from the members' failure reports who campaigns after a leader fails, and when. Pure: no I/O and no clock.
 //!
-//! A leadership is over for all when a quorum states it. The member with the longest log, of equals the one with the
-//! lowest id, campaigns at once: everybody in that quorum can vote for it. The others follow at a distance, should it
-//! come to nothing, each once.
+//! A leader counts as failed once a quorum reports it. The member with the longest log campaigns at once, because all
+//! of that quorum can vote for it; the lowest id breaks ties. In case it fails, the others campaign at staggered times,
+//! each once.
 //!
-//! A member that has stated the end of one leadership states that of another only some time after it has first seen that
-//! one, which is after the election. Two quorums have a member in common, so elections on proof keep that distance, whoever
-//! holds them: what cuts the connections of leaders that live cannot depose one after the other.
+//! A member that has reported one leadership reports another only `spacing` after first seeing it, which is after its
+//! election. Quorums intersect, so these elections are at least that far apart, whoever holds them. A middlebox that
+//! resets the connections of live leaders therefore cannot depose them in quick succession.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::types::{LogId, Vote};
 
-/// How long after the first the next one campaigns, and so on: long enough for an election between live members.
+/// The delay between successive candidates. It is long enough for an election among live members.
 pub(super) const STAGGER: Duration = Duration::from_millis(40);
 
-/// How often a statement is made again while it stands: a peer may not have known the leader yet.
+/// The interval at which a report is repeated, because a peer may not have known the leader the first time.
 pub(super) const STATE_AGAIN: Duration = Duration::from_millis(20);
 
-/// Silence can end, so a member without proof ignores statements that have missed this many repetitions.
+/// Silence can end, so a member without proof ignores reports that have missed this many repetitions.
 const MISSED_REPETITIONS: u32 = 3;
 
-/// A statement is good for this many of the longest election time-outs; by then silence has done the same.
+/// A report expires after this many maximum election timeouts. By then the election timer has fired anyway.
 const GOOD_FOR_TIMEOUTS: u32 = 2;
 
-/// What a member knows of itself at one moment.
+/// A member's Raft state at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct View {
     pub(super) vote: Vote,
     pub(super) last: Option<LogId>,
-    /// The configuration in force; while it changes, both.
+    /// The voters of the effective configuration; two sets if it is a joint one.
     pub(super) voters: Vec<BTreeSet<u64>>,
 }
 
-/// What follows from what has been found and stated.
+/// What this member should do, given the failure reports so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// Nothing.
+    /// Nothing, until there is new information.
     Open,
-    /// Something will, then.
+    /// Evaluate again at this monotonic time.
     LookAgainAt(Duration),
-    /// This member campaigns now; so many members state that the leader is gone.
+    /// Campaign now. Holds the number of members that report the leader as failed.
     Campaign(usize),
 }
 
@@ -52,32 +52,32 @@ struct Statement {
     at: Duration,
 }
 
-/// What one member knows of leaders that are gone.
+/// The failure reports that one member has collected, including its own.
 #[derive(Debug)]
 pub(super) struct Inquest {
     member: u64,
-    /// The least time between two elections on proof; the longest election time-out.
+    /// The minimum time between two fast-failover elections: the maximum election timeout.
     spacing: Duration,
     /// How long a candidate needs to sync its vote and reach the others.
     latency: Duration,
-    /// The leader of this vote is gone, as far as this member sees.
+    /// The vote whose leader this member has found dead or silent, but not reported yet.
     found: Option<Vote>,
-    /// Whether that rests on silence, and not on proof.
+    /// Whether this member's finding rests on silence instead of proof.
     is_silent: bool,
-    /// Whose end this member stated last.
+    /// The vote whose leader this member reported last.
     own: Option<Vote>,
-    /// The vote in force, and since when it is as far as this member sees.
+    /// The current vote, and when this member first saw it.
     seen: Option<(Vote, Duration)>,
-    /// What each member states, this one included.
+    /// The latest report of each member, including this one.
     statements: BTreeMap<u64, Statement>,
-    /// Since when a quorum states that this vote's leader is gone.
+    /// The vote whose leader a quorum reports as failed, and since when.
     quorum: Option<(Vote, Duration)>,
-    /// For this vote this member has campaigned.
+    /// The vote against whose leader this member has already campaigned.
     campaigned: Option<Vote>,
 }
 
 impl View {
-    /// Who leads by this vote.
+    /// The leader, if the vote has been won.
     pub(super) fn leader(&self) -> Option<u64> {
         self.vote.committed.then_some(self.vote.leader_id.voted_for)
     }
@@ -98,12 +98,12 @@ impl Inquest {
         Self { member, spacing, latency, found, is_silent, own, seen, statements, quorum: None, campaigned: None }
     }
 
-    /// Sets the measured latency, by which candidates keep further apart.
+    /// Sets the measured latency, which lengthens the delay between candidates.
     pub(super) fn allow_for(&mut self, latency: Duration) {
         self.latency = latency;
     }
 
-    /// Another member states that the leader of a vote is gone. What it stated of a later one stays.
+    /// Records another member's report that the leader of `vote` failed, unless it already reported a later term.
     pub(super) fn hear(&mut self, member: u64, vote: Vote, last: Option<LogId>, now: Duration) {
         let known = self.statements.get(&member);
         if member != self.member && known.is_none_or(|known| known.vote.leader_id.term <= vote.leader_id.term) {
@@ -111,33 +111,33 @@ impl Inquest {
         }
     }
 
-    /// This member has proof that the leader of the vote is gone.
+    /// Records that this member has proof that the leader of `vote` is dead.
     pub(super) fn find(&mut self, vote: Vote) {
         (self.found, self.is_silent) = (Some(vote), false);
     }
 
-    /// The leader of the vote does not respond to this member.
+    /// Records that the leader of `vote` does not respond to this member.
     pub(super) fn find_silent(&mut self, vote: Vote) {
         (self.found, self.is_silent) = (Some(vote), true);
     }
 
-    /// Whether this member states that the leader of the vote is gone, or will once it may.
+    /// Whether this member reports the leader of `vote` as failed, or will once the rate limit allows.
     pub(super) fn has_found(&self, vote: Vote) -> bool {
         self.found == Some(vote) || self.states(vote)
     }
 
-    /// This member has learnt that the leader lives.
+    /// Withdraws this member's finding and report, because the leader is alive.
     pub(super) fn withdraw(&mut self) {
         self.found = None;
         self.statements.remove(&self.member);
     }
 
-    /// Whether this member states that the leader of the vote is gone.
+    /// Whether this member currently reports the leader of `vote` as failed.
     pub(super) fn states(&self, vote: Vote) -> bool {
         self.statements.get(&self.member).is_some_and(|own| own.vote == vote)
     }
 
-    /// Looks at what has been found and stated.
+    /// Evaluates the findings and reports, and decides whether to campaign.
     pub(super) fn judge(&mut self, view: &View, now: Duration) -> Verdict {
         self.forget(view, now);
         if view.leader().is_none_or(|leader| leader == self.member) || !view.is_voter(self.member) {
@@ -168,7 +168,7 @@ impl Inquest {
         Verdict::Campaign(members.len())
     }
 
-    /// States what was found; tells when it may, if that is not now.
+    /// Turns this member's finding into a report. If the rate limit forbids that, returns the time when it allows it.
     fn state(&mut self, view: &View, now: Duration) -> Option<Duration> {
         if self.found == Some(view.vote) {
             let stated_another = self.own.is_some_and(|vote| vote != view.vote);
@@ -190,7 +190,7 @@ impl Inquest {
         its_last > own_last || (its_last == own_last && other < self.member)
     }
 
-    /// Drops what is too old, and what is about leaders before the current vote.
+    /// Drops expired reports, and everything about terms before the current one.
     fn forget(&mut self, view: &View, now: Duration) {
         self.seen = self.seen.filter(|(vote, _)| *vote == view.vote).or(Some((view.vote, now)));
         let (term, good_for) = (view.vote.leader_id.term, (self.spacing + self.latency) * GOOD_FOR_TIMEOUTS);

@@ -1,4 +1,4 @@
-//! Who campaigns, when, and how often: by example, and for any order of statements.
+//! Example and property tests of who campaigns after a leader fails, when, and how often.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,7 +24,7 @@ fn last(index: u64) -> Option<LogId> {
     Some(log_id(1, index))
 }
 
-/// What a member sees in a cluster of so many voters.
+/// The view of a member whose log ends at `index`, in a cluster of `voters` voters.
 fn view(vote: Vote, index: u64, voters: u64) -> View {
     View { vote, last: last(index), voters: vec![(1..=voters).collect()] }
 }
@@ -167,21 +167,21 @@ fn the_distance_counts_from_the_election_also_where_the_statement_is_older() {
     let mut inquest = Inquest::new(3, SPACING);
     inquest.find(led(4));
     assert_eq!(inquest.judge(&view(led(4), 9, 3), at(0)), Verdict::Open);
-    let forgotten = SPACING * 3; // here; it may have reached another later, who campaigns now
+    let forgotten = SPACING * 3; // expired here, but a peer that received it later may campaign now
     assert_eq!(inquest.judge(&view(led(4), 9, 3), forgotten), Verdict::Open);
     inquest.find(led(5));
     assert_eq!(inquest.judge(&view(led(5), 9, 3), forgotten), Verdict::LookAgainAt(forgotten + SPACING));
 }
 
-/// Something happens in a cluster of five, so long after what happened before.
+/// One step in a cluster of five, `wait_ms` after the previous step.
 #[derive(Debug, Clone)]
 struct Happening {
     wait_ms: u64,
-    /// Who loses the leader out of sight.
+    /// The member that finds the leader dead.
     finds: u64,
-    /// Whom statements reach at that moment.
+    /// The members that receive the reports sent in this step.
     reached: BTreeSet<u64>,
-    /// How many entries it has then.
+    /// The last log index of all members in this step.
     index: u64,
 }
 
@@ -194,8 +194,8 @@ fn happenings() -> impl Strategy<Value = Vec<Happening>> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whoever loses whom out of sight, and whatever is lost on the way: a campaign has the statements of a quorum behind
-    /// it, each leadership is campaigned against once, and between the statements for two of them there is the distance.
+    /// For any findings and any loss of reports, a campaign is backed by a quorum's reports, and campaigns against
+    /// successive leaders are at least `SPACING` apart.
     #[test]
     fn campaigns_are_founded_and_rare(happenings in happenings()) {
         let mut members: BTreeMap<u64, Inquest> = (1..=5).map(|id| (id, Inquest::new(id, SPACING))).collect();
@@ -231,8 +231,8 @@ proptest! {
         }
     }
 
-    /// When all survivors know all statements, one campaigns at once and the others after it, each at a distance; the first
-    /// has a log that none of theirs is longer than.
+    /// If all survivors have all reports, one with the longest log campaigns at once, and no two campaign at the same
+    /// time.
     #[test]
     fn survivors_that_know_the_same_never_campaign_together(logs in prop::collection::vec(0..4_u64, 2..=4)) {
         let voters = logs.len() as u64 + 1;

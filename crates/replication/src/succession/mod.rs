@@ -1,15 +1,15 @@
 //! Failover as soon as a quorum finds the leader dead or silent, without waiting for the election timer.
 //!
 //! ```text
-//!  links: the last connection with the leader broke ──▶ probe its address ──▶ refused, reset, or a new life
-//!  silence: nothing arrives from the leader, and it ignores a ping ──────────────────▶│ own statement
-//!  peers: «the leader of this vote is gone; my last entry is …» ──────────▶ Inquest ◀─┤
-//!                                                                             │       └──▶ told to all voters
-//!                              openraft's vote of a leadership transfer ◀── campaign
+//!  links: the last connection to the leader broke ────▶ probe its address ──▶ refused, reset, or restarted
+//!  silence: nothing arrives from the leader, and it ignores a ping ──────────────────▶│ own report
+//!  peers: "this vote's leader has failed; my last entry is …" ────────────▶ Inquest ◀─┤
+//!                                                                             │       └──▶ sent to all voters
+//!                                openraft's leadership transfer vote ◀── campaign
 //! ```
 //!
-//! Safe, because Raft needs no leader lease: the vote is an ordinary one that voters do not refuse because they heard the
-//! leader lately. Nothing of ours needs that lease, either.
+//! The vote is an ordinary one, except that voters grant it even if they recently heard from the leader. This is safe
+//! because neither Raft nor Antfarm relies on the leader lease.
 
 mod cause;
 mod inquest;
@@ -39,22 +39,23 @@ pub use cause::ElectionCause;
 use inquest::{Inquest, STATE_AGAIN, Verdict, View};
 use silence::Silence;
 
-/// Statements of peers that may wait; they are made again.
+/// The capacity of the queue of peers' failure reports. Dropping one is harmless, because peers repeat them.
 pub(crate) const MAX_UNHEARD: usize = 64;
 
-/// A peer takes a statement within this time, or is told again.
+/// The timeout for sending a failure report to a peer.
 const TELL_WITHIN: Duration = Duration::from_millis(100);
 
-/// A connection that just ends may be that of a process that is ending, or beginning: so often its address is tried…
+/// The number of probes of a leader's address. One can be inconclusive while the process is exiting or starting.
 const PROBES: u32 = 5;
 
-/// … and so long after the last try.
+/// The pause between two probes.
 const PROBE_AGAIN: Duration = Duration::from_millis(2);
 
 /// How long a successor waits for its log to be complete and durable, not counting measured latency.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Passes a leadership transfer to openraft. If it names this member, it campaigns once the request's last entry is durable.
+/// Passes a leadership transfer to openraft. If it names this member, it campaigns once the request's last entry is
+/// durable.
 pub(crate) async fn take_over(
     context: &Context,
     raft: &Raft<Types, StateMachine>,
@@ -65,7 +66,7 @@ pub(crate) async fn take_over(
     timeout(within, raft.handle_transfer_leader(request)).await.unwrap_or(Ok(Err(not_flushed)))
 }
 
-/// The task that looks for leaders that are gone.
+/// The task that detects a failed leader, exchanges failure reports and campaigns.
 pub(crate) struct Succession {
     context: Arc<Context>,
     peers: Arc<Peers>,
@@ -74,16 +75,16 @@ pub(crate) struct Succession {
     inquest: Inquest,
     heard: mpsc::Receiver<(MemberId, StatementV1)>,
     campaigns: Campaigns,
-    /// What was last looked into.
+    /// The vote and connection state at the last probe of the leader.
     examined: Option<(Vote, Standing)>,
-    /// Of whom the others were told last, and when.
+    /// The vote whose leader was last reported to the peers, and when.
     told: Option<(Vote, Duration)>,
-    /// The silence on which this member's statement rests, if it has no proof.
+    /// The silence on which this member's report rests, if it has no proof.
     silence: Option<Silence>,
 }
 
 impl Succession {
-    /// `spacing` is the least time between two elections on proof.
+    /// `spacing` is the minimum time between two fast-failover elections.
     pub(crate) fn new(
         context: Arc<Context>,
         peers: Arc<Peers>,
@@ -100,7 +101,7 @@ impl Succession {
     /// Runs until the replica has stopped.
     pub(crate) async fn run(mut self) {
         let mut links = self.context.links.changes();
-        // The distance to the next election counts from the first look at a leadership, which must not be at its end.
+        // The rate limit counts from when a leadership is first seen, so wake at each new vote, not only at a failure.
         let mut votes = self.raft.server_metrics();
         let (found, mut silences) = watch::channel(None);
         self.context.tasks.spawn(silence::watch_leader(self.context.clone(), self.peers.clone(), found));
@@ -139,7 +140,7 @@ impl Succession {
         }
     }
 
-    /// What consensus knows at this moment; nothing when it has stopped.
+    /// Reads the Raft state and the members. Returns `None` if the replica has stopped.
     async fn look(&self) -> Option<(View, BTreeMap<u64, Member>)> {
         let looked = self.raft.with_raft_state(|state| {
             let membership = state.membership_state.effective().membership();
@@ -153,7 +154,7 @@ impl Succession {
         looked.await.ok()
     }
 
-    /// Does what is due, and tells how long nothing is, unless something happens.
+    /// Probes, reports or campaigns as needed. Returns the time until the next call, or `None` to wait for an event.
     async fn turn(&mut self, view: &View, members: &BTreeMap<u64, Member>) -> Option<Duration> {
         if let Some(leader) = view.leader().filter(|leader| *leader != self.member) {
             self.examine(view, leader, members.get(&leader)?).await;
@@ -171,7 +172,7 @@ impl Succession {
         Some(next.saturating_sub(now))
     }
 
-    /// Tells the others, if it is time; says when it is again.
+    /// Sends this member's report if it is due. Returns when the next one is due.
     fn tell(&mut self, view: &View, members: &BTreeMap<u64, Member>, now: Duration) -> Duration {
         let due = self.told.filter(|(of, _)| *of == view.vote).map_or(now, |(_, at)| at + STATE_AGAIN);
         if now < due {
@@ -182,7 +183,7 @@ impl Succession {
         now + STATE_AGAIN
     }
 
-    /// Looks for the leader where it should be, once for every change of how things stand with it.
+    /// Probes the leader's address after its connections broke, once for each change of the vote or connection state.
     async fn examine(&mut self, view: &View, leader: u64, member: &Member) {
         let leader = MemberId(leader);
         let standing = self.context.links.standing(leader);
@@ -192,7 +193,7 @@ impl Succession {
         self.examined = Some((view.vote, standing));
         for attempt in 1..=PROBES {
             match probe(&self.context, leader, &member.raft, view.vote.leader_id.term, attempt).await {
-                // Something else on the way refuses, while the leader and this member talk to each other.
+                // The leader is still connected, so the refusal came from a middlebox.
                 Finding::Refused if self.context.links.standing(leader).is_open => return self.inquest.withdraw(),
                 found @ (Finding::Refused | Finding::NewLife) => {
                     tracing::info!(%leader, term = view.vote.leader_id.term, ?found, "the leader appears to be down");
@@ -206,14 +207,14 @@ impl Succession {
         }
     }
 
-    /// Tells all other voters, none of whom is waited for.
+    /// Sends this member's report to all other members except the leader, without waiting for replies.
     fn tell_all(&self, view: &View, members: &BTreeMap<u64, Member>) {
         let statement = StatementV1 { vote: view.vote.into(), last: view.last.map(Into::into) };
         let others = members.iter().filter(|(id, _)| **id != self.member && Some(**id) != view.leader());
         for (id, member) in others {
             let (peers, id, address) = (self.peers.clone(), MemberId(*id), member.raft.clone());
             self.context.tasks.spawn(async move {
-                // Whoever is not reached is told again as long as it stands.
+                // Errors are ignored: the report is repeated for as long as it holds.
                 let _ = peers.call(id, &address, Purpose::Control, &Request::Gone(statement), TELL_WITHIN).await;
             });
         }

@@ -1,7 +1,7 @@
 //! Finds a leader that sends nothing on any connection and ignores a ping, as a paused or partitioned one does.
 //!
-//! A late heartbeat is not enough. Pings use another connection and wait for neither consensus nor the disk, so a lost packet
-//! or a busy leader leaves the decision to the election timer.
+//! A late heartbeat is not enough. Pings use another connection and wait for neither consensus nor the disk, so a lost
+//! packet or a busy leader leaves the decision to the election timer.
 
 use std::sync::Arc;
 use std::time::Duration;

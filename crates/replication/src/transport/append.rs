@@ -35,8 +35,8 @@ pub(super) struct Appender {
 impl Appender {
     /// `last` is the request's last entry.
     ///
-    /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and reads
-    /// rest on that, so it must never come from a cache or from an earlier request.
+    /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and
+    /// reads rest on that, so it must never come from a cache or from an earlier request.
     pub(super) async fn send(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
         // A new leader searches for the end of the follower's log with full batches, most of which the follower has.
         if let Some(last) = last
@@ -56,8 +56,8 @@ impl Appender {
 
     async fn call(&self, request: &Request) -> Result<Response, CallError> {
         let timing = &self.context.timing;
-        // openraft sends one heartbeat at a time; repeating it keeps the interval independent of the round trip. Behind a
-        // batch, a ping makes a host that has lost the connection reset it.
+        // openraft sends one heartbeat at a time; repeating it keeps the interval independent of the round trip. Behind
+        // a batch, a ping makes a host that has lost the connection reset it.
         let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
             (request, timing.heartbeat, planted(Bug::HeartbeatDeadline))
         } else {

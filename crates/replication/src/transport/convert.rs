@@ -1,4 +1,4 @@
-//! Between openraft's types and those on the wire.
+//! Converts between openraft's RPC types and the wire types.
 
 use std::io;
 
@@ -36,9 +36,9 @@ pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRe
 
 /// Refuses a batch that does not start directly after its previous entry.
 ///
-/// A closed replication stream can still read while the log is purged, and then gets the entries after the purge instead of
-/// those that it asked for. Outside debug builds openraft checks this on neither side, and the follower's log would get a
-/// hole. Both ends check, because the peer may be a build that does not.
+/// A closed replication stream can still read while the log is purged, and then gets the entries after the purge
+/// instead of those that it asked for. Outside debug builds openraft checks this on neither side, and the follower's
+/// log would get a hole. Both ends check, because the peer may be a build that does not.
 fn check_consecutive(request: &AppendV1) -> io::Result<()> {
     let expected = request.previous.map_or(0, |previous| u128::from(LogId::from(previous).index) + 1);
     if request.entries.is_empty() || u128::from(request.first_index) == expected {
@@ -50,10 +50,11 @@ fn check_consecutive(request: &AppendV1) -> io::Result<()> {
 
 /// Drops a commit point from a later term than the request's own.
 ///
-/// openraft's replication task checks that it still leads and then reads the commit point. If its thread stalls in between
-/// while the member is deposed and re-elected, the request pairs old entries with the new commit point, and a follower
-/// still in the old term would apply entries that were overwritten. A leader publishes only commit points of its own term,
-/// so comparing terms finds every such request. Both ends check, because the peer may be a build that does not.
+/// openraft's replication task checks that it still leads and then reads the commit point. If its thread stalls in
+/// between while the member is deposed and re-elected, the request pairs old entries with the new commit point, and a
+/// follower still in the old term would apply entries that were overwritten. A leader publishes only commit points of
+/// its own term, so comparing terms finds every such request. Both ends check, because the peer may be a build that
+/// does not.
 fn commit_within_term(vote: Vote, commit: Option<LogId>) -> Option<LogId> {
     commit.filter(|commit| commit.leader_id.term <= vote.leader_id.term)
 }

@@ -1,4 +1,4 @@
-//! Checks a queen for another cluster's data before it is added.
+//! Checks that a queen does not hold another cluster's data, before it is added.
 
 use std::time::Duration;
 

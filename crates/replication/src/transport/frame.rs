@@ -1,5 +1,5 @@
-//! Frames on a byte stream: `[length u32][crc32c u32][body]`, numbers little endian, the length bounded before anything
-//! is allocated.
+//! Frames on a byte stream: `[length u32][crc32c u32][body]`, little endian. The length is checked against a limit
+//! before any memory is allocated.
 
 use std::io;
 
@@ -7,16 +7,16 @@ use antfarm_planted::{Bug, planted};
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// The longest frame accepted from a peer: the maximum of `limits.frame_bytes`. The local setting does not apply, because
-/// the sender's may differ, and its log may hold entries from before a limit was lowered.
+/// The longest frame accepted from a peer: the maximum of `limits.frame_bytes`. The local setting does not apply,
+/// because the sender's may differ, and its log may hold entries from before a limit was lowered.
 pub(crate) const MAX_FRAME_BYTES: usize = 128 << 20;
 
 const HEADER_BYTES: usize = 8;
 
-/// A frame that has begun gets at least so much room.
+/// The minimum step by which the buffer grows for an incomplete frame.
 const READ_BYTES: usize = 16 << 10;
 
-/// Reads frames. Dropping a half-finished [`FrameReader::next`] loses nothing.
+/// Reads frames from a stream. [`FrameReader::next`] is cancel safe.
 pub(super) struct FrameReader<S> {
     stream: S,
     buffer: BytesMut,
@@ -28,7 +28,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         Self { stream, buffer: BytesMut::new(), max_bytes }
     }
 
-    /// Changes how long a frame may be.
+    /// Sets the maximum frame length.
     pub(super) fn allow(&mut self, max_bytes: usize) {
         self.max_bytes = max_bytes;
     }
@@ -63,7 +63,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         let Some((crc, _)) = rest.split_first_chunk::<4>() else { return Ok(None) };
         let crc = u32::from_le_bytes(*crc);
         if self.buffer.len() < HEADER_BYTES + length {
-            // What is announced gets room as it arrives: at most as much again as is here.
+            // Do not trust the announced length: at most double the buffer each time bytes arrive.
             let missing = HEADER_BYTES + length - self.buffer.len();
             let as_it_arrives = missing.min(self.buffer.len().max(READ_BYTES));
             self.buffer.reserve(if planted(Bug::LengthBelieved) { missing } else { as_it_arrives });
@@ -78,7 +78,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     }
 }
 
-/// Writes one frame, all of it or an error.
+/// Writes and flushes one whole frame.
 pub(super) async fn write_frame<S: AsyncWrite + Unpin>(stream: &mut S, body: &[u8]) -> io::Result<()> {
     write_rest(stream, &mut encode_frame(body)?).await
 }

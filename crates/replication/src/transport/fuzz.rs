@@ -1,4 +1,4 @@
-//! Hostile bytes for what peers send.
+//! Fuzzes the decoders of peer messages.
 
 use antfarm_fuzzing::Target;
 use bytes::Bytes;
@@ -128,7 +128,7 @@ fn lineages_of_peers() {
         .run(decode(Kind::Lineage), |_, lineage: LineageV2| is_the_same_again(Kind::Lineage, &lineage));
 }
 
-/// All frames that stand in the bytes.
+/// Reads frames from `bytes` until the first error.
 async fn frames_of(bytes: &[u8]) -> Vec<Bytes> {
     let mut reader = FrameReader::new(bytes, 64 << 20);
     let mut frames = Vec::new();
@@ -149,7 +149,7 @@ fn frames_of_peers() {
     Target::new(FOLDER, "frames_of_peers")
         .sample([body(4), body(0), body(300)].concat())
         .repaired_by(mend_frame)
-        // A list of frames, of which empty ones have eight bytes.
+        // The result has one `Bytes` per frame, and the smallest frame takes eight bytes of input.
         .takes(GROWTH + GROWTH * size_of::<Bytes>() / 8)
         .dense(body)
         .dense(|elements| [&(16_u32 << 20).to_le_bytes()[..], &vec![7; elements]].concat())
@@ -162,7 +162,7 @@ fn frames_of_peers() {
         );
 }
 
-/// Gives the first frame the checksum and, if it is cut, the length that it should have.
+/// Fixes the first frame's checksum, and its length if the body is truncated.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
 fn mend_frame(bytes: &mut Vec<u8>) {
     let Some((head, body)) = bytes.split_first_chunk_mut::<8>() else { return };

@@ -1,10 +1,9 @@
-//! Silence of a leader that has lost its quorum, or whose disk stands still, so that the others can elect another one.
+//! Stops a leader from sending when it has lost its quorum or its disk has stalled, so that followers can replace it.
 //!
-//! Whatever it sends puts their elections off, heartbeats and entries alike, over a network that loses only the answers.
-//! openraft can hold back heartbeats in phases of one length
-//! ([`quorum_loss_probe_interval`](openraft::Config)), and does not hold back entries; so neither is left to it. Silence
-//! must outlast the longest wait of a follower, and what is sent in between to learn whether somebody answers again should
-//! be short.
+//! If the network loses only the responses, each heartbeat and entry still resets the followers' election timers.
+//! openraft's [`quorum_loss_probe_interval`](openraft::Config) pauses only heartbeats, in phases of equal length, so
+//! this module pauses both instead. The pause must outlast a follower's longest election wait, and the probes for a
+//! quorum between pauses should be short.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,21 +14,20 @@ use tokio::sync::watch;
 
 use crate::transport::peers::Context;
 
-/// Tells when entries must not be sent. Cheap to clone.
+/// Decides when a leader must not send to a follower. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Gate {
     context: Arc<Context>,
     opened_at: Duration,
-    /// Whether the disk stands still.
+    /// Whether the disk has stalled.
     still: watch::Receiver<bool>,
 }
 
-/// How long a leader is silent, in the longest election time-outs. A follower gives up its leader after one; in 0.1.0
-/// waits for two more if it has seen a longer log than its own; and campaigns after another one.
-/// The fifth is for what is late.
+/// The length of a pause, in contact timeouts. A follower gives up on its leader after one, waits two more on 0.1.0 if
+/// it has seen a longer log than its own, and campaigns after another. The fifth is a margin for delays.
 const SILENT_TIMEOUTS: u32 = 5;
 
-/// How long it asks in between whether a quorum answers.
+/// How long the leader sends between pauses to probe for a quorum, in contact timeouts.
 const PROBE_TIMEOUTS: u32 = 1;
 
 impl Gate {
@@ -37,12 +35,12 @@ impl Gate {
         Self { opened_at: context.env.monotonic(), context, still }
     }
 
-    /// A gate for a new replication stream, which ignores the silence before now.
+    /// A gate for a new replication stream. It counts the quorum's silence only from now on.
     pub(super) fn reopened(&self) -> Self {
         Self::new(self.context.clone(), self.still.clone())
     }
 
-    /// Whether the leader should be silent towards `target`. Responses to requests in flight open the gate again.
+    /// Whether the leader must not send to `target`. Responses to requests in flight open the gate again.
     pub(super) fn is_shut(&self, target: MemberId) -> bool {
         let timing = &self.context.timing;
         if timing.is_alone() || planted(Bug::NeverSilent) {
@@ -61,8 +59,8 @@ impl Gate {
     }
 }
 
-/// Whether silence is due when a quorum last acknowledged that long ago: not as long as that is good for, one time-out;
-/// then with probes in between.
+/// Whether the leader is in a pause, if a quorum last responded `acked` ago. The first pause starts after one
+/// `timeout`; then pauses and probes alternate.
 fn is_quiet(acked: Duration, timeout: Duration) -> bool {
     let (silent, whole) = (timeout * SILENT_TIMEOUTS, timeout * (SILENT_TIMEOUTS + PROBE_TIMEOUTS));
     acked.checked_sub(timeout).is_some_and(|over| over.as_nanos() % whole.as_nanos().max(1) < silent.as_nanos())
@@ -86,7 +84,7 @@ mod tests {
     #[test]
     fn a_follower_that_has_seen_a_longer_log_campaigns_within_one_silence() {
         let timeout_ms = 300;
-        // It gives up its leader, openraft adds two more, and it waits its own: all of that behind the last heartbeat.
+        // After the last heartbeat: one timeout to give up on the leader, two that openraft adds, and one to campaign.
         let campaigns_ms = timeout_ms + (1 + 2 + 1) * timeout_ms;
         let quiet = |ms| is_quiet(Duration::from_millis(ms), Duration::from_millis(timeout_ms));
         assert!((timeout_ms..=campaigns_ms).all(quiet));

@@ -1,4 +1,4 @@
-//! When this member last heard from a leader that it accepts.
+//! Tracks when this member last accepted a message from a leader.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::MemberId;
 
-/// When this member last heard from a leader that it accepts, on the monotonic clock.
+/// The leader whose message this member last accepted, and when, on the monotonic clock.
 pub(crate) struct Heard {
     env: Env,
     last: Mutex<Option<(MemberId, Duration)>>,
@@ -17,7 +17,7 @@ impl Heard {
         Self { env, last: Mutex::default() }
     }
 
-    /// A leader was heard.
+    /// Records an accepted message from `leader`.
     pub(super) fn note(&self, leader: MemberId) {
         *self.lock() = Some((leader, self.env.monotonic()));
     }
@@ -29,17 +29,17 @@ impl Heard {
         }
     }
 
-    /// The leader that was heard last.
+    /// The sender of the last accepted leader message.
     pub(crate) fn leader(&self) -> Option<MemberId> {
         self.lock().map(|(leader, _)| leader)
     }
 
-    /// When a leader was last heard.
+    /// When the last leader message arrived.
     pub(crate) fn at(&self) -> Option<Duration> {
         self.lock().map(|(_, at)| at)
     }
 
-    /// How long ago that was.
+    /// The time since the last leader message.
     pub(crate) fn ago(&self) -> Option<Duration> {
         let at = self.at()?;
         Some(self.env.monotonic().saturating_sub(at))

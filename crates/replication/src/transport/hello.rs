@@ -33,16 +33,16 @@ pub(super) const PROTOCOL: u16 = 1;
 /// The newest protocol version that this build speaks.
 const NEWEST_PROTOCOL: u16 = 2;
 
-/// No honest greeting is longer.
+/// The frame size limit during the handshake. No valid handshake message is longer.
 const MAX_BYTES: usize = 4 << 10;
 
-/// A handshake that takes longer is given up.
+/// The timeout of a handshake.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// In place of a member id: whoever is at that address.
+/// The target member id that matches any member.
 pub(super) const ANYBODY: MemberId = MemberId(0);
 
-/// The two directions of a connection whose ends know each other.
+/// The read and write halves of a peer connection.
 pub(super) struct Connection {
     pub(super) reader: FrameReader<ReadHalf<Stream>>,
     pub(super) writer: WriteHalf<Stream>,
@@ -75,7 +75,7 @@ pub(super) enum WelcomeV1 {
     },
 }
 
-/// Why an end does not talk to the other.
+/// Why one end of a handshake refuses the other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error("it belongs to cluster {theirs}, this one to {ours}")]
@@ -90,13 +90,13 @@ pub(crate) enum Refusal {
     Busy,
     #[error("member {0} was removed from the cluster, and its id is never used again")]
     Removed(MemberId),
-    /// Never sent: each end finds it out by itself.
+    /// Never sent: each end detects this itself.
     #[error("it holds the log of another cluster with the same name")]
     ForeignLog,
 }
 
 impl Refusal {
-    /// Whether it says that the refused one does not belong here, as it is now.
+    /// Whether retrying is pointless, because the refused replica does not belong to this cluster with its data.
     pub(super) fn is_final(&self) -> bool {
         match self {
             Self::OtherCluster { .. } | Self::OtherDisk(_) | Self::Removed(_) | Self::ForeignLog => true,
@@ -105,7 +105,7 @@ impl Refusal {
     }
 }
 
-/// Why there is no connection.
+/// Why a handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandshakeError {
     #[error(transparent)]
@@ -134,7 +134,7 @@ pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), Hand
     dial.connect(PROTOCOL).await.map(drop)
 }
 
-/// Returns the response of whoever is at an address, and does not complete the handshake.
+/// Sends a hello to any queen at `address` and returns its response, without completing the handshake.
 pub(super) async fn greet(net: &Net, own: &identity::Identity, address: &str) -> io::Result<WelcomeV1> {
     let mut connection = Connection::new(net.connect(address).await?);
     let (cluster, from, disk, purpose) = (own.cluster.clone(), own.member, own.disk, Purpose::Probe);

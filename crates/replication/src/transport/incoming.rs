@@ -1,4 +1,4 @@
-//! A snapshot on its way in: written beside the others, and handed to openraft when it is whole and verified.
+//! Receives a snapshot into a temporary file, and verifies it before openraft installs it.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
 use crate::transport::wire::SnapshotEndV1;
 use crate::types::SnapshotMeta;
 
-/// What has arrived so far. Dropped, it leaves nothing.
+/// A partly received snapshot. Dropping it removes its temporary file.
 pub(super) struct Incoming {
     meta: SnapshotMeta,
     writer: Box<SnapshotWriter>,
@@ -29,7 +29,7 @@ impl Incoming {
         self.writer.write(content).map_err(io::Error::other)
     }
 
-    /// Checks that everything arrived as it was sent.
+    /// Checks the size and checksum against the sender's, and returns the snapshot.
     pub(super) fn end(self, end: SnapshotEndV1) -> io::Result<RaftSnapshot> {
         if (self.bytes, self.crc) != (end.bytes, end.crc) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "a snapshot arrived incomplete or altered"));

@@ -33,7 +33,7 @@ impl Installer {
     pub(super) async fn install(&self, vote: Vote, snapshot: RaftSnapshot) -> io::Result<SnapshotResponse<Types>> {
         let turn = self.turn.clone().acquire_owned().await.map_err(io::Error::other)?;
         let (raft, (sender, response)) = (self.raft.clone(), oneshot::channel());
-        // A broken connection drops this future while openraft continues, so a task holds the turn.
+        // A broken connection drops this future while openraft continues, so a separate task holds the permit.
         self.tasks.spawn(async move {
             let _ = sender.send(raft.install_full_snapshot(vote, snapshot).await);
             drop(turn);

@@ -1,4 +1,4 @@
-//! A question of a member that wants to join: who is at this address, and does it take this member?
+//! Lets a joining replica check whether the queen at an address accepts it.
 
 use std::io;
 use std::time::Duration;
@@ -10,21 +10,21 @@ use crate::transport::peers::Context;
 use crate::transport::probe::call_once;
 use crate::transport::wire::{Request, Response};
 
-/// How long an answer may take.
+/// The timeout for connecting, the handshake and the response.
 const WITHIN: Duration = Duration::from_secs(3);
 
-/// What was found at an address.
+/// The result of contacting a `join` address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Door {
-    /// A member of this cluster, which takes connections of this one.
+    /// A member of this cluster accepted the connection.
     Open,
-    /// A queen that does not want this one, as it is now.
+    /// A queen refused this replica permanently.
     Shut(Refusal),
-    /// Nobody, or nobody of this kind; a moment later it may be different.
+    /// No usable response, for this reason. A retry may succeed.
     Nobody(String),
 }
 
-/// Connects to whoever is at an address.
+/// Connects to any queen at `address` and requests its status.
 pub(crate) async fn knock(context: &Context, address: &str) -> Door {
     match timeout(WITHIN, ask(context, address)).await {
         Ok(Ok(())) => Door::Open,

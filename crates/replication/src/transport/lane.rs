@@ -1,7 +1,7 @@
-//! One connection to one peer for one purpose, kept up by a task of its own.
+//! A lane: the outgoing connection to one peer for one purpose, and the task that maintains it.
 //!
-//! Requests are answered in order. A caller that gives up leaves the connection alone: the late answer is dropped. A
-//! connection that makes no progress is opened anew.
+//! Responses arrive in request order. If a caller gives up, the connection stays open and the late response is dropped.
+//! A connection that makes no progress is reopened.
 
 use std::collections::VecDeque;
 use std::io;
@@ -21,26 +21,26 @@ use crate::transport::hello::{self, Connection, HandshakeError};
 use crate::transport::peers::{CallError, Context};
 use crate::transport::wire::{Purpose, Request, Response};
 
-/// Calls that wait for the connection's task.
+/// The capacity of the queue of calls to a lane's task.
 pub(super) const QUEUED: usize = 16;
 
-/// Requests on the way; more wait in the queue.
+/// The maximum number of requests in flight. Further ones wait in the queue.
 const OUTSTANDING: usize = 64;
 
-/// A connection attempt that takes longer, not counting measured latency, is given up.
+/// The timeout of a connection attempt, not counting measured latency.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A connection with neither a response nor a progress report for this long is given up.
+/// A connection with neither a response nor a progress report for this long is closed.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
 
 /// Extra time for each byte sent until the peer reports progress, which 0.1.0 does not: 2 Mbit/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(4);
 
-/// After a failure, calls fail at once for this long, doubled up to the most, and a random part on top.
+/// After a failed connection attempt, calls fail at once for this long, plus jitter. It doubles up to `BACKOFF_MOST`.
 const BACKOFF_LEAST: Duration = Duration::from_millis(10);
 const BACKOFF_MOST: Duration = Duration::from_millis(160);
 
-/// After a refusal, which time alone does not mend.
+/// The backoff after a refused handshake, which a quick retry would not fix.
 const BACKOFF_REFUSED: Duration = Duration::from_secs(1);
 
 /// A handle to the connection; cheap to clone.
@@ -72,7 +72,7 @@ impl Lane {
         &self.address
     }
 
-    /// Calls that wait.
+    /// The number of queued calls.
     pub(super) fn queued(&self) -> usize {
         self.calls.max_capacity() - self.calls.capacity()
     }
@@ -125,12 +125,13 @@ impl From<io::Error> for Closed {
 struct Backoff {
     until: Option<(Instant, String)>,
     failures: u32,
-    /// When the peer had last been seen at the time of the failure. Anything newer ends the wait, since a vote may be urgent.
+    /// When the peer had last been seen at the time of the failure. Anything newer ends the wait, since a vote may be
+    /// urgent.
     seen_at: Option<Duration>,
 }
 
 impl LaneTask {
-    /// Ends with the last handle.
+    /// Runs until the last `Lane` handle is dropped.
     async fn run(mut self) {
         while let Some(call) = self.queue.recv().await {
             if call.answer.is_closed() {
@@ -178,7 +179,7 @@ impl LaneTask {
         hello::connect(&self.context, &self.address, self.member, self.purpose, hello::PROTOCOL).await
     }
 
-    /// How long to wait after a failure; says so once per series of them.
+    /// Returns the backoff after a failed connection attempt. Logs only the first failure of a series.
     fn after(&mut self, error: HandshakeError) -> Duration {
         let first = self.wait.failures == 0;
         self.wait.failures = self.wait.failures.saturating_add(1);
@@ -200,7 +201,7 @@ impl LaneTask {
         }
     }
 
-    /// Carries calls until the connection breaks; what is unanswered then reads as broken.
+    /// Sends calls until the connection ends. Unanswered calls then fail with `CallError::Broken`.
     async fn serve(&mut self, connection: Connection, first: Call) {
         let link = self.context.links.open(self.member);
         let mut unanswered = VecDeque::new();
@@ -215,7 +216,7 @@ impl LaneTask {
         }
     }
 
-    /// Reads while it writes, because the peer reports progress during a long write. Returns `Ok` with the last handle.
+    /// Reads while it writes, since the peer reports progress during a long write. Returns `Ok` once no handle is left.
     async fn exchange(
         &mut self,
         connection: Connection,
@@ -294,7 +295,7 @@ mod tests {
     use crate::transport::wire::SnapshotEndV1;
     use crate::types::Vote;
 
-    /// Every connection goes to one peer.
+    /// A network that routes every connection to one peer.
     struct ToPeer(mpsc::UnboundedSender<Stream>);
 
     impl Network for ToPeer {

@@ -1,7 +1,7 @@
 //! Requests about feature levels, which peers that run Antfarm 0.1.0 do not understand.
 //!
-//! Each request uses its own connection with protocol version 2. An older peer refuses that handshake and names its version,
-//! which tells it apart from an unreachable one.
+//! Each request uses its own connection with protocol version 2. An older peer refuses that handshake and names its
+//! version, which tells it apart from an unreachable one.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! With whom this member has connections, and how often the last one with a peer broke.
+//! Tracks the open connections to each peer, and counts how often the last one broke.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use antfarm_model::MemberId;
 use tokio::sync::watch;
 
-/// The connections with all peers, in both directions. A clone is the same one.
+/// The connections with all peers, in both directions. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Links(Arc<Inner>);
 
 struct Inner {
-    /// Only peers that have said who they are.
+    /// Only peers that have completed a handshake.
     peers: Mutex<BTreeMap<MemberId, Peer>>,
     changed: watch::Sender<()>,
 }
@@ -19,21 +19,21 @@ struct Inner {
 #[derive(Default)]
 struct Peer {
     open: u32,
-    /// One of them was ended by the other side since there was none.
+    /// Whether the other side has closed a connection since `open` was last zero.
     broke: bool,
     breaks: u64,
 }
 
-/// How things stand with a peer.
+/// The state of the connections with one peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Standing {
-    /// There is a connection.
+    /// Whether at least one connection is open.
     pub(crate) is_open: bool,
-    /// How often all connections were gone, and not by this side's doing alone.
+    /// How often the last connection closed after the other side had closed at least one.
     pub(crate) breaks: u64,
 }
 
-/// A connection that is open as long as this lives.
+/// A guard that counts a connection as open until it is dropped.
 pub(super) struct Link {
     links: Links,
     member: MemberId,
@@ -44,7 +44,7 @@ impl Links {
         Self(Arc::new(Inner { peers: Mutex::default(), changed: watch::Sender::new(()) }))
     }
 
-    /// To wait until the last connection with some peer breaks, or the first one is there again.
+    /// Notifies when the last connection with a peer breaks, and when the first one after a break opens.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.0.changed.subscribe()
     }
@@ -74,7 +74,7 @@ impl Links {
 }
 
 impl Link {
-    /// The other side has ended it, or what is between.
+    /// Records that the peer or the network closed the connection.
     pub(super) fn broke(self) {
         if let Some(peer) = self.links.peers().get_mut(&self.member) {
             peer.broke = true;

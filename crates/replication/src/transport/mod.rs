@@ -1,13 +1,13 @@
-//! How peers talk: bincode frames over byte streams, one connection per peer and purpose.
+//! The peer transport: bincode frames over byte streams, with one connection per peer and purpose.
 //!
 //! ```text
 //! connect ── Hello ──▶ accept        magic, protocol version, cluster, member from and to, disk id, purpose
-//!         ◀─ Welcome ─               who answers, with which disk and lineage; or why not (see [`hello`])
-//!         ── Request(n) ──▶          one after the other; answered in the same order
+//!         ◀─ Welcome ─               member id, disk id and lineage, or a refusal (see [`hello`])
+//!         ── Request(n) ──▶          responses come in request order
 //!         ◀─ Response(n) ─
 //! ```
 //!
-//! openraft's own types never cross the wire: [`wire`] has frozen ones.
+//! No openraft type is sent: [`wire`] defines stable message types.
 
 mod append;
 mod convert;

@@ -1,4 +1,4 @@
-//! openraft's network over the lanes to the peers.
+//! Implements openraft's network traits on the connections to the peers.
 
 use std::future::Future;
 use std::io;
@@ -35,7 +35,7 @@ pub(crate) struct NetworkFactory {
     pub(crate) gate: Gate,
 }
 
-/// openraft's client of one peer.
+/// The client through which openraft calls one peer.
 pub(crate) struct Network {
     context: Arc<Context>,
     peers: Arc<Peers>,
@@ -118,7 +118,7 @@ impl Network {
     }
 
     async fn snapshot_step(&self, request: Request) -> Result<Response, StreamingError<Types>> {
-        // Arriving chunks put off the follower's election as heartbeats do.
+        // Chunks reset the follower's election timer as heartbeats do, so they must pause too.
         self.gate.wait_until_open(self.target).await;
         let answer = self.call(Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
         answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, TRANSFER_TIMEOUT).into())
@@ -210,7 +210,7 @@ impl RaftNetworkV2<Types> for Network {
     }
 }
 
-/// The peer answered something else: its program is not this one.
+/// The error for a response of the wrong type, which suggests an incompatible peer.
 fn unexpected() -> RPCError<Types> {
     RPCError::Unreachable(Unreachable::from_string("the peer's response does not match the request"))
 }

@@ -24,7 +24,7 @@ use crate::transport::lane::{self, Lane};
 use crate::transport::links::Links;
 use crate::transport::wire::{Purpose, Request, Response};
 
-/// What every connection needs.
+/// The state that all of a replica's connections share.
 pub(crate) struct Context {
     pub(crate) env: Env,
     pub(crate) net: Net,
@@ -42,10 +42,10 @@ pub(crate) struct Context {
     pub(crate) regressions: Regressions,
 }
 
-/// The last member that refused this one for good, and why.
+/// The last member that refused this one permanently, and its reason.
 pub(crate) type Refusals = watch::Sender<Option<(MemberId, Refusal)>>;
 
-/// Why a request has no answer.
+/// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
     #[error("member {member} at {address} cannot be reached: {reason}")]
@@ -96,7 +96,7 @@ impl Peers {
             tokio::time::timeout(within, self.call(member, &address, Purpose::Control, &Request::Life, within)).await;
     }
 
-    /// The longest queue of calls to a peer.
+    /// The longest queue of calls to any peer.
     pub(crate) fn longest_queue(&self) -> QueueLength {
         let lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         let length = lanes.values().map(Lane::queued).max().unwrap_or(0);
@@ -113,7 +113,7 @@ impl Peers {
         {
             return lane.clone();
         }
-        // A lane to a former address ends with its last user.
+        // This replaces any lane to an old address, which closes when its last caller finishes.
         let lane = Lane::open(self.context.clone(), member, address, purpose);
         lanes.insert((member, purpose), lane.clone());
         lane

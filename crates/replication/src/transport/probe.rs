@@ -1,4 +1,4 @@
-//! The one question that a leader's silence cannot answer: does anybody take connections at its address, and who?
+//! Probes a leader's address with a new connection, to find out whether its process is dead, restarted or alive.
 
 use std::io;
 use std::time::Duration;
@@ -16,18 +16,18 @@ use crate::transport::wire::{Purpose, Request, Response};
 /// The timeout of the first try, without the round trips.
 const WITHIN: Duration = Duration::from_millis(100);
 
-/// What a new connection to a member tells about its leadership of a term.
+/// What a probe shows about a member's leadership of a term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Finding {
     /// The address refuses connections, or resets them.
     Refused,
-    /// The member answers from a new life of its process, which cannot lead in that term: that leadership is over.
+    /// The member's process has restarted, so it cannot lead in that term any more.
     NewLife,
-    /// It answers, and may lead.
+    /// The member responds, and may still lead.
     Alive,
-    /// The connection ended, or stood still, without either; a moment later more may be known.
+    /// The connection closed or timed out without a result. Another probe may be conclusive.
     Nothing,
-    /// Nothing follows from what was found, and nothing will.
+    /// The error proves nothing, and another probe would not help.
     Unclear,
 }
 
@@ -56,7 +56,7 @@ pub(crate) async fn is_at(context: &Context, member: MemberId, address: &str) ->
     timeout(hello::TIMEOUT, asked).await.unwrap_or(false)
 }
 
-/// Refused or reset, and nothing else, says that nobody is there.
+/// Classifies a connection error. Only a refusal or a reset shows that no process is listening.
 fn read(kind: io::ErrorKind) -> Finding {
     if matches!(kind, io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset) {
         Finding::Refused
@@ -67,7 +67,7 @@ fn read(kind: io::ErrorKind) -> Finding {
     }
 }
 
-/// The term that was in the member's vote when the life of its process began.
+/// Requests the term of the vote that the member's process started with.
 async fn ask(context: &Context, member: MemberId, address: &str) -> Result<u64, HandshakeError> {
     let Response::Life(life) = call_once(context, member, address, &Request::Life).await? else {
         return Err(io::Error::from(io::ErrorKind::InvalidData).into());

@@ -1,4 +1,4 @@
-//! Takes connections of peers, and lets openraft answer what they ask, one request after the other.
+//! Accepts peer connections, and handles the requests on each one in order.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -31,16 +31,16 @@ use crate::transport::peers::Context;
 use crate::transport::wire::{LifeV1, Purpose, Request, Response, StatementV1, StatusV1};
 use crate::types::Types;
 
-/// Connections that have not said yet who they are.
+/// The maximum number of connections that have not completed their handshake.
 const UNKNOWN_CONNECTIONS: usize = 32;
 
-/// An answer that cannot be written for this long breaks the connection.
+/// The connection is closed if writing a response takes longer than this.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Interval between progress reports while a request arrives or is processed. They keep the sender from repeating it.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
-/// After a failed accept (no file descriptors, say).
+/// The pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Answers the requests of peers.
@@ -50,26 +50,26 @@ pub(crate) struct Handler {
     pub(crate) files: SnapshotFiles,
     pub(crate) installer: Installer,
     pub(crate) engine: Arc<dyn LogEngine>,
-    /// With which members it was told to begin; none if it joins.
+    /// The ids in this replica's `initial_members`. Empty if it joins an existing cluster.
     pub(crate) initial_members: Vec<u64>,
     pub(crate) life: LifeV1,
-    /// What peers state of leaders that are gone.
+    /// Passes peers' reports of a failed leader to the failover task.
     pub(crate) statements: mpsc::Sender<(MemberId, StatementV1)>,
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
     pub(crate) voter: Arc<Voter>,
     /// Whether the disk hangs. This member must then not count as part of a working quorum.
     pub(crate) still: watch::Receiver<bool>,
-    /// The connection of each peer for each purpose; a new one ends the old one.
+    /// One sender per peer and purpose. A new connection replaces it, which closes the old connection.
     pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
 }
 
 /// How a connection ended.
 #[derive(PartialEq, Eq)]
 enum End {
-    /// The other side ended it, or what is between.
+    /// The peer or the network closed it.
     Broke,
-    /// This side did.
+    /// This side closed it.
     Ours,
 }
 
@@ -82,7 +82,7 @@ async fn reply(writer: &mut WriteHalf<Stream>, response: &Response) -> Result<()
     }
 }
 
-/// Takes connections for ever.
+/// Accepts connections until the task is cancelled.
 pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>) {
     let unknown = Arc::new(Semaphore::new(UNKNOWN_CONNECTIONS));
     loop {
@@ -124,7 +124,7 @@ impl Handler {
         }
     }
 
-    /// Answers a connection until it breaks or its peer opens another one for the same purpose.
+    /// Serves a connection until it breaks or its peer opens another one for the same purpose.
     async fn attend(&self, member: MemberId, purpose: Purpose, connection: Connection) {
         let (replace, mut replaced) = oneshot::channel();
         let link = match purpose {
@@ -160,7 +160,7 @@ impl Handler {
                 Err(end) => return end,
             };
             if self.context.removed.contains(member) {
-                return End::Ours; // the handshake of the next connection tells why
+                return End::Ours; // the peer learns the reason in its next handshake
             }
             let request = match codec::decode(Kind::Request, &frame) {
                 Ok(request) => request,
@@ -219,8 +219,9 @@ impl Handler {
 
     /// Passes an AppendEntries request to openraft, which responds once everything accepted so far is durable.
     ///
-    /// A heartbeat does not wait for that. Its sender learns nothing about the log from a success, only that this member had
-    /// granted no later vote when the request arrived, and the vote in memory is never behind the one on disk.
+    /// A heartbeat does not wait for that. Its sender learns nothing about the log from a success, only that this
+    /// member had granted no later vote when the request arrived, and the vote in memory is never behind the one on
+    /// disk.
     async fn append(
         &self,
         purpose: Purpose,
@@ -292,7 +293,7 @@ impl Handler {
             }
             Request::Life => Response::Life(self.life),
             Request::Gone(statement) => {
-                // When the queue is full, so much has been stated that nothing is lost: peers state it again.
+                // A full queue drops the report, which is harmless: peers repeat it.
                 let _ = self.statements.try_send((member, statement));
                 Response::GoOn
             }
@@ -310,7 +311,8 @@ impl Handler {
             Request::SnapshotEnd(end) => {
                 let snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?.end(end)?;
                 let installed = self.installer.install(end.vote.into(), snapshot).await?;
-                // A member that has all of it in its log needs no snapshot, and the answer says that what it has is durable.
+                // The leader takes the reply as proof of durability, but openraft skips a snapshot that the log already
+                // covers, even if only in memory. So wait for all queued writes.
                 durable(|on_durable| self.engine.append(Vec::new(), on_durable)).await.map_err(io::Error::other)?;
                 Response::Installed { vote: installed.vote.into() }
             }

@@ -24,7 +24,7 @@ pub enum PeerState {
     Unreachable(String),
 }
 
-/// The peer records nothing, because the handshake is not completed.
+/// Checks what runs at `address`. The peer records nothing, because the handshake is not completed.
 pub(crate) async fn survey(tcp: &Net, peers: &Net, own: &Identity, uid: Option<[u64; 2]>, address: &str) -> PeerState {
     match timeout(TIMEOUT, tcp.connect(address)).await {
         Ok(Ok(_)) => {}

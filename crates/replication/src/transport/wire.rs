@@ -1,4 +1,4 @@
-//! What peers say to each other. Frozen: a change is a new variant or a new version, never another field.
+//! The messages between peers. The format is frozen: add a variant or a new version, never a field.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use crate::record::{LogIdV1, VoteV1};
 use crate::snapshot::SnapshotHead;
 
-/// What a connection is for. Each has its own, so that none waits behind another.
+/// What a connection carries. Each purpose has its own connection, to avoid head-of-line blocking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Purpose {
-    /// Votes, transfers, status.
+    /// Votes, leadership transfers, failure reports, pings and status requests.
     Control,
     /// Heartbeats.
     Heartbeat,
@@ -17,7 +17,7 @@ pub(crate) enum Purpose {
     Append,
     /// Snapshots.
     Snapshot,
-    /// One question whether the leader lives. It ends no other connection, and none is missed when it ends.
+    /// A single request, such as a probe of the leader. It replaces no connection, and closing it signals no failure.
     Probe,
 }
 
@@ -28,16 +28,16 @@ pub(crate) enum Request {
     PreVote(VoteRequestV1),
     Transfer(TransferV1),
     Status,
-    /// Opens a transfer; [`Response::GoOn`] answers it and each chunk.
+    /// Starts a snapshot transfer. The response to it and to each chunk is [`Response::GoOn`].
     SnapshotBegin(SnapshotHead),
     SnapshotChunk(Bytes),
-    /// Ends it; the receiver installs it, says so every second, and [`Response::Installed`] answers.
+    /// Ends the transfer. The receiver reports progress while it installs, then sends [`Response::Installed`].
     SnapshotEnd(SnapshotEndV1),
-    /// Since when the process lives; [`Response::Life`] answers.
+    /// Asks for the term that the receiver's process started with; also a ping. The response is [`Response::Life`].
     Life,
-    /// The sender has proof that a leader is gone; [`Response::GoOn`] answers.
+    /// Reports that the sender found a leader dead or silent. The response is [`Response::GoOn`].
     Gone(StatementV1),
-    /// Whether a graph was read ahead; [`Response::HasRead`] answers at once.
+    /// Asks whether the receiver has built an upload's draft. It responds at once with [`Response::HasRead`].
     HasRead(ReadV1),
     /// Asks for the highest feature level that the receiver supports.
     SupportedLevel,
@@ -62,7 +62,7 @@ pub(crate) enum Response {
     Installed {
         vote: VoteV1,
     },
-    /// The replica cannot answer: it has stopped, or the request came out of order.
+    /// The request failed, for example because the replica has stopped or a snapshot step came out of order.
     Failed,
     Life(LifeV1),
     HasRead(bool),
@@ -76,7 +76,7 @@ pub(crate) struct AppendV1 {
     pub(crate) vote: VoteV1,
     pub(crate) previous: Option<LogIdV1>,
     pub(crate) committed: Option<LogIdV1>,
-    /// Consecutive, each as the log holds it.
+    /// The index of the first of `entries`, which are consecutive and encoded as in the log.
     pub(crate) first_index: u64,
     pub(crate) entries: Vec<Bytes>,
 }
@@ -119,38 +119,38 @@ pub(crate) enum TransferAnswerV1 {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StatusV1 {
-    /// It has a configuration, or has voted.
+    /// Whether the member has a configuration or a vote.
     pub(crate) initialised: bool,
-    /// With which members it was told to begin.
+    /// The ids in its `initial_members`.
     pub(crate) initial_members: Vec<u64>,
     /// Its wall clock, in milliseconds since 1970.
     pub(crate) wall_ms: u64,
 }
 
-/// One life of a member's process.
+/// Shows whether a member's process has restarted since a given term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LifeV1 {
-    /// The term in the vote that it found when it began, 0 for none. It leads in no term up to this.
+    /// The term of the stored vote at process start, or 0 if there was none. The process leads only in later terms.
     pub(crate) began_after_term: u64,
 }
 
-/// That the leader of a vote is gone.
+/// A failure report: the sender found the leader of `vote` dead or silent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StatementV1 {
     pub(crate) vote: VoteV1,
-    /// The last entry of the one who states it.
+    /// The sender's last log id.
     pub(crate) last: Option<LogIdV1>,
 }
 
-/// A graph that came in parts.
+/// Identifies the upload that `Request::HasRead` asks about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReadV1 {
     pub(crate) upload: u64,
-    /// An entry no earlier than its last part: who has not applied that far cannot have read it.
+    /// A log index at or after the upload's last part. A replica that has not applied it yet responds with false.
     pub(crate) applied: u64,
 }
 
-/// What must have arrived before a snapshot is installed.
+/// The leader's vote, and the size and checksum that the receiver verifies before it installs a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotEndV1 {
     pub(crate) vote: VoteV1,

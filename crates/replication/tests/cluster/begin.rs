@@ -1,4 +1,4 @@
-//! How a cluster begins.
+//! Tests of cluster bootstrap.
 
 use antfarm_model::MemberId;
 
@@ -22,7 +22,7 @@ async fn a_cluster_begins_only_when_all_initial_members_are_there() {
     cluster.shutdown().await;
 }
 
-/// Whether a member knows the disk of another.
+/// Whether `member` has recorded the disk id of `other`.
 fn met(cluster: &Cluster, member: u64, other: u64) -> bool {
     use antfarm_storage::{Fact, LogEngine};
     cluster.storages[&member].engine.fact(Fact::PeerDisk(other)).is_some()

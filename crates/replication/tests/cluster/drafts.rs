@@ -1,4 +1,4 @@
-//! Large graphs are read ahead of their submission, on every replica.
+//! Tests that each replica builds the draft of an uploaded graph before its submission.
 
 use antfarm_model::{Elapsed, Epoch, Limits, LogIndex, WallTime, document};
 use antfarm_replication::Replica;
@@ -14,7 +14,7 @@ async fn commit(replica: &Replica, epoch: Epoch, command: Command) -> (LogIndex,
     (outcome.position.index, outcome.answers[0].clone().expect("nothing speaks against it"))
 }
 
-/// The parts of a graph with an array.
+/// The two upload commands of a graph with an array node, in reverse order.
 fn uploads() -> Vec<Command> {
     let text = b"{id: g, nodes: {n: {tool: echo, array: {count: 3000}}, m: {tool: echo, after: [n]}}}";
     let graph = document::graph(text, &Limits::default()).expect("a good graph");
@@ -29,7 +29,7 @@ async fn an_upload_is_read_on_every_replica_and_its_submission_comes_to_the_same
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];
-    replica.drafted(UPLOAD).await; // there is nothing to wait for
+    replica.drafted(UPLOAD).await; // returns at once for an unknown upload
     for command in uploads() {
         commit(replica, office.epoch, command).await;
     }
@@ -37,7 +37,7 @@ async fn an_upload_is_read_on_every_replica_and_its_submission_comes_to_the_same
     let submit = || Command::Submit(GraphSource::Uploaded { upload: UPLOAD, parts: 2 });
     let (index, reply) = commit(replica, office.epoch, submit()).await;
     assert!(matches!(reply, Reply::Submitted { new: true, .. }), "{reply:?}");
-    replica.drafted(UPLOAD).await; // it is gone
+    replica.drafted(UPLOAD).await; // returns at once: the submission consumed the upload
     cluster.agree(index).await;
     let behind = (1..=3).find(|id| *id != leader).expect("there are others");
     cluster.crash(behind).await;

@@ -1,4 +1,4 @@
-//! Who leads, and in which term.
+//! Tests of elections, terms and leadership transfers.
 
 use antfarm_model::MemberId;
 use antfarm_replication::{Leadership, NotLeading, ProposeError, TransferError};

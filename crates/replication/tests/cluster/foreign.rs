@@ -1,4 +1,4 @@
-//! Replicas of another cluster with the same name, with and without unique ids.
+//! Tests that replicas of another cluster with the same name are refused, with and without unique ids.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A cluster in one process, and what the tests do with it.
+//! An in-process cluster and the helpers that tests use to drive it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,12 +14,12 @@ use antfarm_storage::{MemoryDisk, MemoryEngine};
 use crate::switch::Switch;
 use crate::virtual_time::{Runtime, VirtualTime};
 
-/// Longer than anything that a test waits for.
+/// The timeout for every wait in a test.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 const ASK_AGAIN: Duration = Duration::from_millis(5);
 
-/// What a member keeps when its process dies.
+/// A member's storage, which survives a crash of its process.
 #[derive(Clone)]
 pub(crate) struct Storage {
     pub(crate) engine: Arc<MemoryEngine>,
@@ -31,7 +31,7 @@ impl Storage {
         Self { engine: Arc::new(MemoryEngine::new()), disk: MemoryDisk::new() }
     }
 
-    /// As after a crash.
+    /// Simulates a crash, and returns the storage with only its durable data.
     pub(crate) fn crashed(&self) -> Self {
         self.disk.crash();
         Self { engine: Arc::new(self.engine.restart()), disk: self.disk.clone() }
@@ -65,7 +65,7 @@ pub(crate) fn name(text: &str) -> Name {
 }
 
 impl Cluster {
-    /// No member runs yet.
+    /// Creates a cluster without starting any member.
     pub(crate) fn new(members: u64) -> Self {
         Self {
             env: Env::new(VirtualTime::new()),
@@ -77,7 +77,7 @@ impl Cluster {
         }
     }
 
-    /// All members run, and one leads.
+    /// Starts all members and waits for a leader.
     pub(crate) async fn running(members: u64) -> Self {
         let mut cluster = Self::new(members);
         cluster.start_all().await;
@@ -91,7 +91,7 @@ impl Cluster {
         }
     }
 
-    /// Those beyond the initial members join.
+    /// The configuration of member `id`. Ids above the initial members are configured to join.
     pub(crate) fn config(&self, id: u64) -> ReplicaConfig {
         let mut config = ReplicaConfig::new(name("ants"), MemberId(id), address(id), members(self.members));
         if id > self.members {
@@ -117,7 +117,7 @@ impl Cluster {
         Runtime::scope(self.env.random(), start).await
     }
 
-    /// Ends a member as a crash would, and keeps what was durable.
+    /// Crashes a member. Its storage keeps only what was durable.
     pub(crate) async fn crash(&mut self, id: u64) {
         let replica = self.replicas.remove(&id).expect("the member runs");
         let crashed = self.storages[&id].crashed();
@@ -131,7 +131,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until a member leads, and opens its office.
+    /// Waits for a leader and confirms its leadership.
     pub(crate) async fn leader(&self) -> (u64, Office) {
         self.leader_among(|_| true).await
     }
@@ -148,14 +148,14 @@ impl Cluster {
         .await
     }
 
-    /// Proposes an entry on the leader and waits for its outcome; tells its index.
+    /// Commits an empty entry through the leader and returns its index.
     pub(crate) async fn commit(&self) -> LogIndex {
         let (id, office) = self.leader().await;
         let pending = propose(&self.replicas[&id], office.epoch).await;
         pending.await.expect("the entry commits").position.index
     }
 
-    /// Changes the membership at whoever leads, until that is done or refused for good.
+    /// Sends a membership change to the current leader, retrying on `NotLeader`.
     pub(crate) async fn change(&self, change: Change) -> Result<Changed, ChangeError> {
         eventually("the membership changes", async || {
             let (leader, _) = self.leader().await;
@@ -174,7 +174,7 @@ impl Cluster {
         self.change(promote(id)).await.expect("it catches up and votes");
     }
 
-    /// The voters and the learners, as the leader has them.
+    /// The voters and the learners, according to the leader.
     pub(crate) async fn configuration(&self) -> (Vec<u64>, Vec<u64>) {
         let (leader, _) = self.leader().await;
         let members = self.replicas[&leader].status().members;
@@ -182,7 +182,7 @@ impl Cluster {
         (ids(true), ids(false))
     }
 
-    /// Waits until all running members stand at the same place, not before `index`, and compares their states there.
+    /// Waits until all running members have applied the same position, at least `index`, and asserts equal states.
     pub(crate) async fn agree(&self, index: LogIndex) {
         let mut snapshots = eventually("all members have applied the same", async || {
             let snapshots: Vec<_> = self.replicas.values().map(|replica| replica.read(State::snapshot)).collect();
@@ -216,7 +216,7 @@ pub(crate) async fn propose(replica: &Replica, epoch: Epoch) -> Pending {
     replica.propose(&entry(epoch)).await.expect("the entry stands in line")
 }
 
-/// Asks until there is an answer.
+/// Polls `ask` until it returns `Some`. Panics after `PATIENCE`.
 pub(crate) async fn eventually<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
     let asking = async {
         loop {

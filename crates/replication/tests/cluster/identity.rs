@@ -1,4 +1,4 @@
-//! Members without their memory, and members of other clusters.
+//! Tests that members that lost their data, and members of other clusters, are refused.
 
 use antfarm_model::MemberId;
 use antfarm_replication::{Failure, ReplicaConfig, StartError};

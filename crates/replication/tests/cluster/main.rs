@@ -1,4 +1,4 @@
-//! Several replicas in one process: what holds among them.
+//! Integration tests that run several replicas in one process.
 //!
 //! All tests but those in `system` run in virtual time, and every duration in them is virtual.
 

@@ -1,11 +1,11 @@
-//! Members come and go.
+//! Tests of membership changes.
 
 use antfarm_model::MemberId;
 use antfarm_replication::{Change, ChangeError, Changed, Failure, Leadership};
 
 use crate::harness::{Cluster, PATIENCE, Storage, add, address, eventually, member, promote, propose, remove};
 
-/// Waits until a member stops by itself, and tells why.
+/// Waits until a member fails, and returns the cause.
 async fn failure(cluster: &Cluster, id: u64) -> Failure {
     let failed = tokio::time::timeout(PATIENCE, cluster.replicas[&id].failed()).await;
     failed.unwrap_or_else(|_| panic!("member {id} does not stop"))
@@ -24,7 +24,7 @@ async fn a_queen_that_lost_its_disk_comes_back_under_a_new_id() {
     assert_eq!(cluster.configuration().await.1, [4]);
     cluster.change(promote(4)).await.expect("it catches up and votes");
     cluster.agree(cluster.commit().await).await;
-    // With the new one any two are a quorum.
+    // With the new member, any two of the three voters form a quorum.
     let (leader, _) = cluster.leader().await;
     let other = *cluster.replicas.keys().find(|id| **id != leader && **id != 4).expect("there is another");
     cluster.crash(other).await;
@@ -87,7 +87,7 @@ async fn a_queen_that_missed_its_removal_deposes_nobody_and_stops() {
     cluster.switch.heal();
     assert_eq!(failure(&cluster, away).await, Failure::Removed);
     assert_eq!(cluster.leader().await.1.epoch, office.epoch, "nobody was deposed");
-    // It stops again whenever it starts, and its id is no other's.
+    // It stops again after every restart, and its id cannot be reused.
     cluster.crash(away).await;
     cluster.start(away).await.expect("it starts");
     assert_eq!(failure(&cluster, away).await, Failure::Removed);
@@ -161,8 +161,8 @@ async fn a_change_that_leaves_no_quorum_is_refused_unless_forced() {
     let forced = Change::Remove { id: MemberId(alive), forced: true };
     assert_eq!(cluster.change(forced).await, Err(ChangeError::OutcomeUnknown), "nobody is there to commit it");
     cluster.start(dead).await.expect("it comes back");
-    // The member that is being removed may have been elected by the one that came back, which had not heard of it: then the
-    // change is gone, and a retry makes it.
+    // The restarted member lacks the change, and may have elected the member that is being removed. The change is then
+    // lost, so retry it.
     eventually("the change comes into force", async || cluster.change(remove(alive)).await.ok()).await;
     assert_eq!(failure(&cluster, alive).await, Failure::Removed);
     cluster.commit().await;
@@ -226,7 +226,7 @@ async fn a_queen_that_joins_restarts_safely_at_any_time_and_is_told_when_it_wait
     cluster.agree(cluster.commit().await).await;
     let leads = |id: u64| matches!(*cluster.replicas[&id].leadership().borrow(), Leadership::Leading { .. });
     assert!(leads(1) || leads(2));
-    // One that has the id of another is told so, and has no part in anything.
+    // A joining replica that uses another member's id is refused and stops.
     cluster.change = |config| {
         if config.raft_listen == address(3) {
             config.member = MemberId(1);

@@ -1,4 +1,4 @@
-//! Bounds, and what happens at them.
+//! Tests of size limits, queue limits and invalid input.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What becomes of proposals.
+//! Tests of how proposals are ordered and refused.
 
 use std::sync::Arc;
 

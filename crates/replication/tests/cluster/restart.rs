@@ -1,4 +1,4 @@
-//! What is there again after everything stopped.
+//! Tests that committed entries survive a crash of all members.
 
 use crate::harness::Cluster;
 

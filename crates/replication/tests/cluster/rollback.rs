@@ -1,4 +1,4 @@
-//! A follower that is started from an old copy of its data.
+//! Tests a follower that is started from an old copy of its data.
 
 use antfarm_model::MemberId;
 

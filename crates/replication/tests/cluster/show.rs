@@ -1,4 +1,4 @@
-//! What replicas tell of themselves and their peers.
+//! Tests of the status that replicas report about themselves and their peers.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use antfarm_replication::Leadership;
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 
-/// Many heartbeats.
+/// A silence that spans many heartbeat intervals.
 const SILENT: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]

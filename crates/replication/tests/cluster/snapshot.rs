@@ -1,4 +1,4 @@
-//! Followers that are too far behind for the log.
+//! Tests that a follower catches up from a snapshot when the entries that it needs are purged.
 
 use antfarm_replication::Gap;
 

@@ -1,4 +1,4 @@
-//! Replicas that stop, by themselves or not.
+//! Tests of disk failures, disk stalls and shutdown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ async fn a_failing_disk_stops_the_replica_and_the_others_go_on() {
     cluster.shutdown().await;
 }
 
-/// A cluster whose disks stand still after two seconds: ten of the longest time-outs.
+/// A cluster whose disks count as stalled after two seconds, which is ten maximum election timeouts.
 async fn impatient() -> Cluster {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {

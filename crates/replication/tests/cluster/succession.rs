@@ -1,4 +1,4 @@
-//! Leaders that are gone, and leaders that only seem to be.
+//! Tests of fast failover, with leaders that are dead, silent or only partly unreachable.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use tokio::time::Instant;
 
 use crate::harness::{Cluster, address, eventually};
 
-/// Longer than a test takes: nobody is elected because of silence.
+/// An election timeout longer than any test, so that silence causes no election.
 const NEVER: Duration = Duration::from_mins(2);
 
-/// An election on proof completes within this much virtual time.
+/// An election after proof of a dead leader completes within this much virtual time.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
-/// A cluster in which silence elects nobody.
+/// A cluster whose election timeouts never expire during a test.
 async fn patient(members: u64) -> Cluster {
     let mut cluster = Cluster::new(members);
     cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (NEVER, 2 * NEVER);
@@ -32,7 +32,7 @@ async fn next_leader(cluster: &Cluster, former: u64, before: Office) -> (u64, Of
 
 async fn a_crashed_leader_is_replaced_at_once(members: u64) {
     let mut cluster = patient(members).await;
-    // Whose logs differ may refuse each other once, and then nobody but time elects.
+    // Members with different logs may refuse each other's only campaign, which would leave it to the election timer.
     cluster.agree(cluster.commit().await).await;
     let (former, before) = cluster.leader().await;
     cluster.crash(former).await;
@@ -59,7 +59,7 @@ async fn a_crashed_leader_of_five_is_replaced_at_once() {
 async fn a_leader_whose_next_life_answers_at_its_address_is_replaced_at_once() {
     let mut cluster = patient(3).await;
     let (former, before) = cluster.leader().await;
-    // Nobody is ever refused there: what proves the end of the former life is the word of the next one.
+    // No connection is refused, so the only proof of the crash is the restarted process's response.
     cluster.switch.wait_for_listener(&address(former));
     cluster.crash(former).await;
     cluster.start(former).await.expect("it comes back");
@@ -133,7 +133,7 @@ async fn a_leadership_that_has_lasted_the_distance_ends_at_once_however_quietly_
     cluster.crash(first).await;
     let (second, _) = next_leader(&cluster, first, before).await;
     cluster.start(first).await.expect("it comes back");
-    // The last time all connections are there already: nothing but the vote tells of that leadership.
+    // In the last transfer all connections already exist, so only the changed vote reveals the new leadership.
     for (from, to) in [(second, first), (first, second), (second, first)] {
         cluster.agree(cluster.commit().await).await;
         cluster.replicas[&from].transfer(Some(MemberId(to))).await.expect("it hands over");

@@ -1,5 +1,5 @@
-//! A network in memory between members, each direction of which can be cut, quietly: what is sent is lost. A link can
-//! also be reset, loudly: its connections break, and new ones are refused.
+//! An in-memory network with injectable faults. Cutting one direction of a link silently drops its bytes. Resetting a
+//! link breaks its connections and refuses new ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -18,7 +18,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 const WAITING_CONNECTIONS: usize = 16;
 const LISTENER_LOOKED_FOR_EVERY: Duration = Duration::from_millis(1);
 
-/// The network. Clones are the same one.
+/// The network. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct Switch(Arc<Mutex<Wires>>);
 
@@ -27,13 +27,13 @@ struct Wires {
     listeners: BTreeMap<String, mpsc::Sender<(Stream, String)>>,
     cut: BTreeSet<(String, String)>,
     muted: BTreeSet<(String, String)>,
-    /// Links that reset what is sent over them, as some boxes between networks do.
+    /// Links that reset their connections, as some middleboxes do.
     reset: BTreeSet<(String, String)>,
-    /// Connections that were tried over a cut or a reset link, by who tried.
+    /// The number of connection attempts over a cut or reset link, by source address.
     vain: BTreeMap<String, u32>,
-    /// Rises when links begin to reset.
+    /// Incremented whenever a link is reset.
     resets: watch::Sender<u64>,
-    /// Addresses that refuse nobody: a connection waits until somebody listens.
+    /// Addresses at which a connection waits for a listener instead of being refused.
     patient: BTreeSet<String>,
 }
 
@@ -43,13 +43,13 @@ impl Switch {
         Net::new(Port { switch: self.clone(), address: address.to_owned() })
     }
 
-    /// Loses everything that is sent from one address to another from now on; connections stay open.
+    /// Drops all further bytes from one address to another. Connections stay open.
     pub(crate) fn cut(&self, from: &str, to: &str) {
         self.wires().cut.insert((from.to_owned(), to.to_owned()));
     }
 
-    /// Loses everything that is sent from one address to another but the greeting of each connection: a one-way fault
-    /// of messages, which leaves connections alive.
+    /// Drops all bytes from one address to another except the first write of each connection, so that handshakes
+    /// succeed but messages are lost in one direction.
     pub(crate) fn mute(&self, from: &str, to: &str) {
         self.wires().muted.insert((from.to_owned(), to.to_owned()));
     }
@@ -62,12 +62,12 @@ impl Switch {
         wires.resets.send_modify(|resets| *resets += 1);
     }
 
-    /// From now on, who connects to an address waits there until somebody listens.
+    /// Makes connections to `address` wait for a listener instead of being refused.
     pub(crate) fn wait_for_listener(&self, address: &str) {
         self.wires().patient.insert(address.to_owned());
     }
 
-    /// Mends everything. A connection that has lost something breaks when it is next used.
+    /// Clears all cuts, mutes and resets. A connection that has lost bytes breaks when it is next used.
     pub(crate) fn heal(&self) {
         let mut wires = self.wires();
         wires.cut.clear();
@@ -75,7 +75,7 @@ impl Switch {
         wires.reset.clear();
     }
 
-    /// How many connections from an address were tried in vain.
+    /// The number of connection attempts from `from` over a cut or reset link.
     pub(crate) fn vain(&self, from: &str) -> u32 {
         self.wires().vain.get(from).copied().unwrap_or(0)
     }
@@ -98,7 +98,7 @@ impl Switch {
         wires.patient.contains(address) && !listens
     }
 
-    /// Waits until a link resets.
+    /// Waits until the link is reset.
     async fn until_reset(&self, from: &str, to: &str) {
         let mut resets = self.wires().resets.subscribe();
         while !self.is_reset(from, to) {
@@ -110,7 +110,7 @@ impl Switch {
         self.0.lock().expect("no test panics while it holds this")
     }
 
-    /// Carries bytes in one direction until either end closes.
+    /// Copies bytes in one direction until either end closes.
     async fn carry(
         self,
         from: String,
@@ -137,7 +137,7 @@ impl Switch {
         let _ = sink.shutdown().await;
     }
 
-    /// Both ends of a new connection.
+    /// Creates a connection and returns both ends.
     fn wire(&self, from: &str, to: &str) -> (Stream, Stream) {
         let (near, near_inside) = duplex(BUFFER_BYTES);
         let (far, far_inside) = duplex(BUFFER_BYTES);

@@ -1,4 +1,4 @@
-//! Replicas on real threads, clocks, sockets and disks, where an election can happen at any time.
+//! Tests replicas on real threads, clocks, sockets and disks, where an election can happen at any time.
 
 use std::collections::BTreeMap;
 use std::path::Path;

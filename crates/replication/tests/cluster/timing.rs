@@ -1,4 +1,6 @@
-//! Measured timeouts cost nothing on a fast network, and never stand in for a quorum. `chaos sim --slow` covers slow ones.
+//! Tests that measured timeouts add no delay on a fast network and never replace a quorum.
+//!
+//! `chaos sim --slow` covers slow networks.
 
 use std::time::Duration;
 

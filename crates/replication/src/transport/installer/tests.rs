@@ -1,4 +1,4 @@
-//! A follower gets a second snapshot while it installs the first.
+//! Tests a follower that receives a second snapshot while it installs the first.
 
 use std::path::Path;
 
@@ -24,7 +24,7 @@ use crate::snapshot::{self, SnapshotContent};
 use crate::types::{RaftEntry, log_id};
 use crate::{ReplicaConfig, SystemRuntime};
 
-/// When this fails, openraft is fixed and the installer can go.
+/// If this test fails, openraft has fixed the bug and `Installer` can be removed.
 #[tokio::test(start_paused = true)]
 async fn openraft_panics_if_installations_overlap() {
     let (raft, files) = follower().await;
@@ -41,7 +41,8 @@ async fn a_snapshot_waits_for_an_installation_whose_connection_broke() {
     assert_eq!(applied.expect("it is in memory").0, Some(log_id(1, 80)));
 }
 
-/// Holds up the installation of a snapshot at 50, sends two heartbeats and a snapshot at 80, and returns the last result.
+/// Holds up the installation of a snapshot at 50, sends two heartbeats and a snapshot at 80, and returns the last
+/// result.
 async fn overlap<T>(
     raft: &Raft<Types, StateMachine>,
     files: &SnapshotFiles,

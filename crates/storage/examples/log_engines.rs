@@ -1,8 +1,8 @@
-//! Measures the log engines side by side: `cargo run --release -p antfarm-storage --example log_engines [FOLDER]`.
+//! Benchmarks the log engines: `cargo run --release -p antfarm-storage --example log_engines [FOLDER]`.
 //!
-//! Each engine in turn writes durable batches of 1, 16 and 256 entries of 256 bytes, one batch at a time, several rounds of
-//! each; then a log of a million entries is opened. The folder should be on the disk that is to be measured; everything
-//! in it is removed again.
+//! The engines take turns writing durable batches of 1, 16 and 256 entries of 256 bytes, one batch at a time. Then each
+//! reopens a log of a million entries. `FOLDER` should be on the disk to measure. The benchmark works in a temporary
+//! directory inside it, which it removes afterwards.
 
 #![expect(clippy::unwrap_used, reason = "a measurement that cannot be made ends")]
 
@@ -15,7 +15,7 @@ use antfarm_storage::{LogEngine, QueuedEngine, Record, SegmentEngine, SledEngine
 use bytes::Bytes;
 
 const ENTRY_BYTES: usize = 256;
-/// Short and many, so that what else the machine does meets all engines alike.
+/// Many short rounds spread the machine's background load evenly over the engines.
 const ROUNDS: usize = 40;
 const ROUND: Duration = Duration::from_millis(250);
 const RESTART_ENTRIES: u64 = 1_000_000;
@@ -54,14 +54,14 @@ fn main() {
     }
 }
 
-/// One engine under one load.
+/// The measurements of one engine at one batch size.
 struct Run {
     name: &'static str,
     folder: PathBuf,
     engine: QueuedEngine,
     batch: u64,
     latencies: Vec<Duration>,
-    /// Entries in a second, of each round.
+    /// The entries per second of each round.
     rates: Vec<u64>,
 }
 
@@ -71,7 +71,7 @@ impl Run {
         Self { name, folder: folder.to_owned(), engine, batch, latencies: Vec::new(), rates: Vec::new() }
     }
 
-    /// Writes for a while.
+    /// Writes batches for the duration of one round.
     fn round(&mut self) {
         let (begin, first) = (Instant::now(), self.latencies.len());
         while begin.elapsed() < ROUND {
@@ -99,7 +99,7 @@ impl Run {
     }
 }
 
-/// Writes a long log, and opens it again.
+/// Writes a long log and measures how long reopening it takes.
 fn restart(name: &str, folder: &Path) {
     let begun = Instant::now();
     let engine = open(name, folder);

@@ -1,9 +1,8 @@
-//! The number of the last acknowledged write, in a file beside the log, to notice when the log has lost it.
+//! Records the number of the last acknowledged write in a separate file, to detect when the log has lost it.
 //!
-//! sled ends its recovery at the first page that it cannot read and forgets what came later, without a word; and whether
-//! the last group of a segment was damaged or never written whole cannot be told from the segment alone. This file is
-//! written after every sync and before anything is acknowledged, but not synced itself: after a power cut it may be older
-//! than the truth, which only means that it notices less.
+//! sled silently ends its recovery at the first unreadable page. A segment alone does not show whether its last group
+//! was corrupted or never completely written. This file is written after each sync and before the acknowledgement, but
+//! is not synced itself: after a power loss it may be stale, which only means that it detects fewer losses.
 
 use std::path::Path;
 
@@ -12,17 +11,17 @@ use crate::error::{Damage, Item, StorageError};
 
 const NAME: &str = "acknowledged";
 
-/// `version u8, zeros, crc u32 (over the number), number u64`: within one sector, so it is never half written.
+/// The layout is `version u8, zeros, crc u32 (of the number), number u64`. It fits in one sector, so it cannot tear.
 const BYTES: usize = 16;
 
 const VERSION: u8 = 1;
 
-/// The open file.
+/// The open `acknowledged` file.
 pub(crate) struct Acknowledged(Box<dyn DiskFile>);
 
 impl Acknowledged {
-    /// Opens the file in an engine's folder, and refuses if a later write was acknowledged than `found`, the last one in
-    /// the log. Numbers of writes rise, from above 0.
+    /// Opens the file in an engine's directory. Fails if it records a later write than `found`, the last one in the
+    /// log. Write numbers are positive and increasing.
     pub(crate) fn open(disk: &dyn Disk, folder: &Path, found: u64) -> Result<Self, StorageError> {
         let path = folder.join(NAME);
         if !disk.exists(&path)? {
@@ -41,7 +40,7 @@ impl Acknowledged {
         Ok(Self(file))
     }
 
-    /// Notes that everything up to this write is about to be acknowledged.
+    /// Records that all writes up to `number` are about to be acknowledged.
     pub(crate) fn note(&self, number: u64) -> Result<(), StorageError> {
         self.0.write_at(0, &encode(number))
     }

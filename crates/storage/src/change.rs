@@ -1,24 +1,24 @@
-//! One change on its way to the disk.
+//! A change to the log, the vote or a fact that is queued for writing.
 
 use crate::engine::{Fact, Record};
 
-/// A change that is visible already and waits to be written.
+/// A change that readers can already see, but that is not written yet.
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
-    /// New records, and where the log begins if these are its very first.
+    /// New records. `start` is the log's first index, set only if these records begin a new log.
     Append {
         start: Option<u64>,
         records: Vec<Record>,
     },
     Truncate(Removed),
-    /// The log begins here from now on; what comes before may be removed.
+    /// Moves the start of the log to this index. Earlier records may be removed.
     Purge(u64),
     Vote(Vec<u8>),
     Fact(Fact, Vec<u8>),
 }
 
 impl Change {
-    /// About how much memory it holds while it waits.
+    /// The approximate memory that it uses while queued, in bytes.
     pub(crate) fn weight(&self) -> usize {
         const FIXED: usize = 64;
         FIXED
@@ -35,12 +35,12 @@ impl Change {
 #[derive(Debug, Clone)]
 pub(crate) struct Removed {
     pub(crate) first: u64,
-    /// Their payload sizes, from which a writer knows how they were stored.
+    /// Their payload sizes, from which the sled writer derives the keys to remove.
     pub(crate) lengths: Vec<u32>,
 }
 
 impl Removed {
-    /// Index and payload size of each.
+    /// The index and payload size of each record.
     pub(crate) fn records(&self) -> impl DoubleEndedIterator<Item = (u64, u32)> + ExactSizeIterator {
         self.lengths.iter().enumerate().map(|(offset, length)| (self.first + offset as u64, *length))
     }

@@ -1,4 +1,4 @@
-//! The narrow trait behind which the Raft log, the vote and small facts are kept.
+//! The `LogEngine` trait, which stores the Raft log, the vote and small metadata values (facts).
 
 use bytes::Bytes;
 
@@ -9,54 +9,54 @@ use crate::sync_times::{Clock, SyncTimes};
 /// One log record: an opaque payload at an index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// Its place in the log.
+    /// The record's log index.
     pub index: u64,
-    /// What the caller gave, at most [`MAX_RECORD_BYTES`].
+    /// The caller's bytes, at most [`MAX_RECORD_BYTES`].
     pub payload: Bytes,
 }
 
-/// The largest payload of one record.
+/// The maximum payload size of a record.
 pub const MAX_RECORD_BYTES: usize = 64 << 20;
 
-/// The largest vote, and the largest value of a fact.
+/// The maximum size of the vote and of a fact's value.
 pub const MAX_FACT_BYTES: usize = 4 << 10;
 
-/// Called once, from any thread, when everything queued before it is durable, or with the error that ends the engine.
+/// Called once: with `Ok` when the change and all earlier ones are durable, or with the error that prevented that.
 ///
 /// It runs on the engine's writer thread, or on the caller's: it must be short, must not block, and must not append.
 pub type OnDurable = Box<dyn FnOnce(Result<(), StorageError>) + Send + 'static>;
 
-/// Which records of a log are readable.
+/// The range of readable records in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// The first record that is not purged; where an empty log begins.
+    /// The index of the first record that is not purged. For an empty log, the index at which it continues.
     pub first: u64,
-    /// The last record, if there is any.
+    /// The index of the last record, or `None` if the log is empty.
     pub last: Option<u64>,
 }
 
 impl Bounds {
-    /// The index that the next record takes.
+    /// The index of the next record to append.
     pub fn next(&self) -> u64 {
         self.last.map_or(self.first, |last| last + 1)
     }
 }
 
-/// A small value with a name of its own, kept beside the log and ordered with it.
+/// The key of a small metadata value. Writes of facts are ordered with the writes to the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fact {
     /// How far the log is known to be committed.
     Committed,
-    /// What was purged from the log, in the caller's words.
+    /// The last purged entry, in the caller's encoding.
     Purged,
-    /// Which cluster and which member this folder belongs to.
+    /// The cluster and member that this data directory belongs to.
     Identity,
-    /// What is known about the disk of a member, by its id.
+    /// The recorded disk id of the member with this id.
     PeerDisk(u64),
 }
 
 impl Fact {
-    /// The stored name. Numbers are only ever added.
+    /// The stored key. Existing kind numbers must never change or be reused.
     pub(crate) fn key(self) -> [u8; 9] {
         let (kind, number) = match self {
             Self::Committed => (1, 0),
@@ -69,7 +69,7 @@ impl Fact {
         key
     }
 
-    /// The fact of a stored name.
+    /// Decodes a stored key. Returns `None` if it is unknown.
     pub(crate) fn from_key(key: [u8; 9]) -> Option<Self> {
         let [kind, number @ ..] = key;
         match (kind, u64::from_be_bytes(number)) {
@@ -82,56 +82,55 @@ impl Fact {
     }
 }
 
-/// A durable log with a vote and small facts. It knows order and durability, and nothing of Raft.
+/// A durable log with a vote and facts. It guarantees order and durability, and knows nothing about Raft.
 ///
-/// All changes go through one queue in the order of the calls, whichever thread makes them. A change is visible to every
-/// reader when its call returns, and durable when its [`OnDurable`] is called; the calls come in the same order. Several
-/// changes share one sync.
+/// All changes go through one queue in call order, whichever thread makes them. A change is visible to all readers when
+/// its call returns, and durable when its [`OnDurable`] is called with `Ok`. Callbacks run in the same order. Several
+/// changes can share one sync.
 ///
-/// The first failed write or sync ends the engine: that change and every later one are answered with an error, nothing
-/// is retried, and reads fail too. The process should say so and exit. [`StorageError::OutOfOrder`] and
-/// [`StorageError::TooLarge`] only refuse one change, at once, and leave everything as it was.
+/// The first failed write or sync stops the engine: that change and all later ones fail, nothing is retried, and reads
+/// fail too. The process should report the error and exit. [`StorageError::OutOfOrder`] and
+/// [`StorageError::TooLarge`] only reject one change, immediately, and leave the engine unchanged.
 pub trait LogEngine: Send + Sync + 'static {
-    /// Appends records with consecutive indices after the last one ([`Bounds::next`]); none, to hear when all that was
-    /// queued before is durable.
+    /// Appends records with consecutive indices, starting at [`Bounds::next`]. Append no records to learn when all
+    /// earlier changes are durable.
     ///
-    /// May block the calling thread while more than the engine's named bound waits to be written.
+    /// May block the calling thread while the write queue is full.
     fn append(&self, records: Vec<Record>, on_durable: OnDurable);
 
-    /// The readable records with `from <= index < to`, in order: at least one if there is one, then as many as fit
-    /// into about `max_bytes` of payload.
+    /// Reads the records with `from <= index < to`, in order, up to about `max_bytes` of payload. Returns at least one
+    /// record if the range has any.
     fn read(&self, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError>;
 
-    /// Which records are readable.
+    /// The range of readable records.
     fn bounds(&self) -> Bounds;
 
-    /// Removes the records after `index`, or all of them for `None`. What is not there is no error.
+    /// Removes the records after `index`, or all of them for `None`. It is not an error if there are none.
     fn truncate_after(&self, index: Option<u64>, on_durable: OnDurable);
 
-    /// Removes the records up to and including `index`. Beyond the last record, it also moves the log's beginning to
-    /// `index + 1`; before the first, it does nothing.
+    /// Removes the records up to and including `index`, so that the log starts at `index + 1`, even if that is past its
+    /// last record. Does nothing if `index` is before the first record.
     fn purge_to(&self, index: u64, on_durable: OnDurable);
 
-    /// Keeps a vote in place of the former one.
+    /// Replaces the stored vote.
     fn save_vote(&self, vote: Vec<u8>, on_durable: OnDurable);
 
     /// The vote that was saved last.
     fn vote(&self) -> Option<Vec<u8>>;
 
-    /// Keeps the value of a fact in place of the former one.
+    /// Replaces the stored value of a fact.
     fn save_fact(&self, fact: Fact, value: Vec<u8>, on_durable: OnDurable);
 
-    /// The value of a fact that was saved last.
+    /// The most recently saved value of a fact.
     fn fact(&self, fact: Fact) -> Option<Vec<u8>>;
 
-    /// Bytes of payload between the first and the last record.
+    /// The total payload size of the readable records.
     fn log_bytes(&self) -> u64;
 
-    /// How many bytes of changes wait to be written, or are being written. Whoever makes a change while there are as many as
-    /// may be waits until there are fewer.
+    /// The bytes of changes that are queued or being written. At the limit, further changes block until there is room.
     fn queue(&self) -> QueueLength;
 
-    /// Times every sync from now on, by the first clock that it is given. An engine without a disk has nothing to time.
+    /// Starts timing syncs with the clock. Only the first call has an effect, and none on an engine without a disk.
     fn time_syncs(&self, _clock: Clock) {}
 
     /// How long the timed syncs took.

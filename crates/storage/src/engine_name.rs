@@ -1,4 +1,4 @@
-//! Which engine a folder belongs to.
+//! Detects which log engine wrote a directory.
 
 use std::path::Path;
 
@@ -16,10 +16,10 @@ pub enum EngineName {
     Sled,
 }
 
-/// How the names of segments end.
+/// The file name suffix of segments.
 pub(crate) const SEGMENT_ENDING: &str = ".segment";
 
-/// What sled always has in its folder.
+/// Files that every sled directory contains.
 const SLED_NAMES: [&str; 2] = ["conf", "db"];
 
 impl EngineName {

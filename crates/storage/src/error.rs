@@ -1,4 +1,4 @@
-//! What storage can fail with, and what the reader of the message should do.
+//! Storage errors, with messages that tell the operator what to do.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,21 +6,21 @@ use std::sync::Arc;
 
 use crate::engine_name::EngineName;
 
-/// Why storage could not do what was asked. Cheap to clone, since one failure answers many callers.
+/// Why a storage operation failed. Cheap to clone, because one failure is returned to many callers.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StorageError {
-    /// The operating system refused an operation.
+    /// The operating system returned an error.
     #[error("{operation} {} failed: {source}", path.display())]
     Io {
         /// The file or folder.
         path: PathBuf,
-        /// What was attempted, as a verb.
+        /// The failed operation, such as `reading`.
         operation: &'static str,
-        /// The operating system's answer.
+        /// The operating system's error.
         source: Arc<io::Error>,
     },
 
-    /// What is stored is not what was written. It is never used and never skipped.
+    /// Stored data is corrupt or missing. Damaged data is never used and never skipped.
     #[error(
         "{} is damaged: {what}; it will not be used. If it belongs to a queen, remove that queen from the cluster, \
          wipe its data directory, and join again under a new member id; if it belongs to a forager, wipe its data \
@@ -34,7 +34,7 @@ pub enum StorageError {
         what: Damage,
     },
 
-    /// Another engine than the one that was asked for wrote the log.
+    /// The log was written by a different engine than the configured one.
     #[error(
         "{} was written by the log engine \"{found}\", and \"{asked}\" cannot read it; nothing was changed. Set \
          engine = \"{found}\" under [storage]; or, to change the engine, remove this queen from the cluster, wipe its \
@@ -46,11 +46,11 @@ pub enum StorageError {
         path: PathBuf,
         /// The engine that wrote it.
         found: EngineName,
-        /// The engine that was to read it.
+        /// The engine that tried to open it.
         asked: EngineName,
     },
 
-    /// Somebody else holds the lock.
+    /// The lock is already held.
     #[error(
         "{} is locked: another process is using this data directory; stop it, or choose another directory",
         path.display()
@@ -60,10 +60,10 @@ pub enum StorageError {
         path: PathBuf,
     },
 
-    /// An earlier operation failed, which ended this engine or file. Nothing is retried.
+    /// An earlier failure stopped this engine or journal. Nothing is retried.
     #[error("storage has stopped after an earlier failure ({cause}); fix the cause and restart the process")]
     Failed {
-        /// The failure that ended it.
+        /// The original failure.
         cause: Arc<StorageError>,
     },
 
@@ -72,20 +72,20 @@ pub enum StorageError {
         "record {found} was appended, but {expected} was expected; nothing was written. This is a bug in the caller"
     )]
     OutOfOrder {
-        /// The index that comes next.
+        /// The expected index.
         expected: u64,
         /// The index that was given.
         found: u64,
     },
 
-    /// Something is larger than its format allows. Nothing was changed.
+    /// A value exceeds the size limit of its format. Nothing was changed.
     #[error("{bytes} bytes exceed the limit of {limit} for one {item}; nothing was written")]
     TooLarge {
-        /// What was to be written.
+        /// The kind of value, such as `log record`.
         item: &'static str,
-        /// How large it is.
+        /// Its size in bytes.
         bytes: u64,
-        /// How large it may be.
+        /// The limit in bytes.
         limit: u64,
     },
 }
@@ -93,42 +93,42 @@ pub enum StorageError {
 /// What is wrong with a damaged file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// Content and checksum disagree.
+    /// The content does not match its checksum.
     #[error("the checksum of {item} is wrong")]
     Checksum {
-        /// Whose checksum.
+        /// The corrupt item.
         item: Item,
     },
-    /// Something is shorter or longer than it says, or lacks a part.
+    /// An item is missing, incomplete or invalid.
     #[error("{item} is incomplete or malformed")]
     Malformed {
-        /// What is malformed.
+        /// The malformed item.
         item: Item,
     },
-    /// A format version that this program does not know.
+    /// An item has a format version that this build does not support.
     #[error("{item} has format version {found}, but this build reads up to version {known}")]
     Version {
-        /// What has the version.
+        /// The affected item.
         item: Item,
         /// The version that was read.
         found: u16,
-        /// The newest version that is known.
+        /// The newest supported version.
         known: u16,
     },
     /// A record is missing between two others, or before the first.
     #[error("record {expected} is missing, the next one is {found}")]
     Hole {
-        /// The index that should come next.
+        /// The index of the missing record.
         expected: u64,
-        /// The index that came.
+        /// The next index that was found instead.
         found: u64,
     },
-    /// What was acknowledged is not there any more.
+    /// An acknowledged write is missing from the log.
     #[error("write {acknowledged} was acknowledged, but the latest one on disk is {found}")]
     Lost {
         /// Number of the last write that was acknowledged.
         acknowledged: u64,
-        /// Number of the last write that is there.
+        /// Number of the last write that was found on disk.
         found: u64,
     },
     /// The database engine reports that its own file is corrupt.
@@ -136,7 +136,7 @@ pub enum Damage {
     Engine,
 }
 
-/// A stored thing, as error messages name it.
+/// The stored item that an error refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Item {
     /// A log record.
@@ -145,28 +145,28 @@ pub enum Item {
     /// The vote.
     #[error("the vote")]
     Vote,
-    /// A small fact.
+    /// The value of a fact.
     #[error("a metadata entry")]
     Fact,
-    /// The purge point of the log, or the number of the last write.
+    /// Log metadata, such as the purge index or the number of the last write.
     #[error("the log's metadata")]
     Bookkeeping,
-    /// The head of a segment of the log.
+    /// The header of a log segment.
     #[error("the segment header")]
     SegmentHead,
-    /// The group of log records that starts at this position of the log, in bytes since its beginning.
+    /// The group of log records at this byte position, counted over all segments.
     #[error("the group of records at position {0}")]
     Group(u64),
-    /// The head of a snapshot file.
+    /// The header of a snapshot file.
     #[error("the snapshot header")]
     SnapshotHead,
     /// A chunk of a snapshot file, counted from 0.
     #[error("chunk {0} of the snapshot")]
     SnapshotChunk(u64),
-    /// The end of a snapshot file.
+    /// The trailer of a snapshot file.
     #[error("the end of the snapshot")]
     SnapshotEnd,
-    /// The mark of how far a journal is synced.
+    /// The journal header, which records how far the journal is synced.
     #[error("the journal header")]
     JournalMark,
     /// The journal record that starts at this byte.
@@ -175,22 +175,22 @@ pub enum Item {
 }
 
 impl StorageError {
-    /// An answer of the operating system, with its place.
+    /// Wraps an I/O error with its path and operation.
     pub(crate) fn io(path: &Path, operation: &'static str, source: io::Error) -> Self {
         Self::Io { path: path.to_owned(), operation, source: Arc::new(source) }
     }
 
-    /// Damage, with its place.
+    /// Builds a `Damaged` error for `path`.
     pub(crate) fn damaged(path: &Path, what: Damage) -> Self {
         Self::Damaged { path: path.to_owned(), what }
     }
 
-    /// What everybody is told after `self` has ended an engine or a file.
+    /// Wraps `self` in `Failed`, the error for all operations after it has stopped an engine or journal.
     pub(crate) fn ended(self) -> Self {
         if matches!(self, Self::Failed { .. }) { self } else { Self::Failed { cause: Arc::new(self) } }
     }
 
-    /// Whether the file or folder was simply not there.
+    /// Whether the file or directory does not exist.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound)
     }

@@ -1,33 +1,35 @@
-//! Durable log, vote and small facts, snapshot files and journals. Knows bytes, order and fsync; not Raft.
+//! Durable storage: log engines, snapshot files and journals. It handles bytes, order and fsync, not Raft.
 //!
 //! # Durability points
 //!
-//! | what | is durable when | by |
+//! | Data | Durable when | Mechanism |
 //! | --- | --- | --- |
-//! | records, truncations, purges, the vote, facts | their [`OnDurable`] is called with `Ok` | [`SegmentEngine`]: write at the end of the last segment, `fdatasync`, and a sync of the folder if the segment is new; [`SledEngine`]: batch, flush, `fdatasync` of sled's file by us; then the callbacks in the order of the calls |
-//! | a snapshot | [`SnapshotWriter::finish`] returns | written beside, synced, renamed, folder synced |
-//! | a journal record | [`JournalFile::sync`] after its append returns | write, `fdatasync`, then a mark in the file of how far it is synced |
-//! | a rewritten journal, a file of [`write_atomically`] | the call returns | written beside, synced, renamed, folder synced |
-//! | what an earlier process wrote and did not sync | the file is open | synced before anything of it is handed out |
+//! | Records, truncations, purges, the vote, facts | Their [`OnDurable`] is called with `Ok` | See below |
+//! | A snapshot | [`SnapshotWriter::finish`] returns | Temporary file, sync, rename, directory sync |
+//! | A journal record | A later [`JournalFile::sync`] returns | Write, `fdatasync`, then record the synced offset |
+//! | A rewritten journal, [`write_atomically`] | The call returns | Temporary file, sync, rename, directory sync |
+//! | An earlier process's unsynced writes | The file is opened | Synced before any of it is returned |
 //!
-//! # What is checked
+//! [`SegmentEngine`] appends to the last segment, calls `fdatasync`, and syncs the directory if the segment is new.
+//! [`SledEngine`] applies batches, flushes, and calls `fdatasync` on sled's file. Both then run the callbacks in order.
 //!
-//! Every record, vote, fact, chunk and journal record has a format version and a CRC-32C that covers its place. A hole in
-//! the log, a missing end of a snapshot, and acknowledged writes that the log has lost are noticed when they are
-//! read. All of these are [`StorageError::Damaged`], which names the file and the way out; nothing damaged is used or
-//! skipped. Only the end of a journal is cut from the first record on that is not whole, where its mark says that it was
-//! never synced; and the last write to a segment is passed over where it is not whole and nothing says that it was ever
-//! durable.
+//! # Corruption checks
 //!
-//! # What fails
+//! Every record, vote, fact, chunk and journal record has a format version and a CRC-32C that covers its position.
+//! Reading also detects a hole in the log, a truncated snapshot and the loss of acknowledged writes. All of these are
+//! [`StorageError::Damaged`], which names the file and the remedy; damaged data is never used or skipped.
+//! Only torn tails are tolerated. A journal is truncated at the first invalid record after its synced offset, and an
+//! incomplete last write to a segment is ignored unless something shows that it was once durable.
 //!
-//! The first failed write or sync ends an engine or a journal; nothing is retried, and everything later is answered with
+//! # Failures
+//!
+//! The first failed write or sync stops an engine or a journal. Nothing is retried, and all later operations return
 //! [`StorageError::Failed`]. The process should exit with the first error.
 //!
-//! # What is absent
+//! # Threads and dependencies
 //!
-//! There is no asynchronous code: a [`QueuedEngine`] has a writer thread, everything on a [`Disk`] blocks its caller. There is
-//! no clock and no log line. Only [`SledEngine`] names sled.
+//! There is no asynchronous code: a [`QueuedEngine`] has a writer thread, and every [`Disk`] call blocks. The crate has
+//! no clock of its own and does no logging. Only [`SledEngine`] uses sled.
 
 mod acknowledged;
 mod change;

@@ -13,9 +13,9 @@ use crate::view::View;
 
 /// A [`LogEngine`] in memory.
 ///
-/// With [`MemoryEngine::new`] every change is durable at once. With [`MemoryEngine::held`] a test decides: changes
-/// become durable, in order, when it says [`release`](MemoryEngine::release), and those that it never released are
-/// missing after [`restart`](MemoryEngine::restart).
+/// With [`MemoryEngine::new`], every change is durable at once. With [`MemoryEngine::held`], changes become durable, in
+/// order, when the test calls [`release`](MemoryEngine::release). Unreleased changes are lost in a
+/// [`restart`](MemoryEngine::restart).
 #[derive(Default)]
 pub struct MemoryEngine {
     inner: Mutex<Inner>,
@@ -30,7 +30,7 @@ struct Inner {
     failure: Option<StorageError>,
 }
 
-/// What a power cut would leave.
+/// The data that would survive a power loss.
 #[derive(Debug, Clone, Default)]
 struct Durable {
     start: Option<u64>,
@@ -45,12 +45,12 @@ impl MemoryEngine {
         Self::default()
     }
 
-    /// An empty engine whose changes become durable when the test says so.
+    /// An empty engine whose changes become durable only when they are released.
     pub fn held() -> Self {
         Self { held: true.into(), ..Self::default() }
     }
 
-    /// From now on changes wait, as with [`held`](Self::held), or are durable at once, what waits with them.
+    /// Starts holding changes, like [`held`](Self::held), or stops holding them and releases all waiting ones.
     pub fn hold(&self, held: bool) {
         self.held.store(held, Ordering::Relaxed);
         if !held {
@@ -67,7 +67,7 @@ impl MemoryEngine {
         self.lock().waiting.len()
     }
 
-    /// Makes the next `count` changes durable, or all that wait if they are fewer.
+    /// Makes up to `count` waiting changes durable, in order.
     pub fn release(&self, count: usize) {
         for _ in 0..count {
             let mut inner = self.lock();
@@ -78,8 +78,8 @@ impl MemoryEngine {
         }
     }
 
-    /// Makes the first `records` of the next change durable, if that appends so many, as a write leaves it that the power
-    /// cut short. Nobody is told. Whether there was such a change.
+    /// Simulates a torn append: makes only the first `records` records of the next change durable, without a callback.
+    /// Returns false, and does nothing, unless the next change appends more records than that.
     pub fn tear(&self, records: usize) -> bool {
         let mut inner = self.lock();
         let torn = match inner.waiting.front() {
@@ -92,7 +92,7 @@ impl MemoryEngine {
         true
     }
 
-    /// Ends the engine as a failed write would: whatever waits, and everything later, is answered with the error.
+    /// Simulates a failed write: all waiting and later changes fail.
     pub fn fail(&self, error: &StorageError) {
         let mut inner = self.lock();
         let waiting = std::mem::take(&mut inner.waiting);
@@ -103,7 +103,7 @@ impl MemoryEngine {
         }
     }
 
-    /// A new engine of the same kind that has what was durable in this one, as after a crash.
+    /// Simulates a crash: returns a new engine with only the durable data, which is held if this one is.
     #[must_use]
     pub fn restart(&self) -> Self {
         let durable = self.lock().durable.clone();
@@ -189,7 +189,7 @@ impl LogEngine for MemoryEngine {
         self.lock().view.log_bytes()
     }
 
-    /// Nobody waits here, whatever the length.
+    /// Reports the queued bytes. This engine never blocks at the limit.
     fn queue(&self) -> QueueLength {
         on_their_way(self.lock().waiting.iter().map(|(change, _)| change.weight()).sum())
     }

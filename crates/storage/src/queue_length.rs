@@ -1,12 +1,12 @@
-//! How much waits in a queue that has a bound.
+//! The length of a bounded queue, for monitoring.
 
-/// How much waits in a queue, and how much may.
+/// The current length of a queue, and its limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct QueueLength {
-    /// What waits there, and for whom; where there are several, the longest one counts.
+    /// Describes what the queue holds. If there are several queues of this kind, the longest is reported.
     pub name: &'static str,
-    /// How much.
+    /// The current length.
     pub length: usize,
-    /// How much may.
+    /// The maximum length.
     pub limit: usize,
 }

@@ -1,25 +1,25 @@
-//! How long the syncs of a log take, for whoever watches the disk.
+//! A histogram of log sync durations, for monitoring.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-/// Tells the time since some moment in the past. It never goes back.
+/// A monotonic clock: returns the time since an arbitrary origin.
 pub type Clock = Box<dyn Fn() -> Duration + Send + Sync>;
 
-/// The syncs of an engine, since its clock was started.
+/// Statistics of an engine's syncs since it was given a clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SyncTimes {
-    /// How many syncs took at most [`SyncTimes::BOUNDS`] of the same place, and longer than the bound before it; the last
-    /// number is of those that took longer than all bounds.
+    /// The number of syncs per bucket of [`SyncTimes::BOUNDS`], not cumulative. The last element counts the syncs that
+    /// exceeded all bounds.
     pub counts: [u64; SyncTimes::BOUNDS.len() + 1],
-    /// How long all of them took.
+    /// The total duration of all syncs.
     pub total: Duration,
-    /// How many bytes they made durable, with everything that the engine writes around records.
+    /// The bytes that they made durable, including the engine's overhead.
     pub bytes: u64,
 }
 
 impl SyncTimes {
-    /// The bounds that are told apart.
+    /// The inclusive upper bounds of the histogram's buckets.
     pub const BOUNDS: [Duration; 12] = [
         Duration::from_micros(50),
         Duration::from_micros(100),
@@ -50,16 +50,16 @@ pub(crate) struct SyncTimer {
 }
 
 impl SyncTimer {
-    /// Begins to time; a second clock is not used.
+    /// Starts timing. Later calls are ignored.
     pub(crate) fn start(&self, clock: Clock) {
-        let _ = self.clock.set(clock); // the first one measures as well
+        let _ = self.clock.set(clock); // keep the first clock
     }
 
     pub(crate) fn times(&self) -> SyncTimes {
         *self.times.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does a sync of so many bytes. One that fails is not counted: it is the last.
+    /// Runs and times a sync of `bytes`. A failed sync is not recorded, because it stops the engine.
     pub(crate) fn time<E>(&self, bytes: u64, sync: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
         let Some(clock) = self.clock.get() else { return sync() };
         let begun = clock();

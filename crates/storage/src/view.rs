@@ -1,4 +1,4 @@
-//! What every reader of an engine sees: all changes that were made, written already or not.
+//! The readers' view of an engine, which includes all changes, whether they are written yet or not.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,39 +8,39 @@ use crate::change::{Change, Removed};
 use crate::engine::{Bounds, Fact, MAX_FACT_BYTES, MAX_RECORD_BYTES, Record};
 use crate::error::StorageError;
 
-/// The log's extent, the payloads that are at hand in memory, the vote and the facts.
+/// The log's bounds, the payloads cached in memory, the vote and the facts.
 #[derive(Debug, Default)]
 pub(crate) struct View {
-    /// Where an empty log begins; unknown until the first append or purge.
+    /// The log's start index. `None` until the first append or purge.
     start: Option<u64>,
     /// Payload sizes of all readable records, the first one at `start`.
     lengths: VecDeque<u32>,
     bytes: u64,
-    /// The payloads of the last `recent.len()` records, each with the number of the change that brought it.
+    /// The payloads of the last `recent.len()` records, each with the sequence number of the change that appended it.
     recent: VecDeque<(u64, Bytes)>,
     recent_bytes: usize,
     vote: Option<Vec<u8>>,
     facts: BTreeMap<Fact, Vec<u8>>,
 }
 
-/// Where the records of a read are.
+/// The index range that a read returns, split into its on-disk and in-memory parts.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Extent {
-    /// The first index of the answer.
+    /// The first index to return.
     pub(crate) from: u64,
-    /// Up to here, exclusively, they are only on the disk.
+    /// The first index that is cached in memory. Earlier records must be read from disk.
     pub(crate) memory_from: u64,
-    /// The end of the answer, exclusive.
+    /// The end of the range, exclusive.
     pub(crate) to: u64,
 }
 
 impl View {
-    /// A view of what was found on the disk; records follow by [`View::admit`].
+    /// Creates a view from recovered metadata. Add the records with [`View::admit`].
     pub(crate) fn restored(start: Option<u64>, vote: Option<Vec<u8>>, facts: BTreeMap<Fact, Vec<u8>>) -> Self {
         Self { start, vote, facts, ..Self::default() }
     }
 
-    /// Takes over what was found beside the log.
+    /// Sets the recovered vote and facts.
     pub(crate) fn remember(&mut self, vote: Option<Vec<u8>>, facts: BTreeMap<Fact, Vec<u8>>) {
         (self.vote, self.facts) = (vote, facts);
     }
@@ -62,7 +62,7 @@ impl View {
         self.facts.get(&fact).cloned()
     }
 
-    /// Checks that records may follow the last one.
+    /// Checks that `records` continue the log without a gap and are within the size limit.
     pub(crate) fn check(&self, records: &[Record]) -> Result<(), StorageError> {
         let Some(head) = records.first() else { return Ok(()) };
         let next = if self.start.is_none() { head.index } else { self.bounds().next() };
@@ -75,7 +75,7 @@ impl View {
         Ok(())
     }
 
-    /// Appends checked records, as change number `change`, and says what is to be written.
+    /// Appends checked records under the sequence number `change`, and returns the change to write.
     pub(crate) fn append(&mut self, records: Vec<Record>, change: u64) -> Change {
         let start = match (self.start, records.first()) {
             (None, Some(head)) => {
@@ -90,7 +90,7 @@ impl View {
         Change::Append { start, records }
     }
 
-    /// Takes in the next record.
+    /// Adds the next record without any checks.
     pub(crate) fn admit(&mut self, payload: Bytes, change: u64) {
         self.lengths.push_back(length(&payload));
         self.bytes += payload.len() as u64;
@@ -98,7 +98,7 @@ impl View {
         self.recent.push_back((change, payload));
     }
 
-    /// Removes what comes after `index`, and says what is to be removed.
+    /// Removes the records after `index`, and returns the change to write.
     pub(crate) fn truncate_after(&mut self, index: Option<u64>) -> Change {
         let Bounds { first, .. } = self.bounds();
         let kept = index.map_or(0, |index| (index + 1).saturating_sub(first));
@@ -113,7 +113,7 @@ impl View {
         Change::Truncate(Removed { first: first + kept as u64, lengths })
     }
 
-    /// Removes what comes up to and including `index`, and says where the log begins then.
+    /// Removes the records up to and including `index`, and returns the change to write.
     pub(crate) fn purge_to(&mut self, index: u64) -> Change {
         let Bounds { first, .. } = self.bounds();
         let start = first.max(index + 1);
@@ -139,7 +139,7 @@ impl View {
         Ok(Change::Fact(fact, value))
     }
 
-    /// What a read answers: at least one record if there is one, then as many as fit into `max_bytes`.
+    /// The range that a read returns: as many records as fit in `max_bytes`, but at least one if there is any.
     pub(crate) fn extent(&self, from: u64, to: u64, max_bytes: usize) -> Extent {
         let bounds = self.bounds();
         let from = from.max(bounds.first);
@@ -157,7 +157,7 @@ impl View {
         Extent { from, memory_from: memory_from.clamp(from, end), to: end }
     }
 
-    /// The records of `from..to`, which must be at hand.
+    /// The records in `from..to`, which must be cached in memory.
     pub(crate) fn at_hand(&self, from: u64, to: u64) -> Vec<Record> {
         let memory_from = self.bounds().next() - self.recent.len() as u64;
         let payload = |index| self.recent[offset(index, memory_from)].1.clone();
@@ -169,8 +169,8 @@ impl View {
         self.lengths[offset(index, self.bounds().first)]
     }
 
-    /// Lets go of the oldest payloads until at most `max_bytes` are at hand, but of none that change `written` or an
-    /// earlier one did not bring to the disk.
+    /// Evicts the oldest cached payloads until at most `max_bytes` remain. Keeps those of changes after `written`,
+    /// which are not on disk yet.
     pub(crate) fn evict(&mut self, max_bytes: usize, written: u64) {
         while self.recent_bytes > max_bytes && self.recent.front().is_some_and(|(change, _)| *change <= written) {
             self.forget_oldest();

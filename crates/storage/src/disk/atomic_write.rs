@@ -1,11 +1,11 @@
-//! Writing a whole file so that a crash leaves the old content or the new, never a mixture.
+//! Replaces a whole file atomically: a crash leaves the old content or the new, never a mixture.
 
 use std::path::{Path, PathBuf};
 
 use crate::StorageError;
 use crate::disk::Disk;
 
-/// Gives `path` the content `bytes`, durably: written beside, synced, renamed, and the folder synced.
+/// Durably replaces the content of `path`: writes and syncs a temporary file, renames it, and syncs the directory.
 pub fn write_atomically(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     let beside = beside(path);
     let mut file = disk.create(&beside)?;
@@ -15,7 +15,7 @@ pub fn write_atomically(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<()
     disk.sync_folder(folder_of(path))
 }
 
-/// The folder that a file is in.
+/// The parent directory of `path`, or `.` for a bare file name.
 pub(crate) fn folder_of(path: &Path) -> &Path {
     match path.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => folder,

@@ -1,19 +1,19 @@
-//! The lock that keeps a data folder to one process.
+//! A lock file that restricts a data directory to one process.
 
 use std::path::Path;
 
 use crate::StorageError;
 use crate::disk::{Disk, DiskLock};
 
-/// The exclusive right to use a data folder, until it is dropped.
+/// An exclusive lock on a data directory, held until it is dropped.
 pub struct DataFolderLock {
     _lock: Box<dyn DiskLock>,
 }
 
 impl DataFolderLock {
-    /// Takes the right to use `folder`, which is made if need be.
+    /// Locks `folder`, creating it if necessary.
     ///
-    /// [`StorageError::Locked`] if anybody has it, this process included.
+    /// Fails with [`StorageError::Locked`] if any process holds the lock, including this one.
     pub fn acquire(disk: &dyn Disk, folder: &Path) -> Result<Self, StorageError> {
         disk.create_folders(folder)?;
         Ok(Self { _lock: disk.lock(&folder.join("lock"))? })

@@ -1,4 +1,4 @@
-//! A disk that asks a test before it changes or syncs anything.
+//! A disk wrapper that calls a test's hook before file operations, to inject failures and delays.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::StorageError;
 use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskWriter};
 
-/// Is asked with the operation, as errors name it, and the path.
+/// Called with the operation's name, as used in errors, and the path. An error fails the operation.
 type Hook = Arc<Mutex<dyn FnMut(&'static str, &Path) -> io::Result<()> + Send>>;
 
-/// The disk of a log engine that is to fail, or to wait.
+/// A disk that calls a hook before the creations, writes, removals and syncs of the segment engine.
 #[derive(Clone)]
 pub(crate) struct HookedDisk {
     disk: Arc<dyn Disk>,

@@ -1,4 +1,4 @@
-//! A file system in memory that loses what was not synced.
+//! An in-memory file system that loses unsynced data in a simulated crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, ErrorKind};
@@ -10,10 +10,10 @@ use crate::StorageError;
 use crate::disk::atomic_write::folder_of;
 use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskSpace, DiskWriter};
 
-/// A [`Disk`] in memory, for tests and simulation. Clones are the same disk.
+/// An in-memory [`Disk`] for tests and simulation. Clones share the same files.
 ///
-/// It keeps what was written apart from what was synced, for contents and for names alike; folders alone are durable
-/// at once.
+/// It tracks written and synced state separately, for both file contents and directory entries. Only directories
+/// themselves are durable at once.
 #[derive(Clone, Default)]
 pub struct MemoryDisk(Arc<Mutex<Tree>>);
 
@@ -24,7 +24,7 @@ struct Tree {
     synced_names: BTreeMap<PathBuf, FileNo>,
     files: Vec<Content>,
     locks: BTreeSet<PathBuf>,
-    /// Counts crashes: open files and locks of before are void.
+    /// The number of crashes so far. Open files and locks from before a crash are invalid.
     life: u64,
     space: Option<DiskSpace>,
 }
@@ -35,7 +35,7 @@ type FileNo = usize;
 struct Content {
     written: Vec<u8>,
     synced: Vec<u8>,
-    /// Outside of this, the one has what the other has, as far as both go.
+    /// The range changed since the last sync. Outside it, `written` and `synced` agree up to the shorter length.
     unsynced: Range<usize>,
 }
 
@@ -89,7 +89,7 @@ impl MemoryDisk {
         self.tree().space = Some(space);
     }
 
-    /// Cuts the power: only what was synced is left, and what is open becomes unusable.
+    /// Simulates a power loss: discards everything unsynced, releases locks and invalidates open files.
     pub fn crash(&self) {
         let mut tree = self.tree();
         tree.life += 1;

@@ -1,4 +1,4 @@
-//! The file system as logs, snapshots and foragers use it, replaceable by a test.
+//! The file system interface of logs, snapshots and foragers, which tests can replace.
 
 mod atomic_write;
 mod folder_lock;
@@ -21,47 +21,47 @@ pub use memory::MemoryDisk;
 pub use reserve::Reserve;
 pub use system::SystemDisk;
 
-/// Files and folders. Calls block; asynchronous callers use a thread for them.
+/// A file system. All calls block, so asynchronous callers must run them on a blocking thread.
 ///
-/// Nothing is durable before its sync: a file's content with [`DiskWriter::sync`] or [`DiskFile::sync`], and the existence, absence or name of
-/// a file or folder with [`Disk::sync_folder`] of the folder that it is in.
+/// Nothing is durable until it is synced. File contents need [`DiskWriter::sync`] or [`DiskFile::sync`]. Creating,
+/// removing or renaming an entry needs [`Disk::sync_folder`] on its parent directory.
 pub trait Disk: Send + Sync + 'static {
-    /// The whole content of a file.
+    /// Reads a whole file.
     fn read(&self, path: &Path) -> Result<Vec<u8>, StorageError>;
 
-    /// Opens a file to read it from its beginning.
+    /// Opens a file for sequential reading.
     fn open(&self, path: &Path) -> Result<Box<dyn DiskReader>, StorageError>;
 
-    /// Makes an empty file, in place of one that may be there, to write it.
+    /// Creates or truncates a file, and opens it for writing.
     fn create(&self, path: &Path) -> Result<Box<dyn DiskWriter>, StorageError>;
 
-    /// Opens a file to write at its end; makes it if it is not there.
+    /// Opens a file for appending, creating it if necessary.
     fn append(&self, path: &Path) -> Result<Box<dyn DiskWriter>, StorageError>;
 
-    /// Opens a file to read and write it at any place; makes it if it is not there.
+    /// Opens a file for random-access reads and writes, creating it if necessary.
     fn open_file(&self, path: &Path) -> Result<Box<dyn DiskFile>, StorageError>;
 
     /// Whether there is a file or folder at `path`.
     fn exists(&self, path: &Path) -> Result<bool, StorageError>;
 
-    /// Gives a file another name in place of a file that may have it.
+    /// Renames a file, replacing any file at `to`.
     fn rename(&self, from: &Path, to: &Path) -> Result<(), StorageError>;
 
     /// Removes a file.
     fn remove(&self, path: &Path) -> Result<(), StorageError>;
 
-    /// The names of the files and folders in a folder, sorted. Names that are not UTF-8 are left out: none is ours.
+    /// Lists the entry names of a directory, sorted. Skips names that are not UTF-8, which Antfarm never creates.
     fn list(&self, folder: &Path) -> Result<Vec<String>, StorageError>;
 
-    /// Makes the names in a folder durable.
+    /// Makes the entries of a directory durable.
     fn sync_folder(&self, folder: &Path) -> Result<(), StorageError>;
 
-    /// Makes a folder and those above it, where they are missing, durably.
+    /// Durably creates a directory and any missing parents.
     fn create_folders(&self, folder: &Path) -> Result<(), StorageError>;
 
-    /// Takes an exclusive lock on a file, which is made if need be. It ends with the returned value or the process.
+    /// Locks a file exclusively, creating it if necessary. The lock lasts until it is dropped or the process exits.
     ///
-    /// [`StorageError::Locked`] if anybody holds it, this process included.
+    /// Fails with [`StorageError::Locked`] if any process holds the lock, including this one.
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, StorageError>;
 
     /// The space on the file system that holds a folder. `None` if it has no limit or does not report one.
@@ -74,7 +74,7 @@ pub trait Disk: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Makes a file of unspecified content take up this many bytes. A disk without a limit does nothing.
+    /// Allocates `bytes` of disk space for a file with unspecified content. An unlimited disk does nothing.
     fn allocate(&self, _path: &Path, _bytes: u64) -> Result<(), StorageError> {
         Ok(())
     }
@@ -89,37 +89,37 @@ pub struct DiskSpace {
     pub free_bytes: u64,
 }
 
-/// A file that is being read.
+/// A file that is open for sequential reading.
 pub trait DiskReader: Send {
-    /// Reads up to `buffer.len()` further bytes and says how many; none only at the end.
+    /// Reads up to `buffer.len()` bytes and returns the count. Zero means the end of the file.
     fn read(&mut self, buffer: &mut [u8]) -> Result<usize, StorageError>;
 }
 
-/// A file that is being written.
+/// A file that is open for sequential writing.
 pub trait DiskWriter: Send {
-    /// Writes all of `bytes` after what was written so far.
+    /// Appends all of `bytes`.
     fn write(&mut self, bytes: &[u8]) -> Result<(), StorageError>;
 
     /// Makes the content durable.
     fn sync(&mut self) -> Result<(), StorageError>;
 }
 
-/// A file that is read and written at any place, by several threads at the same time.
+/// A file that is open for random-access reads and writes, which several threads may make concurrently.
 pub trait DiskFile: Send + Sync {
-    /// Reads up to `buffer.len()` bytes from `offset` on and says how many; none only at the end and beyond it.
+    /// Reads up to `buffer.len()` bytes at `offset` and returns the count. Zero means at or past the end of the file.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, StorageError>;
 
-    /// Writes all of `bytes` from `offset` on. If the file ends before that, zeros come between.
+    /// Writes all of `bytes` at `offset`. Any gap after the previous end of the file is filled with zeros.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StorageError>;
 
-    /// Makes the content durable, and the length.
+    /// Makes the content and the file length durable.
     fn sync(&self) -> Result<(), StorageError>;
 }
 
 /// An exclusive lock, held until it is dropped.
 pub trait DiskLock: Send + Sync {}
 
-/// Fills as much of `buffer` as the file still has, and says how much that is.
+/// Reads until `buffer` is full or the file ends, and returns the number of bytes read.
 pub(crate) fn read_full(file: &mut dyn DiskReader, buffer: &mut [u8]) -> Result<usize, StorageError> {
     let mut filled = 0;
     while filled < buffer.len() {

@@ -13,12 +13,12 @@ const MAX_BYTES: u64 = 16 << 20;
 pub struct Reserve {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    /// This process has allocated the file. One left by an earlier process may be incomplete.
+    /// Whether this process has allocated the file. One left by an earlier process may be incomplete.
     allocated: bool,
 }
 
 impl Reserve {
-    /// The reserve of a folder that exists.
+    /// Creates a handle to the reserve file in `folder`, which must exist. Allocates nothing yet.
     pub fn new(disk: Arc<dyn Disk>, folder: &Path) -> Self {
         Self { disk, path: folder.join("reserve"), allocated: false }
     }

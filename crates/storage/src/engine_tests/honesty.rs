@@ -1,4 +1,4 @@
-//! Nothing is acknowledged before it is durable, and a failed sync is the end.
+//! Tests that nothing is acknowledged before it is durable, and that a failed sync stops the engine.
 
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -109,7 +109,7 @@ fn records_that_left_memory_are_read_from_the_disk_while_the_log_changes(home: &
     });
 }
 
-/// A sync that the test sees begin, and answers.
+/// Lets a test observe the start of each sync and choose its result.
 struct ControlledSync {
     begun: Receiver<()>,
     answer: Sender<io::Result<()>>,

@@ -1,4 +1,4 @@
-//! What every engine with a disk promises beyond the trait: survival and honesty about syncs.
+//! Tests shared by all disk-backed engines: data survives a restart, and acknowledgements wait for the sync.
 
 use std::io;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use crate::{Disk, QueuedEngine, SegmentEngine, SledEngine, StorageError};
 mod honesty;
 mod survival;
 
-/// Far longer than any disk takes.
+/// A test timeout, far longer than any disk operation takes.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
-/// A place for the log of one kind of engine.
+/// A fixture: the storage location of one kind of engine.
 trait Home {
     fn new() -> Self;
 
     fn open(&self) -> Result<QueuedEngine, StorageError>;
 
-    /// As [`Home::open`], with something to be done before every sync of what was written.
+    /// Like [`Home::open`], but calls `hook` before each sync of written data.
     fn open_hooked(&self, hook: impl FnMut() -> io::Result<()> + Send + 'static) -> QueuedEngine;
 }
 
@@ -76,7 +76,7 @@ impl Home for SegmentsInMemory {
     }
 }
 
-/// A disk whose segments ask before they are synced.
+/// Wraps `disk` so that `hook` is called before each sync of a segment.
 fn hooked(disk: Arc<dyn Disk>, mut hook: impl FnMut() -> io::Result<()> + Send + 'static) -> Arc<dyn Disk> {
     Arc::new(HookedDisk::new(disk, move |operation, path| {
         let is_segment = path.extension().is_some_and(|ending| ending == "segment");
@@ -84,7 +84,7 @@ fn hooked(disk: Arc<dyn Disk>, mut hook: impl FnMut() -> io::Result<()> + Send +
     }))
 }
 
-/// Makes every check a test for each kind of engine.
+/// Generates one test per check and kind of engine.
 macro_rules! for_each_home {
     ($($check:ident,)+) => {
         for_each_home!(@ sled OnSled $($check)+);

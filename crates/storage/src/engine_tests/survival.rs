@@ -1,4 +1,4 @@
-//! What was acknowledged is there after a restart.
+//! Tests that acknowledged changes survive a restart.
 
 use super::{Home, callback, for_each_home, record, records, wait};
 use crate::engine::{Bounds, Fact, LogEngine};

@@ -1,15 +1,15 @@
-//! The bytes of a journal: a mark, then records one after the other.
+//! The journal file format: a header (the mark), followed by records.
 //!
 //! ```text
 //! mark     version u8  0 0 0  crc u32  synced u64                    crc is over version, zeros, synced
 //! record   version u8  length u32  content crc u32  head crc u32  content
 //! ```
 //!
-//! Numbers are little-endian, checksums CRC-32C. Both checksums of a record begin with its offset in the file, so that a
-//! moved record is noticed; the head has its own, so that a damaged length is not taken for a torn tail.
+//! Numbers are little-endian and checksums are CRC-32C. Both checksums of a record cover its file offset, which detects
+//! a moved record. The record header has its own checksum, so that a damaged length is not mistaken for a torn tail.
 //!
-//! The mark says up to which byte the file was synced. It is written over after each sync, within one sector, and durable
-//! with the next one: it may say less than the truth, and never more.
+//! The mark holds the offset up to which the file was synced. It is overwritten after each sync, within one sector, and
+//! becomes durable with the next sync. It may therefore lag behind the true offset, but never exceeds it.
 
 use std::path::Path;
 
@@ -21,12 +21,12 @@ const VERSION: u8 = 1;
 
 const HEAD_BYTES: usize = 1 + 4 + 4 + 4;
 
-/// Where the records begin.
+/// The size of the mark, and so the offset of the first record.
 pub(super) const MARK_BYTES: usize = 16;
 
 pub(super) const MAX_RECORD_BYTES: usize = 16 << 20;
 
-/// A record as it stands in the file from `offset` on.
+/// Encodes a record that will be stored at `offset`.
 pub(super) fn encode(offset: u64, content: &[u8]) -> Result<Vec<u8>, StorageError> {
     let length = u32::try_from(content.len()).ok().filter(|length| *length as usize <= MAX_RECORD_BYTES);
     let Some(length) = length else {
@@ -46,7 +46,7 @@ pub(super) fn encode(offset: u64, content: &[u8]) -> Result<Vec<u8>, StorageErro
     Ok(bytes)
 }
 
-/// The mark of a file that is synced up to here.
+/// Encodes the mark of a file that is synced up to offset `synced`.
 pub(super) fn mark(synced: u64) -> [u8; MARK_BYTES] {
     let mut bytes = [0; MARK_BYTES];
     bytes[0] = VERSION;
@@ -56,18 +56,18 @@ pub(super) fn mark(synced: u64) -> [u8; MARK_BYTES] {
     bytes
 }
 
-/// What stands in a journal.
+/// The decoded content of a journal.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Found {
     pub(super) records: Vec<Vec<u8>>,
-    /// How many bytes the mark and the records take: what follows is to be cut off.
+    /// The length of the mark and the valid records. Any bytes after them are a torn tail, to be truncated.
     pub(super) whole: usize,
-    /// What the mark says.
+    /// The synced offset stored in the mark.
     pub(super) synced: u64,
 }
 
-/// Reads a journal. Up to where it was synced, everything must be as it was written. Behind that, it ends at the first
-/// record that is not: of what was never synced, a power cut keeps any part.
+/// Decodes a journal. Everything up to the synced offset must be intact. After it, the journal ends at the first
+/// invalid record, because a power loss can keep any part of unsynced data.
 pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Found, StorageError> {
     let synced = synced(bytes).map_err(|what| StorageError::damaged(path, what))?;
     let mut found = Found { records: Vec::new(), whole: MARK_BYTES, synced };
@@ -77,7 +77,7 @@ pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Found, StorageError> {
                 found.records.push(content.to_vec());
                 found.whole += HEAD_BYTES + content.len();
             }
-            // Only a newer program writes such a record.
+            // The header checksum matched, so a newer version wrote this record.
             Err(what @ Damage::Version { .. }) => return Err(StorageError::damaged(path, what)),
             Err(_) if planted(Bug::DamageTakenForTail) => return Ok(found),
             Err(what) if (found.whole as u64) < synced => return Err(StorageError::damaged(path, what)),

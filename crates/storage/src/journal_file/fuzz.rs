@@ -1,4 +1,4 @@
-//! Hostile bytes for a journal.
+//! Fuzzes the journal decoder.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::format::{MARK_BYTES, decode, encode, mark};
 
 const HEAD_BYTES: usize = 13;
 
-/// A journal of which so much was synced.
+/// Encodes a journal whose mark is at offset `synced`.
 fn journal(records: &[&[u8]], synced: u64) -> Vec<u8> {
     let mut bytes = mark(synced).to_vec();
     for record in records {
@@ -17,7 +17,7 @@ fn journal(records: &[&[u8]], synced: u64) -> Vec<u8> {
     bytes
 }
 
-/// Gives the mark and every record the checksums, and the last record the length, that it should have.
+/// Fixes the checksums of the mark and all records, and the length of the last record.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
 fn mend(bytes: &mut Vec<u8>) {
     if let Some(synced) = bytes.get(8..MARK_BYTES).and_then(|synced| synced.try_into().ok()).map(u64::from_le_bytes) {
@@ -45,7 +45,7 @@ fn journals() {
         .sample(journal(&[b"one", b"", b"three"], 32))
         .sample([journal(&[b"one"], 16), vec![0; 40]].concat())
         .repaired_by(mend)
-        // The records are copies; an empty one has a head of 13 bytes, and a list three times 24 for it.
+        // Records are copied. An empty one takes 13 bytes of input and up to 3 × 24 in the growing `Vec`.
         .takes(7)
         .dense(|elements| journal(&vec![&b""[..]; elements], 16))
         .run(

@@ -1,4 +1,4 @@
-//! An append-only file of records, for what a forager must remember.
+//! An append-only file of records, in which a forager keeps the state that must survive a restart.
 
 mod format;
 #[cfg(test)]
@@ -11,32 +11,32 @@ use crate::StorageError;
 use crate::disk::{Disk, DiskFile, folder_of, write_atomically};
 use crate::journal_file::format::Found;
 
-/// The largest journal that is opened or rewritten: it is held in memory for that moment.
+/// The maximum size of a journal. Opening or rewriting one holds all of it in memory.
 const MAX_JOURNAL_BYTES: u64 = 1 << 30;
 
 /// A journal open for appending. Its owner holds the [`DataFolderLock`](crate::DataFolderLock) of the folder.
 ///
-/// A record is durable when a [`JournalFile::sync`] after its append has returned. The first failed write or sync ends
-/// the journal: everything later fails, and nothing is retried.
+/// A record is durable once a later [`JournalFile::sync`] has returned. The first failed write or sync stops the
+/// journal: all later operations fail, and nothing is retried.
 pub struct JournalFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     file: Box<dyn DiskFile>,
     length: u64,
-    /// What the mark in the file says.
+    /// The synced offset stored in the file's mark.
     marked: u64,
     failure: Option<StorageError>,
 }
 
 impl JournalFile {
-    /// The largest record.
+    /// The maximum size of a record.
     pub const MAX_RECORD_BYTES: usize = format::MAX_RECORD_BYTES;
 
-    /// Opens the journal, or makes an empty one, and gives its records in the order in which they were appended.
+    /// Opens or creates the journal, and returns its records in append order.
     ///
-    /// What was never synced ends at the first record of it that is not all there, and is cut off. Any other fault is
-    /// [`StorageError::Damaged`]. The records are durable when this returns, even those that were appended without a
-    /// sync and survived because only the process ended.
+    /// An unsynced tail is truncated at its first invalid record. Any other corruption is
+    /// [`StorageError::Damaged`]. The returned records are durable, including any that were never synced and survived
+    /// only because the machine kept running.
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Vec<Vec<u8>>), StorageError> {
         let empty = || format::mark(format::MARK_BYTES as u64).to_vec();
         let bytes = match disk.read(path) {
@@ -74,7 +74,7 @@ impl JournalFile {
         self.mark()
     }
 
-    /// Puts `records` in place of everything that is in the journal, durably: a crash leaves the old records or the new.
+    /// Durably replaces all records with `records`. A crash leaves either the old records or the new ones.
     pub fn rewrite(&mut self, records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<(), StorageError> {
         let mut bytes = format::mark(0).to_vec();
         for record in records {
@@ -93,12 +93,12 @@ impl JournalFile {
         Ok(())
     }
 
-    /// Bytes of the file, from which the owner knows when to [`JournalFile::rewrite`].
+    /// The file size in bytes, by which the owner decides when to call [`JournalFile::rewrite`].
     pub fn length(&self) -> u64 {
         self.length
     }
 
-    /// Says in the file that it is synced up to its end, so that a missing record is noticed from then on.
+    /// Advances the mark to the end of the file after a sync, so that the loss of a synced record is detected.
     fn mark(&mut self) -> Result<(), StorageError> {
         if self.marked != self.length {
             self.act(|journal| journal.file.write_at(0, &format::mark(journal.length)))?;

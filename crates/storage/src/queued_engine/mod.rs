@@ -1,4 +1,4 @@
-//! What the engines with a writer thread have in common: the queue, the thread, and what is visible meanwhile.
+//! The parts that the disk-backed engines share: the write queue, the writer thread and the in-memory view.
 
 mod queue;
 mod writer;
@@ -20,18 +20,18 @@ pub(crate) use writer::GroupWriter;
 
 use writer::Hand;
 
-/// Payload bytes of the newest records that are kept in memory, since replication reads them right back.
+/// How many payload bytes of the newest records stay in memory, because replication reads them soon after.
 pub(crate) const RECENT_BYTES: usize = 16 << 20;
 
-/// A [`LogEngine`] with one writer, as [`SledEngine::open`](crate::SledEngine::open) and
-/// [`SegmentEngine::open`](crate::SegmentEngine::open) make it.
+/// A [`LogEngine`] with a single writer, returned by [`SledEngine::open`](crate::SledEngine::open) and
+/// [`SegmentEngine::open`](crate::SegmentEngine::open).
 ///
-/// Changes that wait while others are written form the next group, which shares one sync; then come its callbacks, in
-/// order. Callers wait while 64 MiB are on their way to the disk; a caller in an asynchronous task then holds its thread,
-/// until the disk moves or the engine fails.
+/// It uses group commit: the changes queued during one write form the next group and share one sync, after which their
+/// callbacks run in order. Callers block while 64 MiB are queued or being written. That also blocks the thread of an
+/// asynchronous caller, until the disk makes progress or the engine fails.
 ///
-/// Dropping it writes what is queued, answers it, and closes the files. One that was opened by hand writes only in
-/// [`QueuedEngine::write_queued`]; what is queued when it is dropped is lost, as with a process that is killed.
+/// Dropping it writes the queued changes, runs their callbacks and closes the files. An engine without a writer thread
+/// writes only in [`QueuedEngine::write_queued`], and loses its queue when dropped, like a killed process.
 pub struct QueuedEngine {
     folder: PathBuf,
     queue: Arc<Queue>,
@@ -45,7 +45,7 @@ enum Writer {
     ByHand(Mutex<Hand>),
 }
 
-/// An engine's log, as it was found on its disk.
+/// The parts of an engine after recovery, from which a `QueuedEngine` is built.
 pub(crate) struct Opened<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) view: View,
@@ -55,14 +55,14 @@ pub(crate) struct Opened<'a> {
     pub(crate) syncs: Arc<SyncTimer>,
 }
 
-/// Where records are read that are not in memory any more.
+/// Reads records, from disk if they have been evicted from memory.
 pub(crate) trait Store: Send + Sync + 'static {
-    /// As [`LogEngine::read`]. How the view is locked while stored records are found is up to the store.
+    /// Implements [`LogEngine::read`]. Each store decides how long to lock the view while it locates stored records.
     fn read(&self, queue: &Queue, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError>;
 }
 
 impl QueuedEngine {
-    /// An engine whose writer is a thread of its own.
+    /// Creates an engine with its own writer thread.
     pub(crate) fn on_a_thread(opened: Opened<'_>) -> Result<Self, StorageError> {
         let folder = opened.folder;
         let (mut engine, hand) = Self::new(opened);
@@ -73,7 +73,7 @@ impl QueuedEngine {
         Ok(engine)
     }
 
-    /// An engine that writes when it is told to by [`QueuedEngine::write_queued`].
+    /// Creates an engine without a thread, which writes only in [`QueuedEngine::write_queued`].
     pub(crate) fn by_hand(opened: Opened<'_>) -> Self {
         let (mut engine, hand) = Self::new(opened);
         engine.writer = Writer::ByHand(Mutex::new(hand));
@@ -87,8 +87,8 @@ impl QueuedEngine {
         (engine, Hand { writer, acknowledged })
     }
 
-    /// Writes what is queued, as one group, on this thread; the callbacks come before it returns. Only an engine that was
-    /// opened by hand has something to do here.
+    /// Writes the queued changes as one group on the calling thread, and runs their callbacks. Does nothing on an
+    /// engine that has a writer thread.
     pub fn write_queued(&self) {
         let Writer::ByHand(hand) = &self.writer else { return };
         let mut hand = hand.lock().unwrap_or_else(PoisonError::into_inner);
@@ -159,7 +159,7 @@ impl Drop for QueuedEngine {
     fn drop(&mut self) {
         self.queue.close();
         let Writer::Thread(thread) = &mut self.writer else { return };
-        // A callback may hold the last handle; the writer cannot wait for itself.
+        // A callback on the writer thread may drop the last handle, and a thread cannot join itself.
         let writer = thread.take().filter(|writer| writer.thread().id() != std::thread::current().id());
         if let Some(Err(panic)) = writer.map(JoinHandle::join)
             && !std::thread::panicking()

@@ -1,4 +1,4 @@
-//! The one queue between those who change the log and the thread that writes it.
+//! The queue between the callers that change the log and the writer thread.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -9,21 +9,21 @@ use crate::error::StorageError;
 use crate::queue_length::QueueLength;
 use crate::view::View;
 
-/// Bytes that may wait to be written. Beyond them the callers wait: about a second of a slow disk, so that only a disk
-/// that hardly works any more stops them, as it should, because consensus without a disk must not go on.
+/// The queue limit, at which callers block. It is about a second of writes on a slow disk, so only a barely working
+/// disk blocks them. That is intended, because consensus must not continue without a disk.
 pub(crate) const QUEUE_BYTES: usize = 64 << 20;
 
-/// What is shown of a queue in which so many bytes are on their way to the disk.
+/// Describes a write queue that holds `bytes`, for monitoring.
 pub(crate) fn on_their_way(bytes: usize) -> QueueLength {
     QueueLength { name: "bytes for the log's writer", length: bytes, limit: QUEUE_BYTES }
 }
 
-/// What is visible, and what of it waits to be written.
+/// The readers' view of the log, and the changes that are not written yet.
 pub(crate) struct Queue {
     state: Mutex<State>,
-    /// Something waits to be written, or the end is near.
+    /// Signalled when a change is queued or the queue is closed.
     filled: Condvar,
-    /// Something was written.
+    /// Signalled when a group has been written or the engine has failed.
     drained: Condvar,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct State {
     pub(crate) view: View,
     pub(crate) failure: Option<StorageError>,
     waiting: Vec<Waiting>,
-    /// Of what waits and of what is being written.
+    /// The size of the changes that are queued or being written.
     pub(crate) bytes: usize,
     changes: u64,
     closing: bool,
@@ -45,7 +45,7 @@ struct Waiting {
 /// Changes that are written together.
 pub(crate) struct Group {
     pub(crate) changes: Vec<Change>,
-    /// The number of the last change.
+    /// The sequence number of the group's last change.
     pub(crate) last: u64,
     callbacks: VecDeque<OnDurable>,
     bytes: usize,
@@ -55,7 +55,7 @@ pub(crate) struct Group {
 pub(crate) enum Work {
     Group(Group),
     Nothing,
-    /// Everything is written, and nothing more will come.
+    /// The queue is closed and empty.
     Closed,
 }
 
@@ -69,7 +69,7 @@ impl Queue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The view, unless the engine has failed.
+    /// Locks the state, or returns the failure that stopped the engine.
     pub(crate) fn readable(&self) -> Result<MutexGuard<'_, State>, StorageError> {
         let state = self.state();
         match &state.failure {
@@ -78,7 +78,7 @@ impl Queue {
         }
     }
 
-    /// Makes a change visible and queues it. `make` is given the view and the number of the change.
+    /// Makes a change visible and queues it. `make` receives the view and the change's sequence number.
     pub(crate) fn push(
         &self,
         on_durable: OnDurable,
@@ -106,7 +106,7 @@ impl Queue {
         }
     }
 
-    /// Takes all that is to be written. If that is nothing, it waits, unless there is something `else_to_do`.
+    /// Takes all queued changes as one group. Blocks while the queue is empty, unless `else_to_do` is set.
     pub(crate) fn take(&self, else_to_do: bool) -> Work {
         let idle = |state: &mut State| state.waiting.is_empty() && !state.closing && !else_to_do;
         let mut state = self.filled.wait_while(self.state(), idle).unwrap_or_else(PoisonError::into_inner);
@@ -121,7 +121,7 @@ impl Queue {
         Work::Group(Group { changes, last, callbacks, bytes })
     }
 
-    /// Answers a group that was written, and lets go of payloads beyond `recent_bytes`.
+    /// Completes a durable group: evicts cached payloads beyond `recent_bytes` and runs the callbacks.
     pub(crate) fn written(&self, group: Group, recent_bytes: usize) {
         let Group { changes, last, callbacks, bytes } = group;
         drop(changes);
@@ -135,7 +135,7 @@ impl Queue {
         }
     }
 
-    /// Ends the queue: the group, if there is one, whatever waits behind it and whatever will come is answered with the error.
+    /// Stops the engine, failing `group`, all queued changes and all later ones.
     pub(crate) fn fail(&self, group: Option<Group>, error: &StorageError) {
         let mut state = self.state();
         state.failure = Some(error.clone().ended());
@@ -149,7 +149,7 @@ impl Queue {
         }
     }
 
-    /// Lets the writer end when it has written what waits.
+    /// Closes the queue. The writer exits after writing the remaining changes.
     pub(crate) fn close(&self) {
         self.state().closing = true;
         self.filled.notify_one();

@@ -1,4 +1,4 @@
-//! What an engine's writer does, group by group.
+//! The writer loop, which writes queued changes in groups and removes purged data in between.
 
 use std::ops::ControlFlow;
 
@@ -8,33 +8,33 @@ use crate::change::Change;
 use crate::queued_engine::RECENT_BYTES;
 use crate::queued_engine::queue::{Queue, Work};
 
-/// The part of a writer that knows where things are written.
+/// The engine-specific part of the writer.
 pub(crate) trait GroupWriter: Send + 'static {
-    /// Writes changes, in order, and says the number of this write. When it returns, they are durable.
+    /// Writes the changes in order, makes them durable, and returns the number of this write.
     fn write(&mut self, changes: &[Change]) -> Result<u64, StorageError>;
 
-    /// Removes some of what was purged, and says whether more is left to be removed. No caller waits for it.
+    /// Removes some purged data, and returns whether more may remain. No caller waits for this.
     fn tidy(&mut self) -> Result<bool, StorageError>;
 }
 
-/// A writer, and the note of what was acknowledged.
+/// An engine's writer, and the file that records its last acknowledged write.
 pub(super) struct Hand {
     pub(super) writer: Box<dyn GroupWriter>,
     pub(super) acknowledged: Acknowledged,
 }
 
 impl Hand {
-    /// Writes what is queued, and tidies up in between, until the queue is closed or a write fails.
+    /// Writes groups, and removes purged data in between, until the queue is closed or a write fails.
     pub(super) fn run(mut self, queue: &Queue) {
-        // An earlier process may have left something.
+        // An earlier process may have left purged data behind.
         let mut next = self.tidy(queue);
         while let ControlFlow::Continue(untidy) = next {
             next = self.step(queue, untidy);
         }
     }
 
-    /// Writes what waits, as one group; if nothing does, waits for it, unless there is something `else_to_do`. Says
-    /// whether there is something else to do; breaks off when there never will be.
+    /// Writes the queued changes as one group, then removes some purged data. Waits for a change unless `else_to_do` is
+    /// set. Continues with whether purged data remains, or breaks if the queue is closed or the engine has failed.
     pub(super) fn step(&mut self, queue: &Queue, else_to_do: bool) -> ControlFlow<(), bool> {
         match queue.take(else_to_do) {
             Work::Nothing => {}

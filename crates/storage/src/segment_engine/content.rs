@@ -1,23 +1,23 @@
-//! What a record says.
+//! The kinds of records in a segment, and their encoding.
 
 use crate::change::Change;
 use crate::engine::Fact;
 
-/// One step of the log. Kinds are only ever added.
+/// One operation on the log, stored as one segment record. Existing kinds must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Content<'a> {
-    /// The first record of every segment: where the log begins, if it has begun, and the index that comes next. With the
-    /// vote and the facts, which follow it, a segment can do without the former ones.
+    /// The first record of every segment: the log's start index, if it has one, and its next index. The vote and the
+    /// facts follow it, so the segment needs no metadata from earlier ones.
     Resume { start: Option<u64>, next: u64 },
-    /// The next record of the log. The first one ever also says where the log begins.
+    /// Appends a log record. The very first one also sets the log's start index.
     Append { index: u64, payload: &'a [u8] },
-    /// The records from here on are gone.
+    /// Removes the records from index `next` on.
     Truncate { next: u64 },
-    /// The log begins here.
+    /// Removes the records before index `start`.
     Purge { start: u64 },
-    /// The vote.
+    /// Replaces the vote.
     Vote(&'a [u8]),
-    /// A fact.
+    /// Replaces the value of a fact.
     Fact(Fact, &'a [u8]),
 }
 
@@ -29,7 +29,7 @@ const VOTE: u8 = 5;
 const FACT: u8 = 6;
 
 impl<'a> Content<'a> {
-    /// Gives kind and content to `put`.
+    /// Calls `put` with the kind byte and the parts of the encoded content.
     pub(super) fn encode<T>(&self, put: impl FnOnce(u8, &[&[u8]]) -> T) -> T {
         match self {
             Self::Resume { start, next } => {
@@ -44,7 +44,7 @@ impl<'a> Content<'a> {
         }
     }
 
-    /// The content of a record, if this program knows its kind.
+    /// Decodes a record's content. Returns `None` if the kind is unknown or the content is malformed.
     pub(super) fn decode(kind: u8, bytes: &'a [u8]) -> Option<Self> {
         match kind {
             RESUME => {
@@ -73,7 +73,7 @@ impl<'a> Content<'a> {
         }
     }
 
-    /// The steps of a change.
+    /// Splits a change into the operations to store.
     pub(super) fn of(change: &'a Change) -> impl Iterator<Item = Self> {
         let (records, other) = match change {
             Change::Append { records, .. } => (records.as_slice(), None),

@@ -1,4 +1,4 @@
-//! The bytes of a segment.
+//! The segment file format.
 //!
 //! ```text
 //! segment   head, zeros up to a sector, groups
@@ -8,17 +8,17 @@
 //! record    length of the content u32, crc u32, kind u8, content
 //! ```
 //!
-//! Numbers are little-endian, checksums CRC-32C. A position counts the bytes of the log since its beginning, over all
-//! segments; what stands at another position than it says was moved. Heads have checksums of their own, so that they are
-//! known even behind something damaged. The checksum of a record covers that of the record before it, in whichever group or
-//! segment that is, and heads name it as their chain: nothing can be left out or exchanged.
+//! Numbers are little-endian and checksums are CRC-32C. A position is a byte offset in the whole log, across segments.
+//! Each header stores its own position, which detects moved data, and has its own checksum, so it can be recognized
+//! after a damaged region. Each record's checksum covers that of the previous record, even across groups and segments,
+//! and headers store that checksum as `chain`. No record can therefore be omitted or swapped unnoticed.
 //!
-//! `durable` is the position below which everything was durable when the group was written. Whoever finds the group knows
-//! that damage below that position is no torn write.
+//! `durable` is the position below which everything was durable when the group was written. A valid group thus proves
+//! that damage below that position is not a torn write.
 
 use crate::error::{Damage, Item};
 
-/// What a disk writes whole or not at all. Groups begin at its multiples, so that no write touches what was synced before.
+/// The unit that a disk writes atomically. Groups are aligned to it, so no write touches already synced data.
 pub(super) const SECTOR: usize = 512;
 
 /// Bytes before the first group of a segment.
@@ -30,18 +30,18 @@ pub(super) const RECORD_HEAD: usize = 9;
 
 const VERSION: u16 = 1;
 
-/// No UTF-8 has this byte, so that no text in a record looks like a head.
+/// Both magic values start with 0xff, which never occurs in UTF-8, so text in a record cannot look like a header.
 const SEGMENT_MAGIC: [u8; 8] = *b"\xffantlog\n";
 const GROUP_MAGIC: [u8; 4] = *b"\xffgrp";
 
 const SEGMENT_HEAD_USED: usize = 28;
 
-/// How a segment begins.
+/// The header of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SegmentHead {
-    /// Where in the log it begins.
+    /// The log position of the segment's first byte.
     pub(super) position: u64,
-    /// The checksum of the record before it.
+    /// The checksum of the last record before the segment.
     pub(super) chain: u32,
 }
 
@@ -74,16 +74,16 @@ impl SegmentHead {
     }
 }
 
-/// How a group begins.
+/// The header of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct GroupHead {
-    /// Where in the log it begins.
+    /// The log position of the group's first byte.
     pub(super) position: u64,
     /// Everything before this position was durable when the group was written.
     pub(super) durable: u64,
-    /// The checksum of the record before it.
+    /// The checksum of the last record before the group.
     pub(super) chain: u32,
-    /// Bytes of its records.
+    /// The total size of its records.
     pub(super) length: u32,
 }
 
@@ -100,7 +100,7 @@ impl GroupHead {
         bytes
     }
 
-    /// The head of a group at `position`, if there is one.
+    /// Decodes a group header. Returns `None` unless it is valid and was written at `position`.
     pub(super) fn decode(bytes: &[u8], position: u64) -> Option<Self> {
         let head = bytes.first_chunk::<GROUP_HEAD>()?;
         let is_head =
@@ -110,7 +110,7 @@ impl GroupHead {
     }
 }
 
-/// Adds a record to `records`, behind one with the checksum `former`, and says its checksum.
+/// Appends a record to `records`, chained to the previous checksum `former`, and returns the new checksum.
 pub(super) fn encode_record(records: &mut Vec<u8>, former: u32, kind: u8, content: &[&[u8]]) -> u32 {
     let length = content.iter().map(|part| part.len()).sum::<usize>();
     let length = u32::try_from(length).expect("changes are checked when they are made");
@@ -132,11 +132,11 @@ pub(super) struct StoredRecord<'a> {
     pub(super) kind: u8,
     pub(super) content: &'a [u8],
     pub(super) crc: u32,
-    /// Bytes that it takes.
+    /// Its stored size, including the header.
     pub(super) length: usize,
 }
 
-/// The record that `bytes` begin with, if it is whole and stands behind one with the checksum `former`.
+/// Decodes the record at the start of `bytes`, if it is intact and chained to the previous checksum `former`.
 pub(super) fn decode_record(bytes: &[u8], former: u32) -> Option<StoredRecord<'_>> {
     let length = RECORD_HEAD + u32_at(bytes.first_chunk::<RECORD_HEAD>()?, 0) as usize;
     let bytes = bytes.get(..length)?;
@@ -145,13 +145,13 @@ pub(super) fn decode_record(bytes: &[u8], former: u32) -> Option<StoredRecord<'_
     is_whole.then(|| StoredRecord { kind: bytes[8], content: &bytes[RECORD_HEAD..], crc, length })
 }
 
-/// Over the checksum before it, length, kind and content.
+/// The checksum over the previous checksum and the record's length, kind and content.
 fn record_crc(former: u32, record: &[u8]) -> u32 {
     let crc = crc32c::crc32c_append(crc32c::crc32c(&former.to_le_bytes()), &record[..4]);
     crc32c::crc32c_append(crc, &record[8..])
 }
 
-/// The end of the last sector that `length` bytes need.
+/// Rounds `length` up to whole sectors.
 pub(super) fn whole_sectors(length: usize) -> usize {
     length.next_multiple_of(SECTOR)
 }

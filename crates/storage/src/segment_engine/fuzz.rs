@@ -1,4 +1,4 @@
-//! Hostile bytes for what stands in segments.
+//! Fuzzes the decoders of the segment format.
 
 use antfarm_fuzzing::Target;
 
@@ -8,11 +8,11 @@ use crate::engine::Fact;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// The checksum of the record before, and where the group stands.
+/// The previous record's checksum and the log position that all samples use.
 const FORMER: u32 = 7;
 const POSITION: u64 = 1 << 40;
 
-/// Kind and content of a step.
+/// Encodes an operation as its kind byte followed by its content.
 fn written(step: &Content<'_>) -> Vec<u8> {
     step.encode(|kind, parts| [&[kind][..], &parts.concat()].concat())
 }

@@ -1,15 +1,15 @@
-//! Building the bytes of a group.
+//! Encodes a group of records.
 
 use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead};
 use crate::segment_engine::places::Place;
 
-/// A group that is being put together.
+/// A group under construction.
 pub(super) struct Group {
     /// Room for the head, and the records so far.
     bytes: Vec<u8>,
     position: u64,
-    /// The checksum of the record before it.
+    /// The checksum of the last record before the group.
     chain: u32,
     /// The checksum of its last record.
     last: u32,
@@ -20,7 +20,7 @@ impl Group {
         Self { bytes: vec![0; GROUP_HEAD], position, chain, last: chain }
     }
 
-    /// Adds a record, and says where it will be.
+    /// Adds a record, and returns where it will be stored.
     pub(super) fn add(&mut self, content: &Content<'_>) -> Place {
         let place = Place { position: self.position + self.bytes.len() as u64, former: self.last };
         self.last = content.encode(|kind, parts| format::encode_record(&mut self.bytes, self.last, kind, parts));
@@ -31,7 +31,7 @@ impl Group {
         self.bytes.len()
     }
 
-    /// The whole group, in whole sectors, and the checksum of its last record. `durable` is what its head says.
+    /// Returns the group padded to whole sectors, and its last record's checksum. `durable` goes into the header.
     pub(super) fn close(mut self, durable: u64) -> (Vec<u8>, u32) {
         let length = u32::try_from(self.bytes.len() - GROUP_HEAD).expect("a group is closed long before");
         let head = GroupHead { position: self.position, durable, chain: self.chain, length };

@@ -1,16 +1,15 @@
 //! The log engine on segmented append-only files.
 //!
-//! A write is one or more groups of records at the end of the last segment, one `fdatasync`, and then the callbacks. A
-//! group is recovered whole or not at all. Nothing that was written is ever changed: truncations and purges are records,
-//! each process begins a segment of its own, and a segment whose records are all purged is removed as a whole. The first
-//! group of a segment repeats what the ones before it said but for the records, so that any number of the newest segments
-//! is a log.
+//! A write appends one or more groups of records to the last segment, calls `fdatasync` once, and runs the callbacks.
+//! Each group is recovered atomically. Written data is never modified: truncations and purges are records, each process
+//! starts a new segment, and a segment is deleted once all its records are purged. The first group of a segment repeats
+//! the log's bounds, the vote and the facts, so the newest segments form a valid log without the older ones.
 //!
-//! # What is cut and what is refused
+//! # Torn writes and damage
 //!
-//! A write goes to the disk only after the former one is durable, so only the last one can be torn. What cannot be read
-//! is passed over only at the end of the last segment, and only if nothing shows that it was durable: no group behind it
-//! was written when it was, and the file beside the log has not noted that it was acknowledged. Everything else is damage.
+//! A write starts only after the previous one is durable, so only the last one can be torn. Recovery ignores unreadable
+//! data only at the end of the last segment, and only if neither a later group header nor the `acknowledged` file shows
+//! that it was once durable. Anything else is reported as damage.
 
 mod content;
 mod format;
@@ -47,10 +46,10 @@ const MIN_SEGMENTS_PER_DISK: u64 = 64;
 pub struct SegmentEngine;
 
 impl SegmentEngine {
-    /// Opens or makes the log in `folder`, reads all of it, and refuses it when anything is not as it was written.
+    /// Opens or creates the log in `folder`, and reads and verifies all of it.
     ///
-    /// [`StorageError::Locked`] when another process has it, [`StorageError::OtherEngine`] when another engine wrote it,
-    /// [`StorageError::Damaged`] when it cannot be trusted.
+    /// Fails with [`StorageError::Locked`] if it is in use, [`StorageError::OtherEngine`] if another engine wrote it,
+    /// and [`StorageError::Damaged`] if it is corrupt.
     pub fn open(disk: Arc<dyn Disk>, folder: &Path) -> Result<QueuedEngine, StorageError> {
         disk.create_folders(folder)?;
         // A purge frees only whole segments, so a small disk needs small ones.
@@ -58,9 +57,9 @@ impl SegmentEngine {
         Self::open_with(disk, folder, SEGMENT_BYTES.min(share), QueuedEngine::on_a_thread)
     }
 
-    /// As [`SegmentEngine::open`], without a thread: for simulation, and for tests that decide what is written together.
+    /// Like [`SegmentEngine::open`], but without a writer thread, for simulation and tests that control the groups.
     ///
-    /// A segment that has grown to `segment_bytes` gets no further write.
+    /// Once a segment has reached `segment_bytes`, the next write starts a new one.
     pub fn open_by_hand(disk: Arc<dyn Disk>, folder: &Path, segment_bytes: u64) -> Result<QueuedEngine, StorageError> {
         Self::open_with(disk, folder, segment_bytes, |opened| Ok(QueuedEngine::by_hand(opened)))
     }
@@ -93,7 +92,7 @@ impl SegmentEngine {
     }
 }
 
-/// What readers need.
+/// The read side of the engine. It also holds the directory lock.
 struct Segments {
     places: Arc<Mutex<Places>>,
     _lock: Box<dyn DiskLock>,
@@ -104,7 +103,7 @@ impl Store for Segments {
         let state = queue.readable()?;
         let extent = state.view.extent(from, to, max_bytes);
         let recent = state.view.at_hand(extent.memory_from, extent.to);
-        // What is not in memory any more is written, and its place stays that of this moment: files never change.
+        // Evicted records are on disk. Their locations stay valid after unlocking, because written data never changes.
         let places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
         let stored: Vec<_> = places
             .located(extent.from, extent.memory_from)

@@ -1,4 +1,4 @@
-//! Where in the segments the records are.
+//! The in-memory index from log indices to record locations in the segments.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -13,39 +13,39 @@ use crate::error::{Damage, Item, StorageError};
 use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, RECORD_HEAD};
 
-/// Where a record is, and what must be known to check it.
+/// The location of a record, and the chained checksum needed to verify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place {
-    /// Its position in the log.
+    /// Its byte position in the log.
     pub(super) position: u64,
-    /// The checksum before it.
+    /// The checksum of the previous record.
     pub(super) former: u32,
 }
 
 /// The file of a segment.
 pub(super) struct SegmentFile {
     pub(super) path: PathBuf,
-    /// Where in the log it begins.
+    /// The log position of the segment's first byte.
     pub(super) position: u64,
     pub(super) file: Box<dyn DiskFile>,
 }
 
 struct Segment {
     file: Arc<SegmentFile>,
-    /// The highest index of a record that was ever put into it.
+    /// The highest index ever appended to this segment.
     last: Option<u64>,
 }
 
-/// The segments, and the places of the readable records in them.
+/// The segments, and the location of each readable record.
 #[derive(Default)]
 pub(super) struct Places {
     segments: BTreeMap<u64, Segment>,
-    /// The index that the first place belongs to.
+    /// The log index of the first element of `records`.
     first: u64,
     records: VecDeque<Place>,
 }
 
-/// Steps that change where records are.
+/// An update to the index of locations.
 pub(super) enum Step {
     Add(u64, Place),
     Truncate { next: u64 },
@@ -53,7 +53,7 @@ pub(super) enum Step {
 }
 
 impl Step {
-    /// What a step of the log, written at `place`, means for the places.
+    /// The index update for an operation stored at `place`, if it needs one.
     pub(super) fn of(content: &Content<'_>, place: Place) -> Option<Self> {
         match content {
             Content::Append { index, .. } => Some(Self::Add(*index, place)),
@@ -65,7 +65,7 @@ impl Step {
 }
 
 impl Places {
-    /// Begins another segment, behind all others.
+    /// Registers a new last segment.
     pub(super) fn add_segment(&mut self, file: Arc<SegmentFile>) {
         self.segments.insert(file.position, Segment { file, last: None });
     }
@@ -90,7 +90,7 @@ impl Places {
         }
     }
 
-    /// Where the records of `from..to` are, which must be readable and written.
+    /// Locates the records in `from..to`, which must be readable and already written.
     pub(super) fn located(&self, from: u64, to: u64) -> Vec<Located> {
         let located = |index| {
             let place = self.records[count(self.first, index)];
@@ -100,7 +100,7 @@ impl Places {
         (from..to).map(located).collect()
     }
 
-    /// Takes away the oldest segment, if it has no record from `start` on and is not the last.
+    /// Unregisters and returns the oldest segment, if all its records are before `start` and it is not the last one.
     pub(super) fn take_obsolete(&mut self, start: u64) -> Option<Arc<SegmentFile>> {
         let oldest = self.segments.first_entry()?;
         let is_obsolete = oldest.get().last.is_none_or(|last| last < start);
@@ -111,7 +111,7 @@ impl Places {
     }
 }
 
-/// A record on the disk. What has it open can read it, even if its segment was removed in the meantime.
+/// A record on disk. It keeps the segment file open, so it stays readable even if the segment is deleted.
 pub(super) struct Located {
     pub(super) index: u64,
     place: Place,
@@ -150,7 +150,7 @@ pub(super) fn name(position: u64) -> String {
     format!("{position:020}{SEGMENT_ENDING}")
 }
 
-/// The position of the segment with this file name.
+/// Parses a segment's start position from its file name.
 pub(super) fn position_of(file_name: &str) -> Option<u64> {
     let position = file_name.strip_suffix(SEGMENT_ENDING)?.parse().ok()?;
     (name(position) == file_name).then_some(position)

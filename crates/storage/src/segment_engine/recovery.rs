@@ -1,7 +1,7 @@
-//! Reading all segments back when an engine is opened, and refusing what is not as it was written.
+//! Replays and verifies all segments when an engine is opened.
 //!
-//! Recovery writes nothing. What it leaves unread at the end of a segment was never acknowledged, and stays where it is: a
-//! segment ends where the next one begins, which says so in its head.
+//! Recovery writes nothing. A torn tail was never acknowledged, and stays in its file. Later recoveries ignore it too,
+//! because a segment ends at the position where the next one starts.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,24 +19,23 @@ use crate::segment_engine::scan::Scan;
 use crate::segment_engine::tally::Tally;
 use crate::view::View;
 
-/// The log as it was found.
+/// The recovered log.
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) view: View,
     pub(super) tally: Tally,
     pub(super) places: Places,
-    /// Where it ends.
+    /// The byte position after its last valid group.
     pub(super) end: u64,
     /// The checksum of its last record.
     pub(super) chain: u32,
-    /// Whether a segment has said what the ones before it said.
+    /// Whether the first `Resume` record has been applied.
     resumed: bool,
 }
 
-/// Reads the log in `folder`, and makes durable whatever of it is there.
+/// Reads the log in `folder` and syncs it.
 ///
-/// What an earlier process wrote without a sync, before it was killed, reads like everything else: it must not be relied
-/// on before it is durable.
+/// A killed process may have left unsynced writes that read like any others. They must be durable before they are used.
 pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Found, StorageError> {
     let mut positions: Vec<_> = disk.list(folder)?.iter().filter_map(|name| places::position_of(name)).collect();
     positions.sort_unstable();
@@ -70,7 +69,7 @@ pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Found, StorageEr
 }
 
 impl Found {
-    /// Whether this can be the next step.
+    /// Checks that `content` is a valid next operation.
     fn check(&self, content: &Content<'_>) -> Result<(), Damage> {
         let tally = &self.tally;
         let begun = tally.start.unwrap_or(0);
@@ -92,7 +91,7 @@ impl Found {
         self.tally.apply(content);
         let first = self.view.bounds().first;
         match content {
-            // What comes before the oldest segment is not there to be read, and must have been purged when all is read.
+            // Records before the oldest segment are gone. `is_whole` checks at the end that they were purged.
             Content::Resume { start, next } if !self.resumed => self.view = beginning(start.map(|_| *next)),
             Content::Append { index, payload } => {
                 let record = Record { index: *index, payload: Bytes::copy_from_slice(payload) };
@@ -107,7 +106,7 @@ impl Found {
         self.resumed = true;
     }
 
-    /// Whether the oldest segment begins early enough.
+    /// Checks that the segments contain all records from the log's start index on.
     fn is_whole(&self) -> Result<(), Damage> {
         let (expected, found) = (self.tally.start.unwrap_or(0), self.view.bounds().first);
         if expected == found { Ok(()) } else { Err(Damage::Hole { expected, found }) }

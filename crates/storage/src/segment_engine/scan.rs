@@ -1,4 +1,4 @@
-//! Reading the groups of one segment, and telling a torn end from damage.
+//! Reads the groups of one segment, and distinguishes a torn tail from damage.
 
 use std::path::Path;
 
@@ -7,27 +7,27 @@ use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead, SECTOR, SEGMENT_HEAD, SegmentHead};
 use crate::segment_engine::places::Place;
 
-/// The bytes of a segment, and how far they are read.
+/// A cursor over the bytes of one segment.
 pub(super) struct Scan<'a> {
     path: &'a Path,
     bytes: &'a [u8],
-    /// Where in the log the segment begins.
+    /// The log position of the segment's first byte.
     begin: u64,
-    /// Where in the log the next segment begins, if there is one.
+    /// The log position of the next segment, if there is one.
     limit: Option<u64>,
-    /// How far it is read.
+    /// The log position of the next group to read.
     pub(super) position: u64,
     /// The checksum of the last record that was read.
     pub(super) chain: u32,
 }
 
-/// A whole group: its steps, and where they are.
+/// The operations of one intact group, with their locations.
 pub(super) type Steps<'a> = Vec<(Content<'a>, Place)>;
 
 impl<'a> Scan<'a> {
-    /// Begins to read the segment at `begin`, which should follow a record with the checksum `chain`, if that is known.
+    /// Checks the header of the segment at position `begin`. `chain` is the previous record's checksum, if known.
     ///
-    /// Nothing, if this is the last segment and was never whole: then no group in it was ever acknowledged.
+    /// Returns `None` if this is the last segment and its header is torn: no group in it was ever acknowledged.
     pub(super) fn begin(
         path: &'a Path,
         bytes: &'a [u8],
@@ -49,7 +49,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// The next group; none at the end of the segment, and where the log ends in a group that was never whole.
+    /// Reads the next group. Returns `None` at the end of the segment or at a torn tail.
     pub(super) fn next_group(&mut self) -> Result<Option<Steps<'a>>, StorageError> {
         if self.limit == Some(self.position) {
             return Ok(None);
@@ -57,7 +57,7 @@ impl<'a> Scan<'a> {
         let rest = self.rest();
         let head = GroupHead::decode(rest, self.position);
         if head.is_some_and(|head| head.chain != self.chain) {
-            // A whole head in its place, but of another past.
+            // The header is valid for this position, but belongs to a different history.
             return Err(self.damaged(Damage::Checksum { item: Item::Group(self.position) }));
         }
         match head.and_then(|head| self.steps(head)) {
@@ -71,7 +71,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// The steps of a group, its length and the checksum of its last record; if all of it is there.
+    /// Decodes a group into its operations, its length and its last checksum. Returns `None` unless it is intact.
     fn steps(&self, head: GroupHead) -> Option<(Steps<'a>, usize, u32)> {
         let length = GROUP_HEAD + head.length as usize;
         let group = self.rest().get(..length)?;
@@ -86,10 +86,10 @@ impl<'a> Scan<'a> {
         Some((steps, length, chain))
     }
 
-    /// Whether what cannot be read from here on was never acknowledged, as far as this segment shows: no other segment
-    /// follows, and no group that was written when what is here was durable.
+    /// Whether the unreadable data at the cursor can be a torn write: this is the last segment, and no later group
+    /// header shows that the data was durable.
     ///
-    /// That it was the last thing to be acknowledged only the file beside the log can say.
+    /// Damage to the last acknowledged write looks the same here. Only the `acknowledged` file detects it.
     fn is_torn(&self) -> bool {
         let is_later = |(number, sector)| {
             let position = self.position + (number * SECTOR) as u64;

@@ -1,23 +1,23 @@
-//! What a new segment repeats, so that the former ones can go: the extent of the log, the vote and the facts.
+//! The metadata that each new segment repeats so that older ones can be deleted: the log's bounds, vote and facts.
 
 use std::collections::BTreeMap;
 
 use crate::engine::Fact;
 use crate::segment_engine::content::Content;
 
-/// Everything that the written steps say but for the payloads.
+/// The state that results from all written operations, without the record payloads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Tally {
-    /// Where the log begins, once it has begun.
+    /// The log's start index. `None` before the first append or purge.
     pub(super) start: Option<u64>,
-    /// The index that comes next.
+    /// The index of the next record to append.
     pub(super) next: u64,
     pub(super) vote: Option<Vec<u8>>,
     pub(super) facts: BTreeMap<Fact, Vec<u8>>,
 }
 
 impl Tally {
-    /// Takes in the next step.
+    /// Applies the next operation.
     pub(super) fn apply(&mut self, content: &Content<'_>) {
         match content {
             Content::Resume { start, next } => (self.start, self.next) = (*start, *next),
@@ -37,7 +37,7 @@ impl Tally {
         }
     }
 
-    /// The steps that make another tally equal to this one.
+    /// The operations that recreate this state at the start of a new segment.
     pub(super) fn contents(&self) -> impl Iterator<Item = Content<'_>> {
         let resume = Content::Resume { start: self.start, next: self.next };
         let vote = self.vote.as_deref().map(Content::Vote);

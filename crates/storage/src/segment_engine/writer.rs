@@ -1,4 +1,4 @@
-//! Writing groups to the last segment, and removing segments that have become obsolete.
+//! Appends groups to the last segment, and deletes segments whose records are all purged.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,14 +14,14 @@ use crate::segment_engine::places::{self, Places, SegmentFile, Step};
 use crate::segment_engine::tally::Tally;
 use crate::sync_times::SyncTimer;
 
-/// A segment that has grown to this gets no further write: what a purge frees comes in pieces of this size.
+/// The size at which the next write starts a new segment. Purges free disk space in steps of this size.
 pub(super) const SEGMENT_BYTES: u64 = 32 << 20;
 
-/// A group that has grown to this is closed, and the write goes on with another.
+/// The size at which a group is closed and the write continues in a new one.
 const GROUP_BYTES: usize = 8 << 20;
 
-/// So many zeros are written ahead of the groups: where a file has its blocks and its length already, a sync has only
-/// content to bring to the disk. No more than a segment is to hold.
+/// How many zero bytes are preallocated after the last group, at most one segment's size. If the file's blocks and
+/// length are already allocated, a sync has to write only data, not metadata.
 const AHEAD_BYTES: u64 = 256 << 10;
 
 pub(super) struct Writer {
@@ -31,23 +31,23 @@ pub(super) struct Writer {
     pub(super) places: Arc<Mutex<Places>>,
     pub(super) syncs: Arc<SyncTimer>,
     pub(super) tally: Tally,
-    /// Where the log ends.
+    /// The byte position of the end of the log.
     pub(super) end: u64,
     /// The checksum of the last record.
     pub(super) chain: u32,
-    /// What is being written to. A process begins a segment of its own, and never writes to another's.
+    /// The segment being written. Each process starts a new one, and never writes to an earlier process's.
     pub(super) current: Option<Current>,
 }
 
 pub(super) struct Current {
     segment: Arc<SegmentFile>,
-    /// How far the file has blocks.
+    /// The file length, including preallocated zeros.
     ahead: u64,
 }
 
 impl Writer {
-    /// Begins a segment where the log ends. What may be there under its name was never acknowledged: it would have moved
-    /// the end.
+    /// Starts a segment at the end of the log. An existing file of that name is overwritten: it holds no acknowledged
+    /// write, or the log would end later.
     fn begin_segment(&mut self) -> Result<Current, StorageError> {
         let path = places::path(&self.folder, self.end);
         drop(self.disk.create(&path)?);
@@ -57,7 +57,7 @@ impl Writer {
         Ok(Current { segment: Arc::new(segment), ahead: SEGMENT_HEAD as u64 })
     }
 
-    /// Writes a group where the log ends.
+    /// Writes a group at the end of the log.
     fn write_group(&mut self, current: &mut Current, group: Group, durable: u64) -> Result<(), StorageError> {
         let (mut bytes, chain) = group.close(durable);
         let offset = self.end - current.segment.position;
@@ -71,7 +71,7 @@ impl Writer {
         current.segment.file.write_at(offset, &bytes)
     }
 
-    /// Writes steps of the log in as many groups as they need, and says where they are.
+    /// Writes the changes in as many groups as they need, and returns the updates for the index of locations.
     fn write_steps(
         &mut self,
         current: &mut Current,
@@ -81,7 +81,7 @@ impl Writer {
         let mut steps = Vec::new();
         let mut group = Group::new(self.end, self.chain);
         if durable < self.end {
-            // The segment has only its head yet.
+            // This is a new segment with only its header, so it starts with the log's metadata.
             self.tally.contents().for_each(|content| {
                 group.add(&content);
             });
@@ -124,7 +124,7 @@ impl GroupWriter for Writer {
         Ok(self.end)
     }
 
-    /// One segment after the other, each with a sync of the folder: a crash leaves no hole between segments.
+    /// Deletes one obsolete segment and syncs the directory, so that a crash cannot leave a gap between segments.
     fn tidy(&mut self) -> Result<bool, StorageError> {
         let start = self.tally.start.unwrap_or(0);
         let obsolete = self.places.lock().unwrap_or_else(PoisonError::into_inner).take_obsolete(start);

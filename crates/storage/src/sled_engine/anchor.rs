@@ -1,12 +1,12 @@
 //! Keeps sled's file recoverable without its snapshots.
 //!
-//! Each segment header names a log position (LSN) that was stable when the segment was started. Without a snapshot, sled
-//! looks for the end of its log from the highest of them, the anchor. But on opening it erases every segment without live
-//! pages, even the anchor's. The next recovery then finds no log and erases the whole file.
+//! Each segment header names a log position (LSN) that was stable when the segment was started. Without a snapshot,
+//! sled looks for the end of its log from the highest of them, the anchor. But on opening it erases every segment
+//! without live pages, even the anchor's. The next recovery then finds no log and erases the whole file.
 //!
 //! sled names its snapshot after the position that it recovered, before it erases anything. We move the anchor to that
-//! segment, which holds the latest writes. A power loss can tear that rewrite, but the segment's own position is the same
-//! in the old header and the new one, so the next start finds the segment and writes its header again.
+//! segment, which holds the latest writes. A power loss can tear that rewrite, but the segment's own position is the
+//! same in the old header and the new one, so the next start finds the segment and writes its header again.
 
 use std::fs::File;
 use std::io;

@@ -1,4 +1,4 @@
-//! Turning changes into sled batches, each of which is recovered whole or not at all.
+//! Converts changes to sled batches, each of which is recovered atomically.
 
 use sled::Batch;
 
@@ -8,37 +8,37 @@ use crate::sled_engine::value::{
     self, END_KEY, PIECE_BYTES, PieceHead, START_KEY, VOTE_KEY, WRITE_NUMBER_KEY, fact_key, piece_key,
 };
 
-/// A batch that has grown to this is closed at the next place where a crash may fall between two batches.
+/// A batch that reaches this size is closed at the next record boundary, where a crash is harmless.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// The same in keys: sled applies a batch in random order, so that a large one visits, splits and merges leaves everywhere
-/// (a batch of 190,000 removals took 7 seconds and 2 GB, in batches of a thousand 3 seconds and nothing).
+/// The corresponding limit in keys. sled applies a batch in random order, so a large one splits and merges leaves all
+/// over the tree. 190,000 removals took 7 s and 2 GB in one batch, but 3 s and no extra memory in batches of 1,000.
 pub(super) const BATCH_KEYS: usize = 1000;
 
-/// Batches to be applied one after the other.
+/// Batches that must be applied in order.
 ///
-/// A crash may leave any number of the first ones. That is harmless, as the order makes sure: appends are cut between
-/// records, truncations remove whole records from the end. A purge only moves the beginning of the log; the writer sweeps
-/// up what lies before it later.
+/// A crash may keep any prefix of them, which always leaves a valid log: appends are split between records, and
+/// truncations remove whole records from the end. A purge only moves the start of the log; the writer deletes the
+/// purged records later.
 #[derive(Default)]
 pub(super) struct Batches {
     closed: Vec<Batch>,
     open: Batch,
     open_bytes: usize,
     open_keys: usize,
-    /// The index after the last record, when all that was added so far is applied. Each batch says it, since sled may lose
-    /// the last records without a word, and leave what is on other pages.
+    /// The index after the last record, once everything added so far is applied. Each batch stores it, because sled can
+    /// silently lose the last records while it keeps data on other pages.
     pub(super) next: u64,
-    /// How many values are put in all.
+    /// The total number of values inserted.
     pub(super) puts: usize,
-    /// How many bytes of keys and values.
+    /// The total size of the inserted keys and values.
     pub(super) bytes: u64,
     /// Whether anything is removed.
     pub(super) removes: bool,
 }
 
 impl Batches {
-    /// All changes of a group, and the number of this write. `next` is the index after the last record before.
+    /// Batches a group's changes and its write number. `next` is the log's next index before these changes.
     pub(super) fn of<'a>(changes: impl IntoIterator<Item = &'a Change>, write_number: u64, next: u64) -> Self {
         let mut batches = Self { next, ..Self::default() };
         for change in changes {

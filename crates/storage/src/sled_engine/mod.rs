@@ -1,4 +1,4 @@
-//! The log engine on sled 0.34, made durable by a sync of our own.
+//! The log engine on sled 0.34. It syncs sled's file itself, because sled's flush is not durable.
 
 mod anchor;
 mod batches;
@@ -27,9 +27,9 @@ use crate::sled_engine::store::{SledStore, SyncFile};
 use crate::sled_engine::writer::Writer;
 use crate::sync_times::SyncTimer;
 
-/// The engine on sled.
+/// The log engine that stores its data in sled.
 ///
-/// A group is one or more sled batches, one flush, and one `fdatasync` of sled's file.
+/// Writing a group takes one or more sled batches, one flush, and one `fdatasync` of sled's file.
 #[derive(Debug, Clone, Copy)]
 pub struct SledEngine;
 
@@ -40,15 +40,15 @@ struct Shared {
 }
 
 impl SledEngine {
-    /// Opens or makes the log in `folder`, reads all of it, and refuses it when anything is not as it was written.
+    /// Opens or creates the log in `folder`, and reads and verifies all of it.
     ///
-    /// [`StorageError::Locked`] when another process has it, [`StorageError::OtherEngine`] when another engine wrote it,
-    /// [`StorageError::Damaged`] when it cannot be trusted.
+    /// Fails with [`StorageError::Locked`] if it is in use, [`StorageError::OtherEngine`] if another engine wrote it,
+    /// and [`StorageError::Damaged`] if it is corrupt.
     pub fn open(folder: &Path) -> Result<QueuedEngine, StorageError> {
         Self::open_with(folder, |sync| sync)
     }
 
-    /// As [`SledEngine::open`], with a chance to replace the sync of sled's file.
+    /// Like [`SledEngine::open`], but lets a test wrap or replace the function that syncs sled's file.
     pub(crate) fn open_with(
         folder: &Path,
         replace: impl FnOnce(SyncFile) -> SyncFile,

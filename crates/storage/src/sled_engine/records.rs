@@ -1,4 +1,4 @@
-//! Putting records together from their stored pieces, with every check that there is.
+//! Reassembles and verifies log records from their pieces in sled.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use crate::error::{Damage, Item, StorageError};
 use crate::sled_engine::store::engine_error;
 use crate::sled_engine::value::{self, PieceHead};
 
-/// The records of a range of keys, in order. After an error nothing more should be asked.
+/// An iterator over the records in a key range. It must not be used after an error.
 pub(super) struct Records {
     pieces: sled::Iter,
     folder: PathBuf,

@@ -1,4 +1,4 @@
-//! Reading everything back when an engine is opened, and refusing what is not as it was written.
+//! Reads and verifies all stored data when a sled engine is opened.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +8,9 @@ use crate::sled_engine::store::SledStore;
 use crate::sled_engine::value::{self, END_KEY, FACT_PREFIX, START_KEY, VOTE_KEY, WRITE_NUMBER_KEY};
 use crate::view::View;
 
-/// What is stored, and the number of the last write.
+/// Returns the stored state and the number of the last write.
 ///
-/// Records before the beginning of the log are not looked at: they were purged, and are swept up later.
+/// Records before the start of the log are not read: they are purged, and the writer deletes them later.
 pub(super) fn recover(store: &SledStore) -> Result<(View, u64), StorageError> {
     let damaged = |what| StorageError::damaged(store.folder(), what);
     let start = number(store, START_KEY)?;
@@ -35,7 +35,7 @@ pub(super) fn recover(store: &SledStore) -> Result<(View, u64), StorageError> {
         view.admit(record.payload, 0);
         view.evict(RECENT_BYTES, 0);
     }
-    // Files of before it was written down have no end.
+    // Databases written before `END_KEY` existed do not have it.
     let (found, end) = (view.bounds().next(), number(store, END_KEY)?);
     if let Some(end) = end.filter(|end| *end != found) {
         return Err(damaged(Damage::Hole { expected: found, found: end }));

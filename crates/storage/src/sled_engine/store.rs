@@ -1,4 +1,4 @@
-//! The sled database on the disk, and what must be done around it so that it is as durable as it says.
+//! Wraps the sled database with the extra syncs and cleanup that make it durable.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -14,7 +14,7 @@ use crate::sled_engine::anchor;
 use crate::sled_engine::records::Records;
 use crate::sled_engine::value::{LOG_PREFIX, piece_key};
 
-/// Memory that sled may take for its own cache; it is known to take some multiple of it.
+/// sled's cache capacity. sled is known to use several times as much memory.
 const CACHE_BYTES: u64 = 8 << 20;
 
 /// Makes durable what sled wrote to its file.
@@ -24,13 +24,13 @@ pub(crate) type SyncFile = Box<dyn FnMut() -> io::Result<()> + Send>;
 pub(super) struct SledStore {
     db: sled::Db,
     folder: PathBuf,
-    // Dropped in this order: the database, then this, which waits until it is closed, then the lock.
+    // Drop order matters: first the database, then this field, which waits until it has closed, then the lock.
     _closing: Closing,
     _lock: Box<dyn DiskLock>,
 }
 
-/// Waits, when it is dropped, until sled has let go of its file: threads of its own may use it a little longer than the
-/// database lives, and until then the folder cannot be opened again.
+/// A guard whose drop waits until sled has released its file. sled's background threads can outlive the database
+/// briefly, and until they finish the directory cannot be opened again.
 pub(super) struct Closing {
     file: File,
 }
@@ -49,7 +49,7 @@ impl Closing {
 impl Drop for Closing {
     fn drop(&mut self) {
         for _ in 0..Self::ATTEMPTS {
-            // sled holds the same kind of lock.
+            // sled holds a lock on this file for as long as it uses it.
             match self.file.try_lock() {
                 Err(TryLockError::WouldBlock) => std::thread::sleep(Self::PAUSE),
                 Ok(()) | Err(TryLockError::Error(_)) => break,
@@ -60,17 +60,17 @@ impl Drop for Closing {
 }
 
 impl SledStore {
-    /// Opens or makes the database in `folder`, and makes durable whatever of it is there.
+    /// Opens or creates the database in `folder`, and syncs its files and directory.
     ///
-    /// sled syncs neither its folder nor the names in it. And what an earlier process wrote without a sync, before it
-    /// was killed, reads like everything else: it must not be relied on before it is durable.
+    /// sled never syncs its directory. A killed process may also have left unsynced writes that read like any others;
+    /// they must be durable before they are used.
     pub(super) fn open(folder: &Path) -> Result<Self, StorageError> {
         SystemDisk.create_folders(folder)?;
         let lock = SystemDisk.lock(&folder.join("lock"))?;
         anchor::advance(folder)?;
         clear(folder)?;
         let config = sled::Config::new().path(folder).cache_capacity(CACHE_BYTES).flush_every_ms(None);
-        // sled panics over some damaged files. Where panics abort, the process ends here, before anything was used.
+        // sled panics on some damaged files. With `panic = "abort"`, the process exits here, before any data is used.
         let db = catch_unwind(AssertUnwindSafe(move || config.open()))
             .map_err(|_| StorageError::damaged(folder, Damage::Engine))?;
         let db = db.map_err(|error| engine_error(folder, error))?;
@@ -85,8 +85,8 @@ impl SledStore {
         Ok(Self { db, folder: folder.to_owned(), _closing: Closing::of(folder)?, _lock: lock })
     }
 
-    /// Syncs the file that all of sled's pages are in, with a handle of our own: `flush` only starts and awaits the
-    /// writing of dirty pages, and flushes neither the file's size nor the cache of the device.
+    /// Returns a function that syncs sled's data file through a separate handle. sled's `flush` only writes back dirty
+    /// pages: it flushes neither the file size nor the device's cache.
     pub(super) fn sync_file(&self) -> Result<SyncFile, StorageError> {
         let path = self.folder.join("db");
         let file = File::options().write(true).open(&path);
@@ -102,7 +102,7 @@ impl SledStore {
         self.db.apply_batch(batch).map_err(|error| engine_error(&self.folder, error))
     }
 
-    /// Hands everything that was applied to the operating system.
+    /// Passes all applied batches to the operating system, without making them durable.
     pub(super) fn flush(&self) -> Result<(), StorageError> {
         self.db.flush().map(|_| ()).map_err(|error| engine_error(&self.folder, error))
     }
@@ -121,7 +121,7 @@ impl SledStore {
         Records::new(self.db.range(&piece_key(start, 0)[..]..after), self.folder.clone())
     }
 
-    /// Removes up to `keys` stored pieces of records before `start`, and says how many there were.
+    /// Deletes up to `keys` pieces of records before index `start`, and returns how many it deleted.
     pub(super) fn sweep(&self, start: u64, keys: usize) -> Result<usize, StorageError> {
         let before = self.db.range(LOG_PREFIX..&piece_key(start, 0)[..]).keys().take(keys);
         let mut batch = Batch::default();
@@ -140,13 +140,13 @@ impl SledStore {
     }
 }
 
-/// Removes what sled only stumbles over, before it is opened.
+/// Removes files that could keep sled from opening the database.
 ///
-/// - Its snapshots, which [`anchor`] makes unnecessary. When a process ends in the middle of its first batch, sled finds the end
-///   of the log before the place that the snapshot was taken at, calls that corruption, and never opens again.
-/// - Its settings while its file is empty: they are written in two parts and synced by nobody, so that a power cut during
-///   the very first start leaves half of them, which sled refuses. Nothing was ever written then, and if something was, the
-///   number of the last acknowledged write says so.
+/// - Its snapshots, which [`anchor`] makes unnecessary. If a process dies during its first batch, sled finds the end of
+///   its log before the snapshot's position, reports corruption, and never opens again.
+/// - Its settings, while the data file is empty. They are written in two parts and not synced, so a power loss during
+///   the first start can leave half of them, which sled refuses. No data was written then; if some was, the
+///   `acknowledged` file detects the loss.
 fn clear(folder: &Path) -> Result<(), StorageError> {
     let path = folder.join("db");
     let bytes = match std::fs::metadata(&path) {
@@ -162,11 +162,11 @@ fn clear(folder: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// What sled says, in our words.
+/// Converts a sled error to a `StorageError`.
 pub(super) fn engine_error(folder: &Path, error: sled::Error) -> StorageError {
     match error {
         sled::Error::Io(error) => StorageError::io(folder, "using sled in", error),
-        // Unsupported is what damaged settings look like to it.
+        // sled reports damaged settings as `Unsupported`.
         sled::Error::Corruption { .. } | sled::Error::Unsupported(_) => StorageError::damaged(folder, Damage::Engine),
         error @ (sled::Error::CollectionNotFound(_) | sled::Error::ReportableBug(_)) => {
             StorageError::io(folder, "using sled in", io::Error::other(error))

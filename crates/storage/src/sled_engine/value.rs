@@ -1,4 +1,4 @@
-//! Keys and values as they stand in sled.
+//! The format of the keys and values stored in sled.
 //!
 //! ```text
 //! key                                  content of the value
@@ -10,19 +10,19 @@
 //! 'm' 'v'                              the vote
 //! ```
 //!
-//! Numbers in keys are big-endian, in values little-endian. A value is `version u8, crc u32, content`; its CRC-32C is over
-//! key, version and content, so that a value under another's key is noticed.
+//! Numbers are big-endian in keys and little-endian in values. A value is `version u8, crc u32, content`. Its CRC-32C
+//! covers the key, version and content, which detects a value stored under the wrong key.
 
 use crate::engine::Fact;
 use crate::error::{Damage, Item};
 
 const VERSION: u8 = 1;
 
-/// Payload bytes in one value.
+/// The maximum payload bytes in one value. Larger records are split into pieces.
 ///
-/// sled splits a leaf by its number of items, above 16, and rewrites leaves whole; a page of more than 128 KiB becomes a
-/// file of its own that is never synced. So it is not enough that one value is small: 24 of them must fit into a page,
-/// the 17 of a leaf that is about to be split and what a merge may add.
+/// sled splits a leaf when it has more than 16 items, and rewrites leaves whole. A page larger than 128 KiB becomes a
+/// separate file that is never synced. So 24 values must fit in a page: the 17 of a leaf that is about to split, plus
+/// those that a merge may add.
 pub(super) const PIECE_BYTES: usize = 4 << 10;
 
 pub(super) const END_KEY: &[u8] = b"me";
@@ -52,13 +52,13 @@ pub(super) fn piece_key(index: u64, piece: u32) -> [u8; 13] {
     key
 }
 
-/// Index and number of a piece.
+/// Parses a key into its record index and piece number.
 pub(super) fn piece_of(key: &[u8]) -> Option<(u64, u32)> {
     let (index, piece) = key.strip_prefix(LOG_PREFIX)?.split_first_chunk()?;
     Some((u64::from_be_bytes(*index), u32::from_be_bytes(piece.try_into().ok()?)))
 }
 
-/// How many pieces a payload of this length takes: an empty one takes one, too.
+/// The number of pieces for a payload of this length. An empty payload takes one.
 pub(super) fn pieces(length: u32) -> u32 {
     length.div_ceil(u32::try_from(PIECE_BYTES).expect("a small constant")).max(1)
 }
@@ -72,7 +72,7 @@ pub(super) fn encode(key: &[u8], content: &[u8]) -> Vec<u8> {
     value
 }
 
-/// The content of a stored value.
+/// Verifies a stored value and returns its content.
 pub(super) fn decode<'a>(key: &[u8], value: &'a [u8], item: Item) -> Result<&'a [u8], Damage> {
     let Some(([version, stored_crc @ ..], content)) = value.split_first_chunk::<HEAD_BYTES>() else {
         return Err(Damage::Malformed { item });
@@ -86,7 +86,7 @@ pub(super) fn decode<'a>(key: &[u8], value: &'a [u8], item: Item) -> Result<&'a 
     Ok(content)
 }
 
-/// What a piece says about the payload it belongs to.
+/// The header of each piece: the length and checksum of the record's whole payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PieceHead {
     pub(super) length: u32,
@@ -99,7 +99,7 @@ impl PieceHead {
         Self { length, payload_crc: crc32c::crc32c(payload) }
     }
 
-    /// The content of a value that holds one piece.
+    /// Returns this header followed by `piece`.
     pub(super) fn with(self, piece: &[u8]) -> Vec<u8> {
         let mut content = Vec::with_capacity(PIECE_HEAD_BYTES + piece.len());
         content.extend_from_slice(&self.length.to_le_bytes());
@@ -108,7 +108,7 @@ impl PieceHead {
         content
     }
 
-    /// The head and the piece of a value's content.
+    /// Splits a value's content into its header and its piece.
     pub(super) fn split(content: &[u8]) -> Option<(Self, &[u8])> {
         let (length, rest) = content.split_first_chunk()?;
         let (payload_crc, piece) = rest.split_first_chunk()?;

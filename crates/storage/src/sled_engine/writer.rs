@@ -1,4 +1,4 @@
-//! Writing groups to sled, and sweeping up what was purged.
+//! Writes groups to sled, and deletes purged records in between.
 
 use std::sync::{Arc, PoisonError, RwLockWriteGuard};
 
@@ -11,9 +11,9 @@ use crate::sled_engine::batches::{BATCH_KEYS, Batches};
 use crate::sled_engine::store::SyncFile;
 use crate::sync_times::SyncTimer;
 
-/// Purged keys that are removed between two groups, unless the group has put half as many or more.
+/// How many purged keys are deleted between two groups. It rises to twice the keys that the last group inserted.
 ///
-/// sled takes some ten microseconds for each, which the next group waits for.
+/// Each deletion takes sled about ten microseconds, which delays the next group.
 const SWEEP_KEYS: usize = 128;
 
 pub(super) struct Writer {
@@ -23,9 +23,9 @@ pub(super) struct Writer {
     write_number: u64,
     /// The index after the last record.
     next: u64,
-    /// Where the log begins.
+    /// The log's start index.
     start: u64,
-    /// Whether anything may be left of what comes before.
+    /// Whether purged records before `start` may still be stored.
     unswept: bool,
     /// How many keys the next sweep may remove.
     sweep_keys: usize,
@@ -39,7 +39,7 @@ impl Writer {
         write_number: u64,
         bounds: Bounds,
     ) -> Self {
-        // An earlier process may not have come to sweeping.
+        // An earlier process may have exited before it deleted all purged records.
         let (next, start) = (bounds.next(), bounds.first);
         Self { shared, sync, syncs, write_number, next, start, unswept: true, sweep_keys: SWEEP_KEYS }
     }
@@ -75,7 +75,7 @@ impl GroupWriter for Writer {
         Ok(number)
     }
 
-    /// It needs no sync: what a crash brings back is swept again.
+    /// Deletes some purged records. This needs no sync: any that a crash brings back are deleted again.
     fn tidy(&mut self) -> Result<bool, StorageError> {
         let mut keys = std::mem::replace(&mut self.sweep_keys, SWEEP_KEYS);
         while self.unswept && keys > 0 {

@@ -1,4 +1,4 @@
-//! The bytes of a snapshot file.
+//! The snapshot file format.
 //!
 //! ```text
 //! head    "ANTFSNAP"  version u16  index u64  meta length u32  meta  crc u32
@@ -7,23 +7,23 @@
 //! end     0 u32  chunks u64  bytes u64  crc u32                   crc is over all contents, then chunks and bytes
 //! ```
 //!
-//! Numbers are little-endian, checksums CRC-32C. The file ends with its end: one byte more or less is damage.
+//! Numbers are little-endian and checksums are CRC-32C. A missing or extra byte at the end counts as damage.
 
 /// Content bytes of every chunk but the last.
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
-/// The newest format version.
+/// The current format version.
 pub(super) const VERSION: u16 = 1;
 
-/// The longest `meta`.
+/// The maximum size of `meta`.
 pub(super) const MAX_META_BYTES: usize = 1 << 20;
 
 pub(super) const MAGIC: &[u8; 8] = b"ANTFSNAP";
 
-/// Bytes before `meta`.
+/// The size of the header fields before `meta`.
 pub(super) const HEAD_BYTES: usize = 8 + 2 + 8 + 4;
 
-/// Bytes after the zero length that marks the end.
+/// The size of the trailer, after the zero length that marks the end.
 pub(super) const END_BYTES: usize = 8 + 8 + 4;
 
 pub(super) fn head(index: u64, meta: &[u8]) -> Vec<u8> {
@@ -51,7 +51,7 @@ pub(super) fn chunk_crc(number: u64, content: &[u8]) -> u32 {
     crc32c::crc32c_append(crc, content)
 }
 
-/// What is counted and summed up while chunks pass, on either side.
+/// The running chunk count, size and checksum, which the writer and the reader both compute.
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     pub(super) chunks: u64,
@@ -66,7 +66,7 @@ impl Totals {
         self.crc = crc32c::crc32c_append(self.crc, content);
     }
 
-    /// The end of the file, after the zero length.
+    /// Encodes the trailer that follows the zero length.
     pub(super) fn end(&self) -> [u8; END_BYTES] {
         let mut end = [0; END_BYTES];
         end[..8].copy_from_slice(&self.chunks.to_le_bytes());

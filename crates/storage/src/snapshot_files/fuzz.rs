@@ -1,4 +1,4 @@
-//! Hostile bytes for a snapshot file.
+//! Fuzzes the snapshot file reader.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ fn snapshot(meta: &[u8], chunks: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
-/// Description and content of a file with these bytes.
+/// Reads `bytes` as a snapshot file, and returns its metadata and content.
 fn read(bytes: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let (disk, path) = (MemoryDisk::new(), Path::new("/s/snapshot"));
     disk.create_folders(Path::new("/s")).ok()?;
@@ -42,7 +42,7 @@ fn snapshot_files() {
         .sample(snapshot(b"", &[]))
         // The file is copied to a disk in memory first, and its content is collected.
         .takes(8)
-        // A description and a chunk get their room at once, and are then read.
+        // The buffers for the metadata and for a chunk are allocated whole before they are read.
         .beside(CHUNK_BYTES.max(MAX_META_BYTES))
         .dense(|elements| snapshot(&vec![7; elements], &[]))
         .dense(|elements| snapshot(b"", &[&vec![7; elements.min(CHUNK_BYTES)][..]]))

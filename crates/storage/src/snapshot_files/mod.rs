@@ -1,4 +1,4 @@
-//! Snapshots as files in a folder of their own: whole or absent, checked when read, the oldest removed.
+//! Stores snapshots as files in one directory. Each is written atomically and verified when read; old ones are deleted.
 
 mod format;
 #[cfg(test)]
@@ -15,10 +15,10 @@ use crate::disk::{Disk, DiskSpace};
 pub use reader::SnapshotReader;
 pub use writer::SnapshotWriter;
 
-/// How many snapshots are kept: the newest, and one before it for whoever still reads it.
+/// How many snapshots are kept: the newest, and the previous one for readers that may still use it.
 const KEPT: usize = 2;
 
-/// The snapshots in one folder. Clones are the same folder.
+/// A handle to a snapshot directory. Cheap to clone.
 #[derive(Clone)]
 pub struct SnapshotFiles {
     disk: Arc<dyn Disk>,
@@ -30,12 +30,12 @@ pub struct SnapshotFiles {
 pub struct SnapshotFile {
     /// The log index that it was taken at.
     pub index: u64,
-    /// Where it is.
+    /// The path of the file.
     pub path: PathBuf,
 }
 
 impl SnapshotFiles {
-    /// Opens the folder, makes it if need be, and removes what interrupted writes left and all but the newest snapshots.
+    /// Opens or creates the directory. Deletes the files of interrupted writes, and all but the newest two snapshots.
     pub fn open(disk: Arc<dyn Disk>, folder: &Path) -> Result<Self, StorageError> {
         disk.create_folders(folder)?;
         let files = Self { disk, folder: folder.to_owned() };
@@ -44,19 +44,19 @@ impl SnapshotFiles {
                 files.disk.remove(&folder.join(name))?;
             }
         }
-        // A name that a killed process gave may not be durable yet.
+        // A killed process may have renamed a snapshot without syncing the directory.
         files.disk.sync_folder(folder)?;
         files.prune()?;
         Ok(files)
     }
 
-    /// Begins a snapshot, to be written piece by piece. `meta` is the caller's description of it, at most
-    /// [`SnapshotWriter::MAX_META_BYTES`]. It exists from [`SnapshotWriter::finish`] on.
+    /// Starts writing a snapshot. `meta` is the caller's metadata, at most [`SnapshotWriter::MAX_META_BYTES`]. The
+    /// snapshot becomes visible in [`SnapshotWriter::finish`].
     pub fn begin(&self, index: u64, meta: &[u8]) -> Result<SnapshotWriter, StorageError> {
         SnapshotWriter::begin(self.clone(), index, meta)
     }
 
-    /// Writes a whole snapshot. When this returns it is durable, and older ones but the one before it are removed.
+    /// Durably writes a whole snapshot, then deletes all but the newest two.
     pub fn save(
         &self,
         index: u64,
@@ -70,13 +70,13 @@ impl SnapshotFiles {
         writer.finish()
     }
 
-    /// The snapshot with the highest index, if there is any. What it contains is checked when it is read; a damaged one
-    /// is not passed over for an older one, because the log behind the older one may be purged.
+    /// The snapshot with the highest index, if any. It is verified only when read. There is no fallback to an older one
+    /// if it is damaged, because the log after the older one may be purged.
     pub fn latest(&self) -> Result<Option<SnapshotFile>, StorageError> {
         Ok(self.all()?.pop())
     }
 
-    /// Opens a snapshot and checks its head.
+    /// Opens a snapshot and verifies its header.
     pub fn load(&self, snapshot: &SnapshotFile) -> Result<SnapshotReader, StorageError> {
         SnapshotReader::open(self.disk.as_ref(), snapshot)
     }

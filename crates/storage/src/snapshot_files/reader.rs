@@ -1,4 +1,4 @@
-//! Reading a snapshot chunk by chunk, each checked before it is handed out.
+//! Reads a snapshot chunk by chunk, verifying each before returning it.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use crate::snapshot_files::format::{self, CHUNK_BYTES, END_BYTES, HEAD_BYTES, MA
 
 /// A snapshot that is being read.
 ///
-/// A chunk that was handed out is as it was written, but only `None` says that nothing is missing behind it.
+/// Each returned chunk is verified, but the snapshot is known to be complete only when `next_chunk` returns `None`.
 pub struct SnapshotReader {
     path: PathBuf,
     file: Box<dyn DiskReader>,
@@ -29,7 +29,7 @@ impl SnapshotReader {
         Ok(reader)
     }
 
-    /// What the writer gave as its description.
+    /// The metadata that the writer stored.
     pub fn meta(&self) -> &[u8] {
         &self.meta
     }
@@ -58,7 +58,7 @@ impl SnapshotReader {
         Ok(Some(Bytes::from(content)))
     }
 
-    /// All that is left, in one piece. For snapshots that are known to fit into memory.
+    /// Reads all remaining chunks into one buffer. Use it only for snapshots that fit in memory.
     pub fn read_to_end(&mut self) -> Result<Vec<u8>, StorageError> {
         let mut all = Vec::new();
         while let Some(chunk) = self.next_chunk()? {

@@ -1,4 +1,4 @@
-//! Writing a snapshot beside its final name, and giving it that name when it is whole and synced.
+//! Writes a snapshot to a temporary file, and renames it once it is complete and synced.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,14 +10,14 @@ use crate::disk::DiskWriter;
 use crate::snapshot_files::format::{self, CHUNK_BYTES, Totals};
 use crate::snapshot_files::{SnapshotFile, SnapshotFiles};
 
-/// Tells apart writers that are busy with the same index.
+/// A counter that gives concurrent writers of the same index different temporary files.
 static WRITER: AtomicU64 = AtomicU64::new(0);
 
-/// So many chunks, 4 MiB, are synced at a time. Syncs of the log wait behind what the disk has been given: behind a whole
-/// snapshot for longer than an election time-out.
+/// The file is synced after this many chunks (4 MiB). Log syncs wait behind data already given to the disk, and a whole
+/// snapshot could delay them beyond an election timeout.
 const CHUNKS_IN_A_SYNC: u64 = 16;
 
-/// A snapshot that is being written. Dropped before [`SnapshotWriter::finish`], it leaves nothing.
+/// A snapshot that is being written. Dropping it before [`SnapshotWriter::finish`] removes its temporary file.
 pub struct SnapshotWriter {
     files: SnapshotFiles,
     index: u64,
@@ -29,7 +29,7 @@ pub struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// The longest `meta` that a snapshot takes.
+    /// The maximum size of a snapshot's metadata.
     pub const MAX_META_BYTES: usize = format::MAX_META_BYTES;
 
     pub(super) fn begin(files: SnapshotFiles, index: u64, meta: &[u8]) -> Result<Self, StorageError> {
@@ -49,7 +49,7 @@ impl SnapshotWriter {
         Ok(writer)
     }
 
-    /// Adds content. Pieces may have any size; the file has chunks of its own. Now and then it waits for the disk.
+    /// Appends content of any size; the writer splits it into chunks. Blocks for a sync after every 4 MiB.
     pub fn write(&mut self, mut piece: &[u8]) -> Result<(), StorageError> {
         while !piece.is_empty() {
             let (now, later) = piece.split_at(piece.len().min(CHUNK_BYTES - self.chunk.len()));
@@ -62,7 +62,7 @@ impl SnapshotWriter {
         Ok(())
     }
 
-    /// Makes the snapshot durable under its name, in place of an older one of the same index, and removes old ones.
+    /// Makes the snapshot durable under its final name, replacing any with the same index, and deletes old ones.
     pub fn finish(mut self) -> Result<SnapshotFile, StorageError> {
         if !self.chunk.is_empty() {
             self.write_chunk()?;

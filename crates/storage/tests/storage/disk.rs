@@ -1,4 +1,4 @@
-//! Both disks behave alike, and the one in memory forgets what was not synced.
+//! Tests that both disks behave alike, and that the memory disk loses unsynced data in a crash.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -64,7 +64,7 @@ fn check(disk: &dyn Disk, root: &Path) {
     DataFolderLock::acquire(disk, &data).unwrap();
 }
 
-/// What is read and written at any place.
+/// Checks random-access reads and writes.
 fn check_file(disk: &dyn Disk, path: &Path) {
     let file = disk.open_file(path).unwrap();
     file.write_at(3, b"four").unwrap();

@@ -1,4 +1,4 @@
-//! What every log engine does, whatever it stands on.
+//! Conformance tests that every `LogEngine` implementation must pass.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -12,10 +12,10 @@ use antfarm_storage::{
 };
 use bytes::Bytes;
 
-/// Far longer than any disk takes.
+/// A test timeout, far longer than any disk operation takes.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// Runs every check against an engine that `make` makes anew for each.
+/// Generates one test per check, each with a new engine from `make`.
 macro_rules! conformance {
     ($module:ident, $make:expr, $($check:ident,)+) => {
         mod $module {
@@ -267,7 +267,7 @@ fn records(indices: std::ops::Range<u64>) -> Vec<Record> {
     indices.map(|index| record(index, format!("record {index}").as_bytes())).collect()
 }
 
-/// Bytes that differ from place to place and from record to record.
+/// A payload whose bytes vary with the offset and the record index.
 fn pattern(index: u64, size: usize) -> Vec<u8> {
     (0..size).map(|place| (place.wrapping_mul(31) ^ (place >> 9)).to_le_bytes()[0] ^ index.to_le_bytes()[0]).collect()
 }

@@ -1,4 +1,4 @@
-//! A journal gives back what was synced, cuts what was never synced, and refuses everything else.
+//! Tests that a journal returns synced records, truncates a torn tail, and refuses any other damage.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -183,7 +183,7 @@ fn small_file() -> (MemoryDisk, Vec<u8>, Vec<usize>) {
     (disk, whole, ends)
 }
 
-/// The same, but only the first record was ever synced.
+/// Like `small_file`, but only the first record was synced.
 fn file_synced_up_to_the_first_record() -> (MemoryDisk, Vec<u8>, Vec<usize>) {
     let disk = disk();
     let (mut journal, _) = open(&disk);

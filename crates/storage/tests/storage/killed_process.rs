@@ -1,4 +1,4 @@
-//! What an engine acknowledged is there after its process was killed.
+//! Tests that acknowledged records survive a `kill -9` of the writing process.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -11,7 +11,7 @@ use std::sync::mpsc::channel;
 use antfarm_storage::{LogEngine, QueuedEngine, Record, SegmentEngine, SledEngine, SystemDisk};
 use bytes::Bytes;
 
-/// Set for the process that is to be killed: the folder to write to.
+/// The environment variable that makes the test run as the child to be killed. It names the log directory.
 const FOLDER: &str = "ANTFARM_STORAGE_TEST_FOLDER";
 
 const ROUNDS: u64 = 6;
@@ -75,7 +75,7 @@ fn write_until_killed(engine: &QueuedEngine) -> ! {
     }
 }
 
-/// Some of one piece, some of several.
+/// A record whose size varies with its index, so that sled stores some in one piece and some in several.
 fn record(index: u64) -> Record {
     let size = usize::try_from(index * 379 % 9001).expect("small");
     Record { index, payload: Bytes::from(vec![index.to_le_bytes()[0]; size]) }

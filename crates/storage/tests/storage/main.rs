@@ -1,4 +1,4 @@
-//! The storage engines and file formats, through their public interfaces.
+//! Tests of the storage engines and file formats, through their public interfaces.
 
 mod disk;
 mod engine_conformance;

@@ -1,4 +1,4 @@
-//! A test that holds a memory engine decides what is durable, and when.
+//! Tests that a held `MemoryEngine` makes changes durable only when they are released.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,4 +1,4 @@
-//! Snapshots are whole or absent, checked when they are read, and do not pile up.
+//! Tests that snapshots are written atomically, verified when read, and deleted when old.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -174,7 +174,7 @@ fn a_snapshot_under_the_name_of_another_is_noticed() {
     expect_damage(&disk, &files, &renamed, &bytes);
 }
 
-/// Reading it fails with an error that names the file and the way out.
+/// Stores `bytes` as the snapshot, and asserts that reading it fails with an error that names the file and the remedy.
 fn expect_damage(disk: &MemoryDisk, files: &SnapshotFiles, snapshot: &SnapshotFile, bytes: &[u8]) {
     write(disk, &snapshot.path, bytes);
     let read = files.load(snapshot).and_then(|mut reader| reader.read_to_end());

@@ -1,4 +1,4 @@
-//! What was acknowledged and is not as it was written is refused.
+//! Tests that damage to acknowledged data is detected.
 
 use std::path::Path;
 
@@ -19,8 +19,8 @@ fn damage(disk: &MemoryDisk) -> Damage {
     }
 }
 
-/// Changes bits all over every segment; says how many changes were refused, how many made no difference, and how many
-/// lost something.
+/// Flips single bits throughout every segment. Returns how many flips were refused, were harmless, and silently lost
+/// data.
 fn change_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
     let whole = whole(disk);
     let (mut refused, mut harmless, mut lost) = (0, 0, 0);
@@ -135,7 +135,7 @@ fn a_segment_in_the_place_of_another_is_refused() {
 
 #[test]
 fn a_stale_tail_is_refused() {
-    // The same positions and the same indices, but another past.
+    // Two logs with the same positions and indices, but different histories.
     let log = |vote: &[u8]| {
         let disk = MemoryDisk::new();
         let engine = open(&disk).unwrap();
@@ -155,7 +155,7 @@ fn a_stale_tail_is_refused() {
     assert_eq!(damage(&one), Damage::Checksum { item: Item::Group(1024) });
 }
 
-/// A note that nothing was acknowledged.
+/// The content of the `acknowledged` file of a new log.
 fn fresh_note() -> Vec<u8> {
     let disk = MemoryDisk::new();
     drop(open(&disk).unwrap());

@@ -1,4 +1,4 @@
-//! The first operation of the disk that fails ends the engine, and what was acknowledged before is there afterwards.
+//! Tests that the first disk error stops the engine and loses no acknowledged data.
 
 use std::io;
 use std::path::Path;
@@ -10,7 +10,7 @@ use crate::disk::{Disk, HookedDisk, MemoryDisk};
 use crate::engine::LogEngine;
 use crate::error::StorageError;
 
-/// A disk on which operation number `at` fails with `errno`, and counts how many came.
+/// Returns a disk on which operation number `at` fails with `errno`, and a counter of its operations.
 fn failing(disk: &MemoryDisk, at: usize, errno: i32) -> (Arc<HookedDisk>, Arc<AtomicUsize>) {
     let count = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&count);
@@ -21,7 +21,7 @@ fn failing(disk: &MemoryDisk, at: usize, errno: i32) -> (Arc<HookedDisk>, Arc<At
     (Arc::new(disk), count)
 }
 
-/// Appends, votes and purges over several segments, until something fails; says what was acknowledged.
+/// Appends, votes and purges over several segments until an error. Returns the last acknowledged index and the error.
 fn work(disk: Arc<dyn Disk>) -> (Option<u64>, Option<StorageError>) {
     let mut acknowledged = None;
     let work = |acknowledged: &mut Option<u64>| {
@@ -39,7 +39,7 @@ fn work(disk: Arc<dyn Disk>) -> (Option<u64>, Option<StorageError>) {
     (acknowledged, error)
 }
 
-/// An engine that has failed does nothing more.
+/// Asserts that a failed engine rejects all further reads and writes.
 fn ended(engine: &crate::QueuedEngine) {
     for _ in 0..2 {
         assert!(matches!(append(engine, 0..1), Err(StorageError::Failed { .. })));

@@ -1,4 +1,4 @@
-//! What is stored can be read by every later version: these bytes never change.
+//! Golden bytes of the segment format. They must never change, because every later version has to read them.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! What the segment engine promises of its own: what is cut, what is refused, and in which bytes it is written.
+//! Tests of the segment engine: torn writes, damage, disk errors, purging and the file format.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ mod upkeep;
 
 const FOLDER: &str = "/log";
 
-/// Segments that hold a few groups.
+/// A segment size that holds only a few groups.
 const SMALL: u64 = 4 << 10;
 
 fn open(disk: &MemoryDisk) -> Result<QueuedEngine, StorageError> {
@@ -39,12 +39,12 @@ fn append(engine: &QueuedEngine, indices: std::ops::Range<u64>) -> Result<(), St
     write(engine, |engine, done| engine.append(indices.map(sized).collect(), done))
 }
 
-/// Records of several sizes, some larger than a sector.
+/// A record whose size varies with its index. Some are larger than a sector.
 fn sized(index: u64) -> Record {
     record(index, &vec![index.to_le_bytes()[0]; usize::try_from(index * 389 % 1201).unwrap()])
 }
 
-/// Everything that a log says.
+/// The observable content of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Contents {
     bounds: Bounds,
@@ -68,7 +68,7 @@ fn segments(disk: &MemoryDisk) -> Vec<PathBuf> {
     names.iter().filter(|name| name.ends_with(".segment")).map(|name| Path::new(FOLDER).join(name)).collect()
 }
 
-/// Another disk with the same files.
+/// Copies the log's files to a new disk.
 fn copy(disk: &MemoryDisk) -> MemoryDisk {
     let copy = MemoryDisk::new();
     copy.create_folders(Path::new(FOLDER)).unwrap();
@@ -79,12 +79,12 @@ fn copy(disk: &MemoryDisk) -> MemoryDisk {
     copy
 }
 
-/// Gives a file this content, durably.
+/// Durably replaces a file's content.
 fn put(disk: &MemoryDisk, path: &Path, bytes: &[u8]) {
     crate::write_atomically(disk, path, bytes).unwrap();
 }
 
-/// A log with several segments, that has been truncated, purged and voted in.
+/// A log with several segments and a history of truncations, purges and votes.
 fn seasoned() -> MemoryDisk {
     let disk = MemoryDisk::new();
     for round in 0..2 {

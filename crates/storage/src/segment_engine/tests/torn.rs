@@ -1,4 +1,4 @@
-//! Whatever a power cut leaves of the last write, the log is as before it or as after it, and goes on.
+//! Tests that after a torn last write, the log recovers to its state before or after that write and stays usable.
 
 use std::path::PathBuf;
 
@@ -7,19 +7,19 @@ use crate::disk::{Disk, MemoryDisk};
 use crate::engine::LogEngine;
 use crate::segment_engine::format::SECTOR;
 
-/// A write of which a power cut may leave some sectors.
+/// The state before and after a write that a power loss may tear.
 struct Torn {
     before: MemoryDisk,
     path: PathBuf,
-    /// The segment without the write; empty, if the write begins a segment.
+    /// The segment file before the write. Empty if the write starts a new segment.
     old: Vec<u8>,
-    /// The segment with it.
+    /// The segment file after the write.
     new: Vec<u8>,
     contents_before: Contents,
     contents_after: Contents,
 }
 
-/// The last write of a log, either into a segment that is there or into a new one.
+/// Makes a last write, to an existing segment or to a new one.
 fn torn(new_segment: bool) -> Torn {
     let disk = seasoned();
     let mut engine = open(&disk).unwrap();
@@ -41,7 +41,7 @@ fn torn(new_segment: bool) -> Torn {
 }
 
 impl Torn {
-    /// The log goes on after a power cut that left this of the segment, and has what it had before the write or after it.
+    /// Asserts that with `left` as the segment file, the log recovers to its old or new content and accepts writes.
     fn check(&self, left: &[u8], what: &str) {
         let disk = copy(&self.before);
         put(&disk, &self.path, left);
@@ -56,7 +56,7 @@ impl Torn {
         assert_eq!(contents(&open(&disk).unwrap()), found, "{what}");
     }
 
-    /// The sectors in which the write differs from what was there.
+    /// The sectors that the write changed.
     fn sectors(&self) -> Vec<usize> {
         let sector = |bytes: &[u8], number: usize| bytes.chunks(SECTOR).nth(number).map(<[u8]>::to_vec);
         let count = self.new.len() / SECTOR;
@@ -68,7 +68,7 @@ impl Torn {
 fn any_sectors_of_the_last_write_may_be_missing() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);
-        // All zeros that were written ahead count as one.
+        // Skip the preallocated zeros, which `grown` below treats as a single case.
         let mut sectors = torn.sectors();
         let used = torn.new.iter().rposition(|byte| *byte != 0).unwrap() / SECTOR + 1;
         sectors.retain(|sector| *sector < used);

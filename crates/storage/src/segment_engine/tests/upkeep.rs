@@ -1,4 +1,4 @@
-//! The log stays bounded, and reads what it has removed meanwhile to the end.
+//! Tests of purging, reopening, and refusing another engine's directory.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What is not as it was written is refused.
+//! Tests that the sled engine detects damaged data.
 
 use std::path::Path;
 
@@ -163,7 +163,7 @@ fn copy_of(original: &TempDir) -> TempDir {
     copy
 }
 
-/// A log that has grown, been purged and been voted in, so that sled's file has live, dead and rewritten pages.
+/// A log with a history of appends, purges and votes, so that sled's file has live, dead and rewritten pages.
 fn seasoned() -> TempDir {
     let folder = folder();
     let engine = open(&folder);
@@ -178,7 +178,7 @@ fn seasoned() -> TempDir {
     folder
 }
 
-/// Everything that a closed log says when it is opened.
+/// Opens the log in `folder` and returns its bounds, records and vote.
 fn contents(folder: &Path) -> Result<impl PartialEq + std::fmt::Debug + use<>, StorageError> {
     let engine = SledEngine::open(folder)?;
     Ok((engine.bounds(), engine.read(0, u64::MAX, usize::MAX)?, engine.vote()))

@@ -1,4 +1,4 @@
-//! Hostile bytes for what stands in sled.
+//! Fuzzes the decoders of sled keys and values, and of the `acknowledged` file.
 
 use antfarm_fuzzing::Target;
 
@@ -8,7 +8,7 @@ use crate::sled_engine::value::{self, PieceHead};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// Gives a value of the vote the checksum that it should have.
+/// Rewrites the input as a stored vote with a valid version and checksum.
 fn mend(bytes: &mut Vec<u8>) {
     let content = bytes.split_off(bytes.len().min(5));
     *bytes = value::encode(value::VOTE_KEY, &content);

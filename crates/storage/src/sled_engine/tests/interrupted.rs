@@ -1,4 +1,4 @@
-//! What a process that was ended at the wrong moment leaves can be opened, though sled alone would refuse it.
+//! Tests that the engine opens after crashes from which sled alone would not recover.
 
 use std::fs;
 use std::path::Path;

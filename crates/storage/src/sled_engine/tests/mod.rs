@@ -1,4 +1,4 @@
-//! What the sled engine promises of its own: refusal of damage, in a file that every later version reads.
+//! Tests of the sled engine: damage, crashes, restarts and the stored format.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ mod golden;
 mod interrupted;
 mod survival;
 
-/// Changes the stored bytes behind the engine's back.
+/// Changes the database directly, bypassing the engine.
 fn tamper(folder: &TempDir, change: impl FnOnce(&sled::Db)) {
     let _closing = Closing::of(folder.path()).unwrap();
     let db = sled::Config::new().path(folder.path()).flush_every_ms(None).open().unwrap();

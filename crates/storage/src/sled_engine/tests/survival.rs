@@ -1,4 +1,4 @@
-//! What was acknowledged is there after a restart, in sled's own file.
+//! Tests that acknowledged data survives a restart and is stored only in sled's synced data file.
 
 use std::path::PathBuf;
 
@@ -56,7 +56,7 @@ fn a_purge_that_was_interrupted_is_completed() {
     tamper(&folder, |db| assert_eq!(db.get(piece_key(3, 0)).unwrap(), None));
 }
 
-/// Where sled puts pages that are too large for its own file.
+/// Lists sled's blob files, which hold oversized pages and are never synced.
 fn unsynced_files(folder: &TempDir) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder.path().join("blobs")).unwrap();
     entries.map(|entry| entry.unwrap().path()).collect()

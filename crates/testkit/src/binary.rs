@@ -1,11 +1,11 @@
-//! The program under test.
+//! Locates or builds the `antfarm` binary under test.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The path of the real `antfarm`: what `ANTFARM_BIN` says, else built once by each process that asks, with the profile
-/// and into the target folder of that process itself.
+/// The path of the `antfarm` binary: `ANTFARM_BIN` if it is set. Otherwise the first call in each process builds it,
+/// with that process's own profile and target directory.
 pub fn binary() -> &'static Path {
     static BINARY: OnceLock<Option<PathBuf>> = OnceLock::new();
     let binary = BINARY.get_or_init(|| match std::env::var_os("ANTFARM_BIN") {
@@ -15,7 +15,7 @@ pub fn binary() -> &'static Path {
     binary.as_deref().expect("the binary does not build; mend it, or set ANTFARM_BIN to test one that does")
 }
 
-/// Nothing if it does not build; cargo has said why.
+/// Builds the binary. Returns `None` if that fails; cargo has then printed the errors.
 fn build() -> Option<PathBuf> {
     // Tests run as TARGET/PROFILE/deps/NAME-HASH, other programs as TARGET/PROFILE/NAME.
     let program = std::env::current_exe().expect("a process knows its program");

@@ -1,4 +1,4 @@
-//! Queens and foragers as real processes on loopback, under one temporary folder.
+//! Runs queens and foragers as real processes on loopback, with their files in one temporary directory.
 
 mod config;
 mod spec;
@@ -19,19 +19,19 @@ use serde_json::Value;
 
 pub use spec::ClusterSpec;
 
-/// A cluster on an idle machine answers within this time from its start.
+/// The timeout for a cluster to become ready.
 const UP_WITHIN: Duration = Duration::from_secs(30);
 
-/// A leader is found again within this time, on a machine that has other things to do, too.
+/// The timeout for finding a leader, long enough for a loaded machine.
 const LEADER_WITHIN: Duration = Duration::from_secs(20);
 
-/// What a keeper kept is dead within this time after its end.
+/// How long to wait for a keeper's sentries to exit after the keeper is killed.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
 
-/// A cluster of real processes. Dropping it leaves nothing behind.
+/// A cluster of real processes. Dropping it kills them and removes their files.
 #[derive(Debug)]
 pub struct Cluster {
-    // Dropped in this order: first what runs, then where it ran, then the right to it.
+    // Drop order matters: first the processes, then their directory, then the ports and the turn.
     queens: Vec<Queen>,
     foragers: Vec<Forager>,
     scratch: Scratch,
@@ -40,7 +40,7 @@ pub struct Cluster {
     _turn: Turn,
 }
 
-/// A queen.
+/// A queen process.
 #[derive(Debug)]
 pub struct Queen {
     id: u16,
@@ -48,7 +48,7 @@ pub struct Queen {
     http: Http,
 }
 
-/// A forager. Dropping it ends its keeper, too, and everything that that keeps.
+/// A forager process. Dropping it also kills its keeper and the programs that the keeper runs.
 #[derive(Debug)]
 pub struct Forager {
     daemon: Daemon,
@@ -72,12 +72,12 @@ impl std::ops::Deref for Forager {
 }
 
 impl Forager {
-    /// Its data folder.
+    /// Its data directory.
     pub fn data(&self) -> &Path {
         &self.data
     }
 
-    /// Its keeper, which runs.
+    /// The pid of its keeper. Panics if none is running.
     pub fn keeper(&self) -> i32 {
         keeper_of(&self.data).unwrap_or_else(|| panic!("{} has no keeper", self.daemon.name()))
     }
@@ -87,7 +87,7 @@ impl Drop for Forager {
     fn drop(&mut self) {
         self.daemon.end();
         keeper_of(&self.data).into_iter().for_each(kill);
-        // Sentries that a test has stopped end what they guard when they go on.
+        // Resume sentries that the test paused, so that they kill their programs and exit.
         sentries_of(&self.data).into_iter().for_each(resume);
         for _ in 0..ENDS_WITHIN.as_millis() / PAUSE.as_millis() {
             if sentries_of(&self.data).is_empty() {
@@ -109,7 +109,7 @@ impl Queen {
         self.id
     }
 
-    /// Its HTTP interface.
+    /// A client for its HTTP API.
     pub fn http(&self) -> Http {
         self.http
     }
@@ -119,14 +119,14 @@ impl Queen {
         self.http.get("/v1/cluster")?.ok()
     }
 
-    /// A metric by its name, with its labels if it has any.
+    /// Reads a metric. `name` must include the labels, if the metric has any.
     pub fn metric(&self, name: &str) -> anyhow::Result<f64> {
         let metrics = self.http.get("/metrics")?.body;
         let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         Ok(value.with_context(|| format!("queen-{} has no metric {name}", self.id))?.parse()?)
     }
 
-    /// The epoch that it is in. It must run.
+    /// Its current epoch. Panics if it is not running.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -136,19 +136,19 @@ impl Queen {
         self.metric("antfarm_epoch").expect("a queen that runs has an epoch") as u64
     }
 
-    /// Whether it says of itself that it leads.
+    /// Whether it is running and reports itself as the leader.
     pub fn leads(&self) -> bool {
         self.runs() && self.metric("antfarm_is_leader").is_ok_and(|leads| leads > 0.0)
     }
 }
 
 impl Cluster {
-    /// Three queens and three foragers with 8 slots, all up.
+    /// Starts three queens and three foragers with 8 slots each, and waits until all are ready.
     pub fn start() -> Self {
         ClusterSpec::new().start()
     }
 
-    /// A cluster that is to be another one.
+    /// Returns a builder for a customized cluster.
     pub fn spec() -> ClusterSpec {
         ClusterSpec::new()
     }
@@ -178,7 +178,7 @@ impl Cluster {
         Self { queens, foragers, scratch, queen_settings: spec.queen_settings.clone(), ports, _turn: turn }
     }
 
-    /// Starts all processes, and waits until every queen is ready and their leader has every forager.
+    /// Starts all processes, and waits until every queen is ready and every forager has a session with the leader.
     fn launch(&self) {
         self.daemons().for_each(Daemon::spawn);
         wait_until("a leader with all foragers", UP_WITHIN, || {
@@ -235,7 +235,7 @@ impl Cluster {
             .unwrap_or_else(|| panic!("no forager is named {name}"))
     }
 
-    /// Another process with the name of a forager, and a data folder of its own. It does not run yet.
+    /// Prepares, but does not start, a second forager with the same name as `forager` and its own data directory.
     pub fn rival_of(&self, forager: &Forager) -> Forager {
         let file = |name: &str| self.scratch.path(name).display().to_string();
         let (name, of) = (format!("{}-rival", forager.name()), forager.name());
@@ -245,7 +245,7 @@ impl Cluster {
         Forager { data: self.scratch.path(&name), daemon: Daemon::new(name, "forager", path, &forager.binary()) }
     }
 
-    /// A fourth queen with an empty data folder, which joins the others. It does not run yet, and is no member yet.
+    /// Prepares, but neither starts nor adds, a fourth queen that is configured to join the cluster.
     pub fn late_queen(&self) -> Queen {
         let (id, name) = (LATE_QUEEN, format!("queen-{LATE_QUEEN}"));
         let join = self.queens.iter().map(|queen| self.ports.raft(queen.id));
@@ -254,12 +254,12 @@ impl Cluster {
         Queen::new(id, Daemon::new(name, "queen", path, binary()), &self.ports)
     }
 
-    /// Where a queen takes connections of its peers.
+    /// A queen's Raft address.
     pub fn raft(&self, queen: &Queen) -> SocketAddr {
         self.ports.raft(queen.id)
     }
 
-    /// The queen that leads; waits until one does.
+    /// Waits for a leader and returns it.
     pub fn leader(&self) -> &Queen {
         wait_until("a queen that leads", LEADER_WITHIN, || {
             // A deposed leader may not have noticed yet.
@@ -268,7 +268,7 @@ impl Cluster {
         })
     }
 
-    /// The queens that run and do not lead.
+    /// The running queens other than the leader.
     pub fn followers(&self) -> Vec<&Queen> {
         self.leader_and_followers().1
     }
@@ -279,7 +279,7 @@ impl Cluster {
         (leader, self.queens.iter().filter(|queen| queen.id != leader.id && queen.runs()).collect())
     }
 
-    /// Waits until another queen than this one leads.
+    /// Waits until a queen other than `former` leads, and returns it.
     pub fn leader_other_than(&self, former: &Queen) -> &Queen {
         wait_until(&format!("another leader than queen-{}", former.id), LEADER_WITHIN, || {
             let others = self.queens.iter().filter(|queen| queen.id != former.id);
@@ -287,32 +287,32 @@ impl Cluster {
         })
     }
 
-    /// The folder of everything, for files of the test's own.
+    /// The cluster's temporary directory, which the test can also use for its own files.
     pub fn scratch(&self) -> &Scratch {
         &self.scratch
     }
 
-    /// A ledger in it.
+    /// The ledger file in the cluster's temporary directory.
     pub fn ledger(&self) -> Ledger {
         Ledger::at(&self.scratch.path("ledger"))
     }
 
-    /// The addresses of all queens, as `--server` wants them.
+    /// The URLs of all queens, separated by commas as `--server` expects.
     pub fn servers(&self) -> String {
         self.queens.iter().map(|queen| queen.http.url()).collect::<Vec<_>>().join(",")
     }
 
-    /// `antfarm` with the addresses of this cluster.
+    /// Prepares an `antfarm` command with `ANTFARM_SERVER` set to this cluster.
     pub fn command(&self, arguments: &[&str]) -> Command {
         Command::antfarm(arguments).env("ANTFARM_SERVER", &self.servers())
     }
 
-    /// Runs `antfarm` with the addresses of this cluster.
+    /// Runs an `antfarm` command against this cluster and waits for it to exit.
     pub fn antfarm(&self, arguments: &[&str]) -> Finished {
         self.command(arguments).run()
     }
 
-    /// GET at the first queen that answers; waits for an election to end.
+    /// Sends a GET request to the first queen that responds, retrying during an election.
     pub fn get(&self, path: &str) -> anyhow::Result<Answer> {
         self.request(|http| http.get(path))
     }
@@ -344,7 +344,7 @@ impl Cluster {
         answer.and_then(|answer| answer.ok()).expect("the manifest is accepted");
     }
 
-    /// Submits a graph (JSON) over HTTP, again if an election comes between, and asserts that it was taken.
+    /// Submits a graph (JSON) over HTTP, retrying during an election, and asserts that it was accepted.
     pub fn submit(&self, graph: &Value) {
         let mut tries = 0;
         let answer = wait_until("a leader's answer to a submission", LEADER_WITHIN, || {
@@ -356,12 +356,12 @@ impl Cluster {
         assert!(answer.status == 201 || (answer.status == 200 && tries > 1), "{} {}", answer.status, answer.body);
     }
 
-    /// How a graph stands.
+    /// Fetches a graph's status.
     pub fn graph(&self, id: &str) -> anyhow::Result<Value> {
         self.get(&format!("/v1/graphs/{id}"))?.ok()
     }
 
-    /// Waits until a graph has ended, asserts that it succeeded, and returns how it stands.
+    /// Waits until a graph has finished, asserts that it succeeded, and returns its status.
     pub fn wait_for_success(&self, id: &str, within: Duration) -> Value {
         let graph = wait_until(&format!("the end of graph {id}"), within, || {
             let graph = self.graph(id)?;
@@ -372,7 +372,7 @@ impl Cluster {
         graph
     }
 
-    /// Asserts that all queens that run come to the same state: equal digests at equal applied indexes.
+    /// Waits until all running queens have the same applied index, and asserts that their state digests are equal.
     pub fn agrees(&self) {
         wait_until("equal digests of all queens", LEADER_WITHIN, || {
             let statuses: Vec<Value> =

@@ -1,4 +1,4 @@
-//! The command line as people use it: run, bounded in time, and looked at.
+//! Runs `antfarm` commands with a timeout and captures their output.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -14,17 +14,17 @@ use serde_json::Value;
 
 use crate::{binary, processes, seed, temp_root, wait};
 
-/// A command that nobody gave another bound ends within this time.
+/// The default timeout of a command.
 const WITHIN: Duration = Duration::from_mins(2);
 
-/// A call of `antfarm`.
+/// A builder for an `antfarm` command.
 #[derive(Debug)]
 pub struct Command {
     command: std::process::Command,
     within: Duration,
 }
 
-/// A call that goes on. Dropping it kills it.
+/// A running command. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Running {
     child: Child,
@@ -34,18 +34,18 @@ pub struct Running {
     deadline: Instant,
 }
 
-/// What a call came to.
+/// The result of a finished command.
 #[derive(Debug, Clone)]
 pub struct Finished {
-    /// The call, for messages.
+    /// The command's arguments, for failure messages.
     pub shown: String,
-    /// The exit status; nothing after a signal.
+    /// The exit status, or `None` if a signal killed the process.
     pub code: Option<i32>,
     /// Standard output.
     pub stdout: String,
     /// Standard error.
     pub stderr: String,
-    /// How long it took.
+    /// How long the caller waited for the command to exit.
     pub took: Duration,
 }
 
@@ -68,21 +68,21 @@ impl Command {
         Self { command, within: WITHIN }
     }
 
-    /// With an environment variable.
+    /// Sets an environment variable.
     #[must_use]
     pub fn env(mut self, name: &str, value: &str) -> Self {
         self.command.env(name, value);
         self
     }
 
-    /// In another folder than the test's.
+    /// Sets the working directory.
     #[must_use]
     pub fn in_folder(mut self, folder: &Path) -> Self {
         self.command.current_dir(folder);
         self
     }
 
-    /// With a text as its standard input.
+    /// Supplies `text` as standard input.
     #[must_use]
     pub fn stdin(mut self, text: &str) -> Self {
         let mut file = tempfile::tempfile_in(temp_root()).expect("a temporary file can be made");
@@ -91,14 +91,14 @@ impl Command {
         self
     }
 
-    /// With another bound of its time.
+    /// Sets the timeout.
     #[must_use]
     pub fn within(mut self, within: Duration) -> Self {
         self.within = within;
         self
     }
 
-    /// Starts it, in a process group of its own.
+    /// Starts the command in its own process group.
     pub fn start(mut self) -> Running {
         let file = || tempfile::tempfile_in(temp_root()).expect("a temporary file can be made");
         let (stdout, stderr) = (file(), file());
@@ -109,7 +109,7 @@ impl Command {
         Running { child, shown, stdout, stderr, deadline: Instant::now() + self.within }
     }
 
-    /// Runs it to its end.
+    /// Runs the command and waits for it to exit.
     pub fn run(self) -> Finished {
         self.start().finish()
     }
@@ -131,18 +131,18 @@ impl Running {
         read(&self.stderr)
     }
 
-    /// Ctrl-C.
+    /// Sends SIGINT, like Ctrl-C.
     pub fn interrupt(&self) {
         processes::signal(self.pid(), Signal::INT);
     }
 
-    /// SIGKILL.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         self.child.kill().expect("an own child can be killed");
         self.child.wait().expect("an own child can be waited for");
     }
 
-    /// Waits until it ends.
+    /// Waits for the command to exit. Panics if it exceeds its timeout.
     pub fn finish(mut self) -> Finished {
         let begun = Instant::now();
         let status = loop {
@@ -163,12 +163,12 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        let _ = self.child.kill(); // it has ended by itself, most of the time
+        let _ = self.child.kill(); // usually it has already exited
         let _ = self.child.wait();
     }
 }
 
-/// Reads a file that the child may be writing, whose place in it must not move.
+/// Reads a whole file without moving the file offset, which the child shares and may be writing at.
 fn read(file: &File) -> String {
     let length = file.metadata().map_or(0, |metadata| metadata.len());
     let mut bytes = vec![0; usize::try_from(length).expect("an output fits into memory")];
@@ -177,7 +177,7 @@ fn read(file: &File) -> String {
 }
 
 impl Finished {
-    /// Asserts that it ended with this exit status.
+    /// Asserts that the command exited with this status.
     #[must_use]
     pub fn exits(self, code: i32) -> Self {
         assert_eq!(

@@ -1,4 +1,4 @@
-//! One process of a cluster: started, killed, paused, stopped, started again.
+//! Starts, kills, pauses, stops and restarts one process of a cluster.
 
 use std::fs::OpenOptions;
 use std::os::unix::process::CommandExt;
@@ -12,27 +12,27 @@ use rustix::process::Signal;
 
 use crate::{Http, processes, wait_until};
 
-/// A queen listens within this time from its start.
+/// The timeout for a started queen to answer HTTP requests.
 const LISTEN_WITHIN: Duration = Duration::from_mins(1);
 
-/// A daemon that drains has this long.
+/// The timeout for a graceful stop, including draining.
 const STOP_WITHIN: Duration = Duration::from_mins(1);
 
-/// A queen or a forager as a process. Dropping it kills it.
+/// A queen or forager process. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Daemon {
     name: String,
     role: &'static str,
     config: PathBuf,
     log: PathBuf,
-    /// Where it listens, if it is a queen.
+    /// Its HTTP client, if it is a queen.
     http: Option<Http>,
     binary: Mutex<PathBuf>,
     child: Mutex<Option<Child>>,
 }
 
 impl Daemon {
-    /// A daemon that does not run yet. `role` is `queen` or `forager`.
+    /// Creates a daemon without starting it. `role` is `queen` or `forager`.
     pub(crate) fn new(name: String, role: &'static str, config: PathBuf, binary: &Path) -> Self {
         let log = config.with_extension("log");
         Self { name, role, config, log, http: None, binary: Mutex::new(binary.to_owned()), child: Mutex::new(None) }
@@ -43,17 +43,17 @@ impl Daemon {
         self
     }
 
-    /// `queen-1`, `forager-2`.
+    /// Its name, such as `queen-1` or `forager-2`.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The process that runs.
+    /// The pid of its process. Panics if there is none.
     pub fn pid(&self) -> i32 {
         self.child().as_ref().unwrap_or_else(|| panic!("{} does not run", self.name)).id().cast_signed()
     }
 
-    /// Whether there is a process, and it is not paused.
+    /// Whether its process is alive and not paused.
     pub fn runs(&self) -> bool {
         let child = self.child();
         child
@@ -62,7 +62,7 @@ impl Daemon {
             .is_some_and(|state| !"TZ".contains(state))
     }
 
-    /// What it has written to its log, over all its lives.
+    /// Its log so far, across all restarts.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
@@ -94,49 +94,49 @@ impl Daemon {
         let log = OpenOptions::new().create(true).append(true).open(&self.log).expect("its folder can be written");
         let mut command = Command::new(self.binary());
         command.args([self.role, "run", "--config"]).arg(&self.config);
-        // Its standard input closes when this process ends, however it ends; then the daemon ends, too.
+        // The daemon exits when its standard input closes, which happens however this process ends.
         command.arg("--exit-with-parent").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
         command.process_group(0).env("RUST_BACKTRACE", "1");
         *child = Some(command.spawn().expect("the binary can be run"));
     }
 
-    /// SIGKILL: no chance to say or write anything.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&self) {
         let mut child = self.child().take().unwrap_or_else(|| panic!("{} does not run", self.name));
         child.kill().expect("an own child can be killed");
         child.wait().expect("an own child can be waited for");
     }
 
-    /// SIGKILL, and a new process in the same moment.
+    /// Kills the process with SIGKILL and restarts it at once.
     pub fn kill_and_restart(&self) {
         self.kill();
         self.start();
     }
 
-    /// SIGSTOP: it does nothing any more and does not know it. Returns when it stands still.
+    /// Sends SIGSTOP and waits until all threads have stopped.
     pub fn pause(&self) {
         processes::pause(self.pid());
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT.
     pub fn resume(&self) {
         processes::resume(self.pid());
     }
 
-    /// SIGTERM, and waits until it has ended as it wants to.
+    /// Sends SIGTERM and waits for a graceful exit.
     pub fn stop(&self) -> ExitStatus {
         self.stop_by(Signal::TERM)
     }
 
-    /// SIGHUP, and waits until it has handed over and ended.
+    /// Sends SIGHUP and waits until the process has handed over its work and exited.
     pub fn hang_up(&self) -> ExitStatus {
         self.stop_by(Signal::HUP)
     }
 
-    /// SIGKILL, if there is a process.
+    /// Kills the process, if there is one.
     pub(crate) fn end(&self) {
         if let Some(mut child) = self.child().take() {
-            let _ = child.kill(); // it may have ended by itself
+            let _ = child.kill(); // it may have exited already
             let _ = child.wait();
         }
     }

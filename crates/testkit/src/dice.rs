@@ -1,10 +1,10 @@
-//! Random numbers that can be had again.
+//! Seeded random numbers, so that a test can be reproduced.
 
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::sync::OnceLock;
 
-/// The seed of this test process: `ANTFARM_SEED`, else a random one. A wait that fails prints it.
+/// The seed of this test process: `ANTFARM_SEED`, or else a random one. A wait that times out prints it.
 pub fn seed() -> u64 {
     static SEED: OnceLock<u64> = OnceLock::new();
     *SEED.get_or_init(|| match std::env::var("ANTFARM_SEED") {
@@ -13,12 +13,12 @@ pub fn seed() -> u64 {
     })
 }
 
-/// Numbers that follow from the seed and a name (splitmix64, by Steele, Lea and Flood).
+/// A random number generator seeded from the process's seed and a name (splitmix64, by Steele, Lea and Flood).
 #[derive(Debug)]
 pub struct Dice(u64);
 
 impl Dice {
-    /// The dice of one test; its name keeps them apart from those of others.
+    /// Creates a test's generator and prints the seed. Different names give different sequences.
     pub fn named(name: &str) -> Self {
         println!("{name}: ANTFARM_SEED={}", seed());
         let mixed =
@@ -26,18 +26,18 @@ impl Dice {
         Self(mixed)
     }
 
-    /// Dice for what no test depends on.
+    /// Creates a randomly seeded generator, for choices that affect no test result.
     pub(crate) fn silent() -> Self {
         Self(RandomState::new().hash_one("silent"))
     }
 
-    /// A number in the range, which is not empty.
+    /// A random number in `range`, which must not be empty.
     pub fn in_range(&mut self, range: Range<usize>) -> usize {
         let width = (range.end - range.start) as u64;
         range.start + usize::try_from(self.next() % width).expect("it is less than the width of the range")
     }
 
-    /// That many different numbers in the range, in rising order.
+    /// `how_many` distinct random numbers in `range`, in ascending order.
     pub fn several_in_range(&mut self, how_many: usize, range: Range<usize>) -> Vec<usize> {
         let mut drawn = std::collections::BTreeSet::new();
         assert!(range.len() >= how_many, "there are not so many numbers in the range");

@@ -1,4 +1,4 @@
-//! The event stream, read as any SSE client would.
+//! A minimal SSE client for a queen's event stream.
 
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpStream;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::Http;
 
-/// A stream that tells nothing but that it is alive is read for so long.
+/// The timeout for the next event. Keep-alive comments do not extend it.
 const EVENT_WITHIN: Duration = Duration::from_secs(30);
 
 /// An open stream of events. Each event is a JSON document.
@@ -19,10 +19,10 @@ pub struct Events {
     last_id: u64,
 }
 
-/// A queen answered, and opened no stream of events.
+/// The error when a queen refuses to open an event stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NoEvents {
-    /// The status; 410 when events after that id are not kept there.
+    /// The HTTP status. It is 410 if the queen does not retain the events after the requested id.
     pub status: u16,
     /// The problem document.
     pub problem: String,
@@ -36,16 +36,16 @@ impl std::fmt::Display for NoEvents {
 
 impl std::error::Error for NoEvents {}
 
-/// A problem document that is read is at most so long, in bytes.
+/// The maximum number of bytes read from a problem document.
 const MAX_PROBLEM: u64 = 64 << 10;
 
 impl Events {
-    /// Opens the stream of a queen at what comes after an id. A queen that refuses says so with [`NoEvents`].
+    /// Opens a queen's stream of the events after `id`. Fails with [`NoEvents`] if the queen refuses.
     pub fn after(http: Http, id: u64) -> anyhow::Result<Self> {
         Self::open(http, "/v1/events", id)
     }
 
-    /// The same for one graph.
+    /// Like `after`, but only for the events of one graph.
     pub fn of_graph_after(http: Http, graph: &str, id: u64) -> anyhow::Result<Self> {
         Self::open(http, &format!("/v1/events?graph={graph}"), id)
     }
@@ -62,12 +62,12 @@ impl Events {
         Ok(Self { reader, last_id: id })
     }
 
-    /// Where a reader that breaks off now goes on later.
+    /// The last event id received, from which a new stream can resume.
     pub fn last_id(&self) -> u64 {
         self.last_id
     }
 
-    /// Reads events up to and with the first that is like this.
+    /// Reads events up to and including the first one for which `is_last` is true.
     pub fn read_until(&mut self, mut is_last: impl FnMut(&Value) -> bool) -> anyhow::Result<Vec<Value>> {
         let mut read = Vec::new();
         loop {
@@ -80,7 +80,7 @@ impl Events {
         }
     }
 
-    /// Waits for the next event. Its entry is read to its end when [`Events::last_id`] is its index.
+    /// Waits for the next event. [`Events::last_id`] reaches a log entry's index once all its events are read.
     pub fn next_event(&mut self) -> anyhow::Result<Value> {
         let mut text = String::new();
         let deadline = Instant::now() + EVENT_WITHIN;
@@ -93,7 +93,7 @@ impl Events {
                 Some(("id", id)) => self.last_id = id.parse()?,
                 Some(("data", part)) => text.push_str(part),
                 None if line.is_empty() && !text.is_empty() => break,
-                Some(_) | None => {} // a comment that keeps the connection alive, or a field of no use here
+                Some(_) | None => {} // a keep-alive comment, or an unused field
             }
         }
         serde_json::from_str(&text).with_context(|| format!("no JSON: {text}"))

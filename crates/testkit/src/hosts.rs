@@ -1,15 +1,15 @@
-//! Machines of their own on one network, which a test cuts off from each other and brings back.
+//! Simulates separate machines with network namespaces, so that a test can partition and reconnect them.
 //!
 //! ```text
 //!  antfarm-PID-N-queen-1    antfarm-PID-N-queen-2    …      a network namespace for each machine,
-//!      eth0 10.0.0.1            eth0 10.0.0.2               its rules of iptables drop what it is not to hear
+//!      eth0 10.0.0.1            eth0 10.0.0.2               whose iptables rules drop partitioned traffic
 //!        │                        │
 //!      port1 ─────── bridge ──── port2 ───────────── …      antfarm-PID-N-switch
 //! ```
 //!
-//! Nothing of it is joined to this machine's own network: every [`Hosts`] has the addresses from 10.0.0.1 on, and two of
-//! them do not see each other. Cuts are for IPv4, which is all that machines have. It needs root and the programs `ip`
-//! and `iptables`; tests that use it are marked as ignored.
+//! The network is isolated from the real one. Every [`Hosts`] uses the addresses from 10.0.0.1 on, and two of them
+//! cannot reach each other. The machines have only IPv4. This needs root, `ip` and `iptables`, so tests that use it are
+//! marked as ignored.
 
 mod leftovers;
 mod namespace;
@@ -28,18 +28,18 @@ use anyhow::{Context, ensure};
 
 use namespace::Namespace;
 
-/// Machines of one network; their addresses end in 1 to this.
+/// The maximum number of machines in one network.
 pub const MAX_HOSTS: usize = 250;
 
-/// Some machines on one network. Dropping it ends what runs on them, and leaves nothing behind.
+/// Simulated machines on one network. Dropping it kills their processes and removes the network.
 #[derive(Debug)]
 pub struct Hosts {
-    // Dropped in this order: what runs on machines ends before the network between them.
+    // Drop order matters: the machines' processes are killed before the switch is removed.
     machines: Vec<Machine>,
     _switch: Namespace,
-    /// What rules counted that are gone.
+    /// The packet counts of rules that have been removed.
     dropped: AtomicU64,
-    /// Held while rules change or are counted: between the reading of a counter and its removal nobody reads it again.
+    /// Held while rules are changed or counted, so that a counter is not counted twice while its rule is removed.
     rules: Mutex<()>,
 }
 
@@ -51,28 +51,28 @@ struct Machine {
 }
 
 impl Hosts {
-    /// Whether this machine can be made to hold others; otherwise why not. Tried once.
+    /// Checks whether hosts can be created here, and returns the reason if not. The result is cached.
     pub fn available() -> Result<(), String> {
         static TRIAL: OnceLock<Result<(), String>> = OnceLock::new();
         TRIAL.get_or_init(|| trial().map_err(|why| format!("{why:#}"))).clone()
     }
 
-    /// Machines with these names, and the addresses 10.0.0.1, 10.0.0.2 and so on in their order; all can reach all.
+    /// Creates fully connected machines with these names, at 10.0.0.1, 10.0.0.2 and so on.
     ///
-    /// Panics where there can be none: see [`Hosts::available`].
+    /// Panics if hosts cannot be created; see [`Hosts::available`].
     pub fn new(names: &[&str]) -> Self {
         leftovers::sweep();
         Self::build(names).unwrap_or_else(|why| panic!("no hosts can be made: {why:#}"))
     }
 
-    /// The same; where there can be none, says so on standard error, past what captures the output of tests.
+    /// Like `new`, but if hosts cannot be created, returns `None` and prints why, bypassing the test output capture.
     #[deprecated = "a skipped test counts as passed: use `Hosts::new` and mark the test as ignored"]
     pub fn or_skip(names: &[&str]) -> Option<Self> {
         match Self::available() {
             Ok(()) => Some(Self::new(names)),
             Err(why) => {
                 let test = std::thread::current().name().unwrap_or("a test").to_owned();
-                // In one piece, or those of other tests stand in between.
+                // A single write, so that other tests' output cannot interleave with it.
                 let told = format!("\nSKIPPED {test}: no hosts can be made here: {why}\n");
                 let _ = std::io::stderr().write_all(told.as_bytes());
                 None
@@ -101,34 +101,33 @@ impl Hosts {
         self.machine(name).address
     }
 
-    /// The command that runs a program on a machine. Its pid is the program's: nothing stands in between.
+    /// A command that runs `program` on a machine. The child's pid is the program's own, not a wrapper's.
     pub fn command(&self, name: &str, program: &str) -> Command {
         self.machine(name).namespace.command(program)
     }
 
-    /// Runs a function with the network of a machine: sockets that it opens are that machine's, wherever they are used
-    /// afterwards. All else is as ever.
+    /// Runs `run` in a machine's network namespace. Sockets that it opens stay on that machine, wherever they are used
+    /// afterwards. Only the network is affected.
     pub fn inside<T: Send>(&self, name: &str, run: impl FnOnce() -> T + Send) -> T {
         self.machine(name).namespace.inside(run)
     }
 
-    /// From now on, two machines hear nothing of each other.
+    /// Drops all packets between two machines, in both directions.
     pub fn cut(&self, one: &str, other: &str) {
         self.cut_one_way(one, other);
         self.cut_one_way(other, one);
     }
 
-    /// From now on, what one machine sends to another is lost on its way.
+    /// Drops all packets from one machine to another.
     ///
-    /// That is a broken direction of a link, and packets know nothing of connections: TCP needs both directions, so a
-    /// connection between the two stands still, and a new one does not come about, whoever opens it. What the other
-    /// machine sends does arrive, only nobody learns of it.
+    /// TCP needs both directions, so existing connections between the two stall, and neither can open a new one.
+    /// Packets in the other direction still arrive, but their acknowledgements are lost.
     pub fn cut_one_way(&self, from: &str, to: &str) {
         let _changing = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
         rules::drop_all_from(&self.machine(to).namespace, self.address(from)).expect("a rule can be added");
     }
 
-    /// From now on, something between two machines resets their connections, and refuses new ones, in both directions.
+    /// Resets the TCP connections between two machines and refuses new ones, in both directions, like a middlebox.
     pub fn reset(&self, one: &str, other: &str) {
         let _changing = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
         for (from, to) in [(one, other), (other, one)] {
@@ -141,7 +140,7 @@ impl Hosts {
         self.machines.iter().filter(|other| other.name != name).for_each(|other| self.cut(name, &other.name));
     }
 
-    /// Takes all cuts back. What was sent meanwhile stays lost; TCP sends it again, sooner or later.
+    /// Removes all cuts and resets. Dropped packets stay lost until TCP retransmits them.
     pub fn heal(&self) {
         let _changing = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
         for machine in &self.machines {
@@ -150,7 +149,7 @@ impl Hosts {
         }
     }
 
-    /// How many packets were lost by cuts, or reset, so far. A fault that was to bite has raised it.
+    /// The number of packets dropped or reset so far. A test can use it to check that a fault had an effect.
     pub fn dropped(&self) -> u64 {
         let _changing = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
         let standing = self.machines.iter().map(|machine| rules::dropped(&machine.namespace));
@@ -164,7 +163,7 @@ impl Hosts {
     }
 }
 
-/// Everything that hosts are made of, once.
+/// Tries creating hosts, running a program and changing rules, to find out whether they work here.
 fn trial() -> anyhow::Result<()> {
     ensure!(rustix::process::geteuid().is_root(), "network namespaces are for root, and this is another user");
     let hosts = Hosts::build(&["left", "right"])?;

@@ -1,4 +1,4 @@
-//! HTTP with nothing in between: the interface of one queen, without the client library under test.
+//! A minimal HTTP client for one queen, independent of the client library under test.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,29 +9,29 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-/// A queen on loopback takes a connection within this time, if it runs.
+/// The timeout for connecting to a queen on loopback.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Between two bytes of an answer, for who does not say otherwise; longer than any wait that tests ask a queen for.
+/// The default read timeout. It is longer than any wait that tests request from a queen.
 const READ_WITHIN: Duration = Duration::from_secs(30);
 
-/// The longest answer that is read, in bytes.
+/// The maximum size of a response body, in bytes.
 const MAX_ANSWER: usize = 256 << 20;
 
-/// From the head of an answer to its end.
+/// The timeout for reading a whole response body.
 const BODY_WITHIN: Duration = Duration::from_mins(1);
 
-/// The HTTP interface of one queen.
+/// An HTTP client for one queen.
 #[derive(Debug, Clone, Copy)]
 pub struct Http {
     address: SocketAddr,
     patience: Duration,
 }
 
-/// What a queen answered.
+/// An HTTP response.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// The status.
+    /// The status code.
     pub status: u16,
     /// The headers, their names in lower case.
     pub headers: BTreeMap<String, String>,
@@ -40,12 +40,12 @@ pub struct Answer {
 }
 
 impl Http {
-    /// The interface at an address.
+    /// Creates a client for the queen at `address`.
     pub fn at(address: SocketAddr) -> Self {
         Self { address, patience: READ_WITHIN }
     }
 
-    /// The same for who waits at most so long for a connection, and between two bytes of an answer.
+    /// Sets the read timeout. It also caps the timeout for connecting.
     #[must_use]
     pub fn within(self, patience: Duration) -> Self {
         Self { patience, ..self }
@@ -61,22 +61,22 @@ impl Http {
         format!("http://{}", self.address)
     }
 
-    /// GET; an error if nobody answers, whatever the status.
+    /// Sends a GET request. Any HTTP status is `Ok`; only the lack of a valid response is an error.
     pub fn get(self, path: &str) -> anyhow::Result<Answer> {
         self.ask("GET", path, "")
     }
 
-    /// POST of a JSON body.
+    /// Sends a POST request with a JSON body.
     pub fn post(self, path: &str, body: &str) -> anyhow::Result<Answer> {
         self.ask("POST", path, body)
     }
 
-    /// PUT of a JSON body.
+    /// Sends a PUT request with a JSON body.
     pub fn put(self, path: &str, body: &str) -> anyhow::Result<Answer> {
         self.ask("PUT", path, body)
     }
 
-    /// DELETE.
+    /// Sends a DELETE request.
     pub fn delete(self, path: &str) -> anyhow::Result<Answer> {
         self.ask("DELETE", path, "")
     }
@@ -87,7 +87,7 @@ impl Http {
         Ok(Answer { status, headers, body })
     }
 
-    /// Sends a request as HTTP/1.0, so that the body of the answer is simply the rest of the stream.
+    /// Sends a request as HTTP/1.0, so that the response body is simply the rest of the stream.
     pub(crate) fn open(
         self,
         method: &str,
@@ -129,7 +129,7 @@ fn read_head(reader: &mut impl BufRead) -> anyhow::Result<(u16, BTreeMap<String,
     }
 }
 
-/// Reads to the end of the stream, which must come within a time: an event stream, for one, has none.
+/// Reads to the end of the stream, with a deadline because some responses, such as event streams, never end.
 fn read_body(mut reader: BufReader<TcpStream>) -> anyhow::Result<String> {
     let deadline = Instant::now() + BODY_WITHIN;
     let mut body = Vec::new();
@@ -152,13 +152,13 @@ impl Answer {
         serde_json::from_str(&self.body).with_context(|| format!("status {}, not JSON: {:?}", self.status, self.body))
     }
 
-    /// The body as JSON, if the status says that all is well.
+    /// The body as JSON, or an error if the status is not 2xx.
     pub fn ok(&self) -> anyhow::Result<Value> {
         ensure!((200..300).contains(&self.status), "status {}: {}", self.status, self.body);
         if self.body.is_empty() { Ok(Value::Null) } else { self.json() }
     }
 
-    /// The stable end of the `type` of a problem document, such as `no-quorum`; nothing if it is none.
+    /// The last segment of a problem document's `type`, such as `no-quorum`. `None` if the body is not such a document.
     pub fn problem(&self) -> Option<String> {
         let document = self.json().ok()?;
         let kind = document.get("type")?.as_str()?;

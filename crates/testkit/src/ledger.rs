@@ -1,4 +1,4 @@
-//! What `append` nodes really did, by the file that they wrote to.
+//! Reads and checks the ledger, the file in which `append` nodes record when they actually start and end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,31 +6,31 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-/// An instance by the names that stand in the ledger.
+/// An instance: its graph id, node name and index.
 pub type Instance = (String, String, u32);
 
-/// A ledger that runs may be appending to.
+/// A ledger file. Running attempts may still be appending to it.
 #[derive(Debug, Clone)]
 pub struct Ledger {
     path: PathBuf,
 }
 
-/// One try of an instance, as the ledger shows it.
+/// One attempt of an instance, as recorded in the ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    /// Who ran it.
+    /// The forager that ran it.
     pub forager: String,
-    /// Its fence.
+    /// Its fencing token.
     pub fence: u64,
     /// The epoch in which it was sent.
     pub epoch: u64,
-    /// The line of its start, from 0.
+    /// The line number of its start, from 0.
     pub start_line: usize,
-    /// Milliseconds since 1970.
+    /// Its start time, in Unix milliseconds.
     pub started_at: u64,
-    /// The line of its end; nothing if it never came to it.
+    /// The line number of its end, or `None` if it has not ended.
     pub end_line: Option<usize>,
-    /// Milliseconds since 1970.
+    /// Its end time, in Unix milliseconds.
     pub ended_at: Option<u64>,
 }
 
@@ -47,29 +47,29 @@ struct Line {
 }
 
 impl Ledger {
-    /// A ledger in a file that need not be there yet.
+    /// Opens the ledger at `path`. The file need not exist yet.
     pub fn at(path: &Path) -> Self {
         Self { path: path.to_owned() }
     }
 
-    /// Where it is, as arguments of `append` name it.
+    /// The file's path, for the arguments of `append`.
     pub fn path(&self) -> &str {
         self.path.to_str().expect("a temporary folder has a name in UTF-8")
     }
 
-    /// How many lines stand in it.
+    /// The number of lines.
     pub fn len(&self) -> usize {
-        let text = fs::read_to_string(&self.path).unwrap_or_default(); // as long as nobody has written
+        let text = fs::read_to_string(&self.path).unwrap_or_default(); // the file does not exist before the first write
         text.lines().count()
     }
 
-    /// Whether nothing stands in it.
+    /// Whether the ledger has no lines.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// All attempts by instance, in the order in which they began. Panics when the ledger makes no sense: an end without
-    /// a start, or a second start or end of one attempt.
+    /// All attempts by instance, in start order. Panics if the ledger is inconsistent: it has an end without a start,
+    /// or a second start or end of one attempt.
     pub fn attempts(&self) -> BTreeMap<Instance, Vec<Attempt>> {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
         let complete = text.rsplit_once('\n').map_or("", |(complete, _)| complete);
@@ -99,18 +99,18 @@ impl Ledger {
         attempts
     }
 
-    /// The attempts of a node that is no array.
+    /// The attempts of a node that is not an array.
     pub fn attempts_of(&self, graph: &str, node: &str) -> Vec<Attempt> {
         self.attempts().remove(&(graph.to_owned(), node.to_owned(), 0)).unwrap_or_default()
     }
 
-    /// When something was first started in a higher epoch than this, in milliseconds since 1970.
+    /// The earliest start of an attempt in an epoch above `epoch`, in Unix milliseconds.
     pub fn first_start_above_epoch(&self, epoch: u64) -> Option<u64> {
         let attempts = self.attempts();
         attempts.values().flatten().filter(|attempt| attempt.epoch > epoch).map(|attempt| attempt.started_at).min()
     }
 
-    /// Asserts that nothing was started in this epoch after a moment (S4), in milliseconds since 1970.
+    /// Asserts that no attempt of `epoch` started after `at`, in Unix milliseconds (property S4).
     pub fn nothing_started_in_epoch_after(&self, epoch: u64, at: u64) {
         let attempts = self.attempts();
         let late = attempts.iter().flat_map(|(instance, of)| of.iter().map(move |attempt| (instance, attempt)));
@@ -118,7 +118,7 @@ impl Ledger {
         assert!(late.is_empty(), "these were started in epoch {epoch} after {at}: {late:?}");
     }
 
-    /// Asserts that exactly these nodes of a graph began, each once, and that each came to its end (S5).
+    /// Asserts that exactly these nodes of a graph started, each once, and that each ended (property S5).
     pub fn each_node_started_exactly_once<'n>(&self, graph: &str, nodes: impl IntoIterator<Item = &'n str>) {
         let attempts = self.attempts();
         let of_graph = attempts.iter().filter(|((of, _, _), _)| of == graph);
@@ -137,7 +137,7 @@ impl Ledger {
         );
     }
 
-    /// Asserts that no two attempts of an instance ran at the same time (S6), and that fences rise (S24).
+    /// Asserts that no two attempts of an instance overlapped, and that their fences increase (properties S6 and S24).
     pub fn no_overlapping_attempts(&self) {
         for (instance, attempts) in self.attempts() {
             for pair in attempts.windows(2) {
@@ -149,7 +149,7 @@ impl Ledger {
         }
     }
 
-    /// Asserts that no child began before all its parents had ended (S8). By the order of lines, so no clock is involved.
+    /// Asserts that no child started before all its parents had ended (property S8). It compares lines, not clocks.
     pub fn children_after_parents<'n>(&self, graph: &str, edges: impl IntoIterator<Item = (&'n str, &'n str)>) {
         let attempts = self.attempts();
         let of = |node: &str| &attempts[&(graph.to_owned(), node.to_owned(), 0)];
@@ -163,7 +163,7 @@ impl Ledger {
         }
     }
 
-    /// Of each child, the milliseconds from the end of its last parent to its own start, in rising order.
+    /// For each child, the milliseconds from the end of its last parent to its own start, in ascending order.
     pub fn ready_to_start_ms<'n>(&self, graph: &str, edges: impl IntoIterator<Item = (&'n str, &'n str)>) -> Vec<u64> {
         let attempts = self.attempts();
         let of =

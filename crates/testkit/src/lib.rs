@@ -1,17 +1,17 @@
-//! Clusters of real processes under a test's control, and what can be told about them from outside.
+//! Runs clusters of real processes for black-box tests.
 //!
 //! ```text
 //!  Cluster ──┬── Queen × 3    ─┐  each a Daemon: started, killed, paused, stopped, started again
 //!            └── Forager × N  ─┘
-//!     │  antfarm(…)  the command line, as people use it        Ledger     what tools really did
-//!     │  get(…)      the HTTP interface, of any queen or one   Events     what the queens say happened
+//!     │  antfarm(…)  runs the command line                     Ledger     what tools actually did
+//!     │  get(…)      calls the HTTP API                        Events     what the queens report
 //! ```
 //!
-//! [`Hosts`] are machines of their own for whatever a test starts itself, which can be cut off from each other.
+//! [`Hosts`] simulates separate machines for processes that a test starts itself, and can partition them.
 //!
-//! Nothing here looks into a process: whatever is asserted was read from a socket, a file or an exit status.
-//! Nothing outlives its owner: a dropped [`Cluster`] takes its processes and its folder with it, and a daemon ends
-//! when the process of the test does. Tests wait on conditions with [`wait_until`] and never sleep.
+//! Assertions use only what is visible from outside a process: sockets, files and exit statuses.
+//! Dropping a [`Cluster`] kills its processes and removes its directory, and daemons exit when the test process does.
+//! Tests wait on conditions with [`wait_until`] and never sleep.
 //!
 //! Load must not change the result of a test:
 //!

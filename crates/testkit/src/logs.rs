@@ -1,13 +1,13 @@
-//! The ends of logs, for whoever reads why a test failed.
+//! Prints the last lines of log files, to help diagnose a failed test.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Lines that are shown of each log.
+/// The number of lines printed from each log.
 const LAST_LINES: usize = 25;
 
-/// Prints the end of each log in a folder: of files `*.log`, and of files `log` one folder below.
+/// Prints the last lines of each `*.log` file in `folder`, and of each file named `log` in its subdirectories.
 pub fn print_log_tails(folder: &Path) {
     let Ok(entries) = fs::read_dir(folder) else { return };
     let entries = entries.filter_map(|entry| Some(entry.ok()?.path()));

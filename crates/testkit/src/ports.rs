@@ -1,4 +1,4 @@
-//! Ports of loopback that no other test has.
+//! Reserves blocks of loopback ports that no other test uses.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -9,24 +9,25 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, soc
 use crate::lock::Lock;
 use crate::{Dice, wait_until};
 
-/// Blocks lie below the ports that the kernel gives to outgoing connections, which could take one while its daemon is down.
+/// The first block's base port. Blocks lie below the ephemeral range, so that no outgoing connection can take a port
+/// while its daemon is down.
 const FIRST: u16 = 20_000;
-/// A block is eight ports and the same eight a hundred further on. 100 is 4 modulo 8, and of each eight only numbers 1
-/// to 4 are used: so blocks never meet.
+/// The distance between base ports. A block uses offsets 1 to 4 for HTTP and 101 to 104 for Raft. 100 is 4 modulo 8, so
+/// blocks never overlap.
 const STRIDE: u16 = 8;
 const BLOCKS: usize = 1_200;
 const RAFT_OFFSET: u16 = 100;
 
-/// A free block is found within this time.
+/// The timeout for finding a free block.
 const WITHIN: Duration = Duration::from_mins(1);
 
-/// Queens that a cluster begins with.
+/// The number of queens that a cluster starts with.
 pub(crate) const MAX_QUEENS: u16 = 3;
 
-/// The number of a queen that is added later; a block has ports for one.
+/// The id of a queen that is added later. A block has ports for one such queen.
 pub(crate) const LATE_QUEEN: u16 = MAX_QUEENS + 1;
 
-/// Ports for three queens, and a fourth, as `antfarm dev --base-port` wants them, held until it is dropped.
+/// Ports for up to four queens, laid out as for `antfarm dev --base-port`. They are reserved until this is dropped.
 #[derive(Debug)]
 pub struct Ports {
     base: u16,
@@ -34,7 +35,7 @@ pub struct Ports {
 }
 
 impl Ports {
-    /// Takes a block of which all ports are free.
+    /// Reserves a block whose ports are all free.
     pub fn take() -> Self {
         let mut dice = Dice::silent();
         wait_until("a free block of ports", WITHIN, || {
@@ -50,23 +51,24 @@ impl Ports {
         })
     }
 
-    /// What `antfarm dev --base-port` is told.
+    /// The value for `antfarm dev --base-port`.
     pub fn base(&self) -> u16 {
         self.base
     }
 
-    /// Where a queen, counted from 1, listens for clients and foragers.
+    /// The HTTP address of a queen, numbered from 1.
     pub fn http(&self, queen: u16) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.base + queen).into()
     }
 
-    /// Where it listens for its peers.
+    /// The Raft address of a queen, numbered from 1.
     pub fn raft(&self, queen: u16) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.base + RAFT_OFFSET + queen).into()
     }
 }
 
-/// Binds without listening: a child forked by another thread holds the socket until `exec`, and must not block the port.
+/// Binds without listening: a child forked by another thread holds the socket until `exec`, and must not block the
+/// port.
 fn check_free(address: SocketAddr) -> rustix::io::Result<()> {
     let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     sockopt::set_socket_reuseaddr(&socket, true)?;

@@ -1,4 +1,4 @@
-//! Which processes there are, by what `/proc` says.
+//! Finds processes through `/proc` and sends signals to them.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +10,7 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, se
 
 use crate::wait_until;
 
-/// A signal takes effect within this time.
+/// The timeout for a signal to take effect.
 const SIGNAL_WITHIN: Duration = Duration::from_secs(30);
 
 /// Whether a process with this pid runs. A zombie does not, unless only its main thread has exited.
@@ -20,7 +20,7 @@ pub fn is_alive(pid: i32) -> bool {
     state(pid).is_some_and(|state| !"ZX".contains(state) || has_other_threads())
 }
 
-/// The processes whose command line names something in a folder, or that work in it.
+/// The other processes whose command line contains a path in `folder`, or whose working directory is in it.
 pub fn processes_in(folder: &Path) -> Vec<i32> {
     let prefix = format!("{}/", folder.display());
     let named = |pid: i32| {
@@ -39,7 +39,7 @@ pub fn child_processes(parent: i32) -> Vec<(i32, String)> {
     pids.into_iter().filter(|pid| is_alive(*pid)).map(|pid| (pid, command_line(pid).join(" "))).collect()
 }
 
-/// The keeper of the forager with this data folder, if there is one.
+/// The pid of the keeper for the forager data directory `data`, if one is running.
 pub fn keeper_of(data: &Path) -> Option<i32> {
     let is_keeper = |line: &[String]| {
         line.get(1).is_some_and(|name| name == "keeper") && line.iter().any(|argument| Path::new(argument) == data)
@@ -47,7 +47,7 @@ pub fn keeper_of(data: &Path) -> Option<i32> {
     all().find(|pid| is_alive(*pid) && is_keeper(&command_line(*pid)))
 }
 
-/// The sentries of that forager's programs.
+/// The pids of the running sentries for the forager data directory `data`.
 pub fn sentries_of(data: &Path) -> Vec<i32> {
     let is_sentry = |line: &[String]| {
         line.get(1).is_some_and(|name| name == "sentry")
@@ -56,7 +56,7 @@ pub fn sentries_of(data: &Path) -> Vec<i32> {
     all().filter(|pid| is_alive(*pid) && is_sentry(&command_line(*pid))).collect()
 }
 
-/// SIGSTOP. Returns when all threads of the process have stopped.
+/// Sends SIGSTOP, and waits until all threads of the process have stopped.
 pub fn pause(pid: i32) {
     signal(pid, Signal::STOP);
     wait_until("a process to stand still", SIGNAL_WITHIN, || {
@@ -68,22 +68,22 @@ pub fn pause(pid: i32) {
     });
 }
 
-/// SIGCONT.
+/// Sends SIGCONT.
 pub fn resume(pid: i32) {
     signal(pid, Signal::CONT);
 }
 
-/// SIGKILL.
+/// Sends SIGKILL.
 pub fn kill(pid: i32) {
     signal(pid, Signal::KILL);
 }
 
-/// `R`, `S`, `T` for stopped, `Z` for a zombie; nothing if there is no such process.
+/// The process state, such as `R`, `S`, `T` (stopped) or `Z` (zombie). `None` if there is no such process.
 pub fn state(pid: i32) -> Option<char> {
     field(pid, 0)?.chars().next()
 }
 
-/// Sends a signal; a process that is gone has no use for it.
+/// Sends a signal. Ignores errors, because the process may have exited.
 pub fn signal(pid: i32, signal: Signal) {
     if let Some(pid) = Pid::from_raw(pid) {
         let _ = kill_process(pid, signal);
@@ -107,7 +107,7 @@ fn all() -> impl Iterator<Item = i32> {
     entries.filter_map(|entry| entry.expect("/proc is readable").file_name().to_str()?.parse().ok())
 }
 
-/// A field of `/proc/PID/stat`, counted from the one behind the name of the program.
+/// A field of `/proc/PID/stat`. Field 0 is the one after the program name.
 fn field(pid: i32, number: usize) -> Option<String> {
     let stat = match fs::read(format!("/proc/{pid}/stat")) {
         // `hidepid` denies access to the processes of other users.

@@ -1,4 +1,4 @@
-//! A relay before a queen, which tells what clients ask through it.
+//! A TCP proxy in front of a queen that records the clients' HTTP requests.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -8,13 +8,13 @@ use std::thread::{self, JoinHandle};
 
 use crate::Http;
 
-/// Bytes that are passed on at once.
+/// The size of the copy buffer.
 const PIECE_BYTES: usize = 16 << 10;
 
-/// What ends the first line of a request.
+/// The end of an HTTP request line.
 const VERSION: &[u8] = b" HTTP/1.1\r\n";
 
-/// Passes on what clients say to a queen and what it says to them. Dropping it ends all connections through it.
+/// Forwards traffic between clients and one queen. Dropping it closes all its connections.
 #[derive(Debug)]
 pub struct Relay {
     address: SocketAddr,
@@ -25,14 +25,14 @@ pub struct Relay {
 #[derive(Debug, Default)]
 struct Passed {
     asked: Mutex<Vec<String>>,
-    /// Answers to the requests for events that have begun and not ended.
+    /// The number of open event streams.
     streams: Mutex<usize>,
     connections: Mutex<Vec<TcpStream>>,
     is_over: AtomicBool,
 }
 
 impl Relay {
-    /// A relay before a queen, at a port of its own.
+    /// Starts a relay to `queen` on a free loopback port.
     pub fn before(queen: Http) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
         let address = listener.local_addr().expect("it is bound");
@@ -49,12 +49,12 @@ impl Relay {
         format!("http://{}", self.address)
     }
 
-    /// What was asked so far, as `GET /v1/graphs/nightly`.
+    /// The requests so far, each in the form `GET /v1/graphs/nightly`.
     pub fn asked(&self) -> Vec<String> {
         lock(&self.passed.asked).clone()
     }
 
-    /// Whether events are streaming through it.
+    /// Whether an event stream is open through it.
     pub fn streams(&self) -> bool {
         *lock(&self.passed.streams) > 0
     }
@@ -65,10 +65,10 @@ impl Drop for Relay {
         self.passed.is_over.store(true, Ordering::SeqCst);
         let _ = TcpStream::connect(self.address); // wakes the thread that accepts
         if let Some(accepts) = self.accepts.take() {
-            let _ = accepts.join(); // a panic there was printed
+            let _ = accepts.join(); // any panic has already been printed
         }
         for connection in lock(&self.passed.connections).drain(..) {
-            let _ = connection.shutdown(Shutdown::Both); // it may have ended by itself
+            let _ = connection.shutdown(Shutdown::Both); // it may be closed already
         }
     }
 }
@@ -78,7 +78,7 @@ fn accept(listener: &TcpListener, queen: SocketAddr, passed: &Arc<Passed>) {
         if passed.is_over.load(Ordering::SeqCst) {
             return;
         }
-        // A queen that does not take connections is one that hangs up.
+        // If the queen refuses the connection, close the client's.
         let (Ok(client), Ok(queen)) = (client, TcpStream::connect(queen)) else { continue };
         let copy = |stream: &TcpStream| stream.try_clone().expect("a socket can be opened twice");
         lock(&passed.connections).extend([copy(&client), copy(&queen)]);
@@ -122,7 +122,7 @@ fn note_streams(from: TcpStream, to: TcpStream, passed: &Passed, wants_events: &
     }
 }
 
-/// Until one of the two ends; then both do.
+/// Copies bytes and passes them to `note` until either stream ends, then closes both.
 fn pass_on(mut from: TcpStream, mut to: TcpStream, mut note: impl FnMut(&[u8])) {
     let mut piece = [0; PIECE_BYTES];
     while let Ok(length @ 1..) = from.read(&mut piece) {
@@ -132,7 +132,7 @@ fn pass_on(mut from: TcpStream, mut to: TcpStream, mut note: impl FnMut(&[u8])) 
         }
     }
     for stream in [from, to] {
-        let _ = stream.shutdown(Shutdown::Both); // it may have ended by itself
+        let _ = stream.shutdown(Shutdown::Both); // it may be closed already
     }
 }
 

@@ -1,4 +1,4 @@
-//! A temporary folder, with which everything ends that runs in it.
+//! A temporary directory that also cleans up the processes that use it.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,8 @@ const TMPFS_MIN_BYTES: u64 = 2 << 30;
 
 /// Where tests keep files: `TMPDIR` if it is set, otherwise a tmpfs if a usable one is mounted, otherwise `/tmp`.
 ///
-/// On a shared disk, one slow `fsync` stalls every process of a cluster at once, which causes elections and expires leases.
+/// On a shared disk, one slow `fsync` stalls every process of a cluster at once, which causes elections and expires
+/// leases.
 pub fn temp_root() -> PathBuf {
     let is_usable = access(TMPFS, Access::WRITE_OK).and_then(|()| statvfs(TMPFS)).is_ok_and(|mount| {
         mount.f_bavail.saturating_mul(mount.f_frsize) >= TMPFS_MIN_BYTES
@@ -23,12 +24,12 @@ pub fn temp_root() -> PathBuf {
     if is_usable && std::env::var_os("TMPDIR").is_none() { TMPFS.into() } else { std::env::temp_dir() }
 }
 
-/// A temporary folder. Dropping it kills the processes that it has to do with, and removes it.
+/// A temporary directory. Dropping it kills the processes that run in it or name a path in it, and removes it.
 #[derive(Debug)]
 pub struct Scratch(TempDir);
 
 impl Scratch {
-    /// A new folder.
+    /// Creates a temporary directory.
     #[expect(clippy::new_without_default, reason = "two calls make two folders")]
     pub fn new() -> Self {
         Self(
@@ -39,7 +40,7 @@ impl Scratch {
         )
     }
 
-    /// The folder.
+    /// The directory's path.
     pub fn folder(&self) -> &Path {
         self.0.path()
     }
@@ -49,7 +50,7 @@ impl Scratch {
         self.0.path().join(name)
     }
 
-    /// Writes a file into it.
+    /// Writes a file in the directory and returns its path.
     pub fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
         std::fs::write(&path, text).expect("a temporary folder can be written");

@@ -14,7 +14,7 @@ const AT_ONCE: u32 = 8;
 /// Long enough for all other tests to finish first.
 const WITHIN: Duration = Duration::from_mins(30);
 
-/// The right to run a cluster, held until it is dropped.
+/// A permit to run a cluster, held until it is dropped.
 #[derive(Debug)]
 pub struct Turn(#[expect(dead_code, reason = "dropping the locks ends the turn")] Vec<Lock>);
 
@@ -30,7 +30,8 @@ impl Turn {
 
     /// Waits until no cluster runs, and keeps others from starting. For tests that saturate the CPU or measure time.
     ///
-    /// Such tests run last, and each holds a test thread until then: `RUST_TEST_THREADS` must leave enough for the others.
+    /// Such tests run last, and each holds a test thread until then: `RUST_TEST_THREADS` must leave enough for the
+    /// others.
     pub fn exclusive() -> Self {
         static QUEUE: Mutex<()> = Mutex::new(());
         let _only_poller = QUEUE.lock();

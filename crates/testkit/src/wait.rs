@@ -1,19 +1,18 @@
-//! The only place in which tests wait.
+//! Polls a condition with a timeout. Tests use this instead of sleeping.
 
 use std::time::{Duration, Instant};
 
 use crate::seed;
 
-/// Between two looks at a condition.
+/// The minimum interval between two polls.
 pub(crate) const PAUSE: Duration = Duration::from_millis(10);
 
 /// Long waits poll less often, to leave the CPU to the processes under test.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
-/// Looks again and again until `look` finds what is waited for, and returns it.
+/// Polls `look` until it returns `Ok`, and returns the value.
 ///
-/// Panics when it was not found `within` that time, and says what was waited for, how it stood at the last look, and the
-/// seed.
+/// Panics after `within`, with a message that contains `what`, the last error and the seed.
 pub fn wait_until<T>(what: &str, within: Duration, mut look: impl FnMut() -> anyhow::Result<T>) -> T {
     let began = Instant::now();
     let deadline = began + within;

@@ -10,11 +10,11 @@ use serde::Deserialize;
 /// A workflow's shape, read independently of how `antfarm submit` reads it.
 #[derive(Debug, Clone)]
 pub struct Workflow {
-    /// The file.
+    /// The path of the workflow file.
     pub path: PathBuf,
-    /// The tasks, by their ids.
+    /// The task ids.
     pub tasks: Vec<String>,
-    /// Parent and child.
+    /// The dependencies, as `(parent, child)` pairs.
     pub edges: Vec<(String, String)>,
 }
 
@@ -65,7 +65,7 @@ impl Workflow {
         Self { path: path.to_owned(), tasks: tasks.into_iter().map(|task| task.id).collect(), edges }
     }
 
-    /// The name of the file without its extension, which is the id of the graph, too.
+    /// The file name without its extension, which is also the graph id.
     pub fn name(&self) -> &str {
         self.path.file_stem().and_then(|stem| stem.to_str()).expect("the file has a name in UTF-8")
     }
@@ -80,7 +80,7 @@ impl Workflow {
         self.tasks.iter().map(String::as_str)
     }
 
-    /// Parent and child.
+    /// The dependencies, as `(parent, child)` pairs.
     pub fn links(&self) -> impl Iterator<Item = (&str, &str)> {
         self.edges.iter().map(|(parent, child)| (parent.as_str(), child.as_str()))
     }

@@ -1,4 +1,4 @@
-//! The configurations of daemons, as people write them.
+//! Generates the TOML configuration files of a test cluster's queens and foragers.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -39,7 +39,7 @@ pub(super) fn queen(spec: &ClusterSpec, id: u16, ports: &Ports, folder: &Path) -
     )
 }
 
-/// The configuration of a queen that joins others at these addresses.
+/// The configuration of a queen that joins the cluster through the Raft addresses in `join`.
 pub(super) fn late_queen(
     id: u16,
     join: impl Iterator<Item = SocketAddr>,
@@ -69,7 +69,7 @@ pub(super) fn forager(spec: &ClusterSpec, name: &str, ports: &Ports, folder: &Pa
         spec.forager_settings,
     );
     for (tool, command) in &spec.tools {
-        let _ = write!(text, "\n[tools.{tool}]\ncommand = {}\n", toml::Value::from(command.clone())); // a String takes all
+        let _ = write!(text, "\n[tools.{tool}]\ncommand = {}\n", toml::Value::from(command.clone())); // cannot fail
     }
     text
 }

@@ -1,11 +1,11 @@
-//! What a cluster is to be.
+//! The builder for test clusters.
 
 use std::path::{Path, PathBuf};
 
 use super::{Cluster, config};
 use crate::ports::MAX_QUEENS;
 
-/// What a cluster is to be.
+/// A builder for a `Cluster`. The default is three queens and three foragers with 8 slots each.
 #[derive(Debug, Clone)]
 pub struct ClusterSpec {
     pub(super) binary: Option<PathBuf>,
@@ -50,55 +50,55 @@ impl ClusterSpec {
         self
     }
 
-    /// Runs no other cluster beside this one; see [`Turn::exclusive`](crate::Turn::exclusive).
+    /// Runs no other cluster at the same time; see [`Turn::exclusive`](crate::Turn::exclusive).
     #[must_use]
     pub fn exclusive(mut self) -> Self {
         self.exclusive = true;
         self
     }
 
-    /// Another number of foragers.
+    /// Sets the number of foragers.
     #[must_use]
     pub fn foragers(mut self, foragers: u16) -> Self {
         self.foragers = foragers;
         self
     }
 
-    /// Another number of slots of each forager.
+    /// Sets the number of slots of each forager.
     #[must_use]
     pub fn slots(mut self, slots: u32) -> Self {
         self.slots = slots;
         self
     }
 
-    /// A program that all foragers have. Its manifest is for the test to give.
+    /// Configures a tool's command on all foragers. The test must declare the tool's manifest itself.
     #[must_use]
     pub fn program(mut self, name: &str, command: &[&str]) -> Self {
         self.tools.push((name.to_owned(), command.iter().map(ToString::to_string).collect()));
         self
     }
 
-    /// A shell script that all foragers have as a program.
+    /// Configures a tool on all foragers that runs a shell script.
     #[must_use]
     pub fn script(self, name: &str, script: &str) -> Self {
         self.program(name, &["/bin/sh", "-c", script])
     }
 
-    /// Tables (TOML) for every queen's configuration.
+    /// Appends TOML to every queen's configuration.
     #[must_use]
     pub fn queen_settings(mut self, toml: &str) -> Self {
         self.queen_settings.push_str(toml);
         self
     }
 
-    /// Tables (TOML) for every forager's configuration.
+    /// Appends TOML to every forager's configuration.
     #[must_use]
     pub fn forager_settings(mut self, toml: &str) -> Self {
         self.forager_settings.push_str(toml);
         self
     }
 
-    /// Starts it, and waits until there is a leader that has every forager.
+    /// Starts the cluster, and waits until it has a leader and all foragers are ready.
     pub fn start(mut self) -> Cluster {
         if !self.default_timeouts {
             self.queen_settings = config::with_long_election_timeouts(&self.queen_settings);

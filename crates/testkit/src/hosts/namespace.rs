@@ -1,4 +1,4 @@
-//! A network namespace: made, wired, entered, removed.
+//! Creates, connects, enters and removes a network namespace.
 
 use std::fs::File;
 use std::net::Ipv4Addr;
@@ -10,18 +10,18 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use super::system::ip;
 use crate::kill;
 
-/// Where `ip` keeps the names.
+/// The directory in which `ip` registers named namespaces.
 pub(super) const FOLDER: &str = "/var/run/netns";
 
-/// Processes of a namespace are looked for and killed this often: one may be starting another meanwhile.
+/// The maximum number of rounds of killing a namespace's processes. One is not enough, because they may be forking.
 const ROUNDS_OF_KILLING: usize = 20;
 
-/// A network namespace with a name. Dropping it kills what runs in it, and removes it with its links and rules.
+/// A named network namespace. Dropping it kills its processes, and removes it with its links and rules.
 #[derive(Debug)]
 pub(super) struct Namespace(String);
 
 impl Namespace {
-    /// A new one, with nothing but loopback.
+    /// Creates a namespace with only a loopback interface.
     pub(super) fn create(name: String) -> anyhow::Result<Self> {
         ip(&format!("netns add {name}"))?;
         let namespace = Self(name);
@@ -29,7 +29,7 @@ impl Namespace {
         Ok(namespace)
     }
 
-    /// One that somebody else made, to be removed.
+    /// Takes ownership of an existing namespace, so that dropping it removes it.
     pub(super) fn adopt(name: String) -> Self {
         Self(name)
     }
@@ -39,12 +39,12 @@ impl Namespace {
         &self.0
     }
 
-    /// Runs `ip` in it, once for each line.
+    /// Runs `ip` in the namespace, once for each line of arguments.
     pub(super) fn configure(&self, lines: &[&str]) -> anyhow::Result<()> {
         lines.iter().try_for_each(|line| ip(&format!("-n {} {line}", self.0)).map(drop))
     }
 
-    /// Lays a cable to a switch, and takes an address.
+    /// Connects the namespace to a switch with a veth pair, and assigns `address`.
     pub(super) fn plug_into(&self, switch: &Self, port: u8, address: Ipv4Addr) -> anyhow::Result<()> {
         switch.configure(&[
             &format!("link add port{port} type veth peer name eth0 netns {}", self.0),
@@ -53,14 +53,14 @@ impl Namespace {
         self.configure(&[&format!("address add {address}/24 dev eth0"), "link set eth0 up"])
     }
 
-    /// The command that runs a program in it. `ip` becomes the program, so the pid is its own.
+    /// A command that runs `program` in the namespace. `ip` execs it, so the child's pid is the program's.
     pub(super) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.0, program]);
         command
     }
 
-    /// Runs a function on a thread in it.
+    /// Runs `run` on a new thread that has entered the namespace.
     pub(super) fn inside<T: Send>(&self, run: impl FnOnce() -> T + Send) -> T {
         let entered = || {
             let namespace = File::open(format!("{FOLDER}/{}", self.0)).expect("a namespace has a file");
@@ -73,7 +73,7 @@ impl Namespace {
     }
 
     fn processes(&self) -> Vec<i32> {
-        let pids = ip(&format!("netns pids {}", self.0)).unwrap_or_default(); // it is gone
+        let pids = ip(&format!("netns pids {}", self.0)).unwrap_or_default(); // the namespace may be gone
         pids.lines().filter_map(|line| line.trim().parse().ok()).collect()
     }
 }
@@ -87,6 +87,6 @@ impl Drop for Namespace {
             }
             processes.into_iter().for_each(kill);
         }
-        let _ = ip(&format!("netns delete {}", self.0)); // two tests may sweep up the same
+        let _ = ip(&format!("netns delete {}", self.0)); // another test may be removing the same leftover
     }
 }

@@ -1,21 +1,21 @@
-//! What a machine is not to hear, as rules that count.
+//! The iptables rules that drop or reset a machine's incoming packets, and their packet counters.
 
 use std::net::Ipv4Addr;
 
 use super::namespace::Namespace;
 use super::system::run;
 
-/// Another call of `iptables` is waited for at most this long, in seconds.
+/// How long `iptables` waits for its lock, in seconds.
 const WAIT_SECONDS: &str = "10";
 
-/// What arrives from an address is lost on its last step: the sender has done all that it can.
+/// Drops all packets from `address` at the receiver, so that the sender sees no error.
 pub(super) fn drop_all_from(namespace: &Namespace, address: Ipv4Addr) -> anyhow::Result<()> {
     iptables(namespace, &format!("--append INPUT --source {address} --jump DROP"))?;
     Ok(())
 }
 
-/// What arrives from an address is answered with a reset, as a box between networks might: who speaks learns that the
-/// connection is broken, and new ones are refused. Resets themselves pass.
+/// Answers TCP packets from `address` with a reset, like a middlebox. A connection breaks when the sender next uses it,
+/// and new ones are refused. Reset packets themselves pass.
 pub(super) fn reset_all_from(namespace: &Namespace, address: Ipv4Addr) -> anyhow::Result<()> {
     let what = format!("--protocol tcp ! --tcp-flags RST RST --source {address}");
     iptables(namespace, &format!("--append INPUT {what} --jump REJECT --reject-with tcp-reset"))?;
@@ -29,7 +29,7 @@ pub(super) fn remove(namespace: &Namespace) -> anyhow::Result<u64> {
     Ok(dropped)
 }
 
-/// How many packets the rules that stand have dropped or reset.
+/// The number of packets that the current rules have dropped or reset.
 pub(super) fn dropped(namespace: &Namespace) -> anyhow::Result<u64> {
     let rules = iptables(namespace, "--list INPUT --numeric --verbose --exact")?;
     let counts = rules.lines().filter_map(|line| {

@@ -1,4 +1,4 @@
-//! The programs that make networks, run to their end.
+//! Runs the system commands that set up networks.
 
 use std::ffi::OsStr;
 use std::process::{Command, Stdio};
@@ -17,7 +17,7 @@ pub(super) fn run(command: &mut Command) -> anyhow::Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Runs `ip` with these words.
+/// Runs `ip` with these whitespace-separated arguments.
 pub(super) fn ip(words: &str) -> anyhow::Result<String> {
     run(Command::new("ip").args(words.split_whitespace()))
 }

@@ -1,4 +1,4 @@
-//! What hosts promise.
+//! Tests of `Hosts`: partitions, resets and cleanup.
 
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::wait_until;
 
 const SOON: Duration = Duration::from_secs(10);
 
-/// Long enough for a packet between namespaces, short enough for one that never comes.
+/// A timeout long enough for a packet between namespaces, and short enough to wait out for a dropped one.
 const A_MOMENT: Duration = Duration::from_millis(300);
 
 const PORT: u16 = 7_101;
@@ -99,7 +99,7 @@ fn what_runs_on_hosts_ends_with_them_and_nothing_is_left() {
     let mut sleeper = hosts.command("left", "sleep").arg("613").spawn().expect("it can be run");
     let prefix = hosts.machine("left").namespace.name().trim_end_matches("host-left").to_owned();
     assert_eq!(names().iter().filter(|name| name.starts_with(&prefix)).count(), 3);
-    // Its pid is the program's own: what is killed by it is not a shell around it.
+    // The child's pid is the program's own, not that of a wrapper.
     wait_until("the program", SOON, || {
         let program = std::fs::read_to_string(format!("/proc/{}/comm", sleeper.id()))?;
         ensure!(program.trim() == "sleep", "it is {program}");

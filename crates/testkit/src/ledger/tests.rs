@@ -1,4 +1,4 @@
-//! Each check finds its own fault, and nothing in a ledger without faults.
+//! Tests that each ledger check detects its violation and accepts a valid ledger.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -31,7 +31,7 @@ fn with_ledger<T>(lines: &[Written<'_>], look: impl FnOnce(&Ledger) -> T) -> T {
     look(&Ledger::at(&scratch.write("ledger", &text)))
 }
 
-/// What a check says to these lines.
+/// The panic message of `check` on a ledger with these lines.
 fn complaint(lines: &[Written<'_>], check: impl FnOnce(&Ledger)) -> String {
     let complaint =
         catch_unwind(AssertUnwindSafe(|| with_ledger(lines, check))).expect_err("the check finds the fault");

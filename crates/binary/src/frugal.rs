@@ -1,7 +1,7 @@
-//! A deserializer around another one, which asks it for borrowed texts and passes no promised lengths on.
+//! A deserializer wrapper that keeps length prefixes from causing large allocations.
 //!
-//! One wrapper stands around everything that serde hands back and forth: the deserializer, the visitor, the accesses to
-//! parts, the seeds. So it is around every value, however deep it lies.
+//! It requests borrowed strings and bytes, and caps the size hints of sequences and maps. `Frugal` wraps every
+//! deserializer, visitor, accessor and seed that serde passes around, so it applies at any nesting depth.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use serde::de::{
     VariantAccess, Visitor,
 };
 
-/// Elements that a list may make room for before it has seen them.
+/// The cap on size hints: how many elements a collection may preallocate.
 const ELEMENTS_IN_ADVANCE: usize = 16;
 
-/// A value that was read frugally.
+/// A value that is deserialized through `Frugal`.
 pub(crate) struct Owned<T>(pub(crate) T);
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Owned<T> {
@@ -24,7 +24,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Owned<T> {
 
 struct Frugal<X>(X);
 
-/// Deserializer methods that are passed on under a name, with a wrapper around the visitor.
+/// Generates deserializer methods that wrap the visitor and forward to the method named after `as`.
 macro_rules! pass_on {
     ($($method:ident as $inner:ident($($argument:ident: $type:ty),*);)*) => {
         $(fn $method<V: Visitor<'de>>(self, $($argument: $type,)* visitor: V) -> Result<V::Value, Self::Error> {
@@ -41,7 +41,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Frugal<D> {
     }
 
     pass_on! {
-        // Borrowed, these are looked for in the input before they are copied.
+        // The borrowing variants check that the input has the bytes before anything is allocated.
         deserialize_string as deserialize_str();
         deserialize_byte_buf as deserialize_bytes();
 
@@ -77,7 +77,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Frugal<D> {
     }
 }
 
-/// Visitor methods for whole values, which are passed on as they are.
+/// Generates visitor methods that forward a leaf value unchanged.
 macro_rules! visit {
     ($($method:ident($type:ty);)*) => {
         $(fn $method<E: Error>(self, value: $type) -> Result<Self::Value, E> {

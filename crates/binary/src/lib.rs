@@ -1,10 +1,10 @@
-//! bincode, read in no more memory than the input accounts for.
+//! bincode encoding and decoding, with memory use bounded by the input size.
 //!
-//! bincode believes the lengths that it reads: a text that claims 60 MiB gets 60 MiB, even if ten bytes follow, and a list
-//! gets room for a megabyte of elements in advance. What stands here looks first whether the bytes are there, and lets
-//! lists grow as their elements arrive.
+//! bincode trusts length prefixes: it allocates 60 MiB for a string that claims that size, even if only ten bytes
+//! follow, and preallocates up to a megabyte for a list. This crate checks that the bytes are present before it
+//! allocates, and lets lists grow as their elements are decoded.
 //!
-//! Pure, and the only crate that names bincode. Which types are written, and what stands before them, their owners know.
+//! It is pure, and the only crate that uses bincode. Its callers define the encoded types and any headers.
 
 mod frugal;
 
@@ -13,22 +13,22 @@ use serde::de::DeserializeOwned;
 
 use frugal::Owned;
 
-/// The bytes of a value.
+/// Encodes a value.
 ///
 /// # Panics
-/// If its type holds what bincode cannot say, such as a sequence whose length is not known. Stored and sent types do not.
+/// If bincode cannot encode the type, such as a sequence of unknown length. All stored and sent types can be encoded.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     bincode::serde::encode_to_vec(value, bincode::config::standard())
         .expect("stored and sent types hold only what bincode can say")
 }
 
-/// The value that the bytes are from their first to their last, if they are one.
+/// Decodes a value. Returns `None` if the input is invalid or has trailing bytes.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, consumed) = decode_first(bytes)?;
     (consumed == bytes.len()).then_some(value)
 }
 
-/// The value at the beginning of the bytes, and how many of them it takes.
+/// Decodes the value at the start of `bytes`, and returns it with the number of bytes consumed.
 pub fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
     let read = bincode::serde::borrow_decode_from_slice::<Owned<T>, _>(bytes, bincode::config::standard());
     read.ok().map(|(Owned(value), consumed)| (value, consumed))

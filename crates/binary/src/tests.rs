@@ -1,4 +1,4 @@
-//! The same values as bincode's own reading, in less memory.
+//! Tests that decoding returns the same values as plain bincode, with bounded memory.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::*;
 
-/// One of everything that serde knows.
+/// A type that covers the main parts of serde's data model.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum Everything {
     Unit,
@@ -49,11 +49,11 @@ fn what_was_written_is_read_and_nothing_may_follow() {
 #[test]
 fn hostile_bytes_are_read_as_bincode_reads_them_or_refused() {
     let target = Target::new(env!("CARGO_MANIFEST_DIR"), "everything").samples(all().iter().map(encode));
-    // Two bytes for each element, which is 24 in memory, three times while the list grows.
+    // An element takes 2 bytes of input and 24 of memory, or three times that while the list grows.
     let dense = |elements| encode(&Everything::List(vec![(0, None); elements]));
     target.takes(36).dense(dense).run(decode_first::<Everything>, |bytes, read| {
         if bytes.len() < 8_000 {
-            // Compared as text, in which a number that is none equals itself.
+            // Compare the debug output, because NaN does not equal itself.
             assert_eq!(Some(format!("{read:?}")), theirs::<Everything>(bytes).map(|read| format!("{read:?}")));
         }
         let (value, consumed) = read;

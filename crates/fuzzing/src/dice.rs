@@ -1,11 +1,11 @@
-//! Random numbers that can be had again.
+//! Seeded random numbers, so that a run can be reproduced.
 
-/// Numbers that follow from a seed and a name (splitmix64, by Steele, Lea and Flood).
+/// A random number generator seeded from a seed and a name (splitmix64, by Steele, Lea and Flood).
 #[derive(Debug)]
 pub(crate) struct Dice(u64);
 
 impl Dice {
-    /// The dice of one target; its name keeps them apart from those of others.
+    /// Creates a target's generator. Different names give different sequences.
     pub(crate) fn named(seed: u64, name: &str) -> Self {
         Self(name.bytes().fold(seed, |state, byte| (state ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)))
     }
@@ -18,7 +18,7 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`; 0 if there is none.
+    /// A random number below `end`, or 0 if `end` is 0.
     pub(crate) fn below(&mut self, end: usize) -> usize {
         usize::try_from(self.next() % (end as u64).max(1)).expect("it is less than a usize")
     }
@@ -28,12 +28,12 @@ impl Dice {
         self.below(times) == 0
     }
 
-    /// One of several.
+    /// A random element of `several`.
     pub(crate) fn one_of<T: Copy>(&mut self, several: &[T]) -> T {
         several[self.below(several.len())]
     }
 
-    /// A range within `0..length`, which may be empty, and is short more often than long.
+    /// A random, possibly empty range within `0..length`, biased towards short ones.
     pub(crate) fn range(&mut self, length: usize) -> std::ops::Range<usize> {
         let start = self.below(length + 1);
         let most = if self.once_in(4) { length } else { 16 };

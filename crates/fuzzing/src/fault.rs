@@ -1,20 +1,20 @@
-//! What a decoder did that it must not do.
+//! The ways in which a decoder can fail a fuzz run.
 
 use std::fmt;
 
-/// What a decoder did that it must not do.
+/// A failure of a decoder on one input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// It panicked.
+    /// The decoder panicked with this message.
     Panicked(String),
-    /// It held more memory than its input accounts for, in bytes.
+    /// Its peak memory exceeded the limit for the input's size. Both are in bytes.
     TookTooMuch { peak: usize, allowed: usize },
-    /// What it read does not keep a promise.
+    /// The decoded value failed the target's property check with this message.
     BrokeAPromise(String),
 }
 
 impl Fault {
-    /// Whether another fault is of the same kind, so that a smaller input may stand for this one.
+    /// Whether both failures are of the same kind. A minimized input must keep the kind.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }

@@ -1,11 +1,11 @@
-//! Hostile bytes for decoders: what no decoder may do with them, and the bytes themselves.
+//! A mutation fuzzer for decoders that checks for panics, excessive memory use and violated properties.
 //!
-//! A [`Target`] is a decoder with samples of what it reads. Running it feeds the decoder with its corpus, with beginnings
-//! of its samples, and with mutations of both, on one thread with a small stack. It fails if the decoder panics, if it
-//! takes more memory than its input accounts for, or if what it read does not keep what the target promises of it.
+//! A [`Target`] is a decoder with samples of valid input. A run feeds it its corpus, prefixes of its samples and
+//! mutations of both, on one thread with a small stack. The run fails if the decoder panics, if it exceeds the memory
+//! limit for the input's size, or if a decoded value violates the target's properties.
 //!
-//! The crate is for tests only: whoever links it counts allocations, on each thread for itself. `DESIGN.md` beside it
-//! lists all targets.
+//! Use this crate only in tests: linking it installs an allocator that counts allocations per thread. `DESIGN.md` lists
+//! all targets.
 
 mod dice;
 mod fault;

@@ -1,4 +1,4 @@
-//! How much memory a call takes, and whether it panics.
+//! Measures a call's peak memory and catches its panics.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -6,23 +6,23 @@ use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
 thread_local! {
-    /// Whether a panic of this thread is expected, and only counted.
+    /// Whether panics on this thread are being caught, and so should not be printed.
     static QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The result of a call, or what it said when it panicked; and the most memory, in bytes, that it held at once on this
-/// thread beyond what was held before, its result among it.
+/// Runs `call`, and returns its result or panic message with the peak bytes that it allocated on this thread. The peak
+/// includes the result.
 ///
-/// An allocation that grows counts twice for the moment in which both may exist.
+/// A reallocation counts both the old and the new buffer, because both may exist at once.
 pub(crate) fn peak_bytes<T>(call: impl FnOnce() -> T) -> (Result<T, String>, usize) {
-    install_hook(); // it allocates, and must not count for whichever call comes first
+    install_hook(); // it allocates, which must not count towards the first measured call
     let mut result = None;
     let counted = allocation_counter::measure(|| result = Some(caught(call)));
     let result = result.expect("the call was made");
     (result, usize::try_from(counted.bytes_max).unwrap_or(usize::MAX))
 }
 
-/// The result of a call, or what it said when it panicked.
+/// Runs `call`, and returns its result or its panic message.
 pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     install_hook();
     QUIET.set(true);

@@ -1,11 +1,11 @@
-//! Small damage to bytes, of the kinds that decoders stumble over.
+//! Random mutations of the kinds that tend to break decoders.
 
 use crate::dice::Dice;
 
-/// No mutation makes an input longer.
+/// Mutated inputs are truncated to this length.
 pub(crate) const MAX_INPUT_BYTES: usize = 64 << 10;
 
-/// Numbers at the edges of what fields hold.
+/// Boundary values of integer types.
 const EDGES: [u64; 16] = [
     0,
     1,
@@ -25,7 +25,7 @@ const EDGES: [u64; 16] = [
     u64::MAX,
 ];
 
-/// Numbers as texts have them, beyond what fields hold.
+/// Decimal numbers that overflow common types or have an unusual form.
 const DIGITS: [&str; 12] = [
     "0",
     "-1",
@@ -41,7 +41,7 @@ const DIGITS: [&str; 12] = [
     "0.00000000000000000000001",
 ];
 
-/// One input made of others, by a few damages on top of each other.
+/// Applies one or more random mutations to a random input from `pool`.
 pub(crate) fn mutated(dice: &mut Dice, pool: &[Vec<u8>], tokens: &[&str]) -> Vec<u8> {
     let mut bytes = pool[dice.below(pool.len())].clone();
     let mut more = true;
@@ -98,7 +98,7 @@ fn insert(dice: &mut Dice, bytes: &mut Vec<u8>, piece: &[u8]) {
     bytes.splice(at..at, piece.iter().copied());
 }
 
-/// Puts a number at an edge, or near the length of the whole, in the place of 1, 2, 4 or 8 bytes.
+/// Overwrites 1, 2, 4 or 8 bytes with a boundary value, or with a number near the input's length.
 fn overwrite_number(dice: &mut Dice, bytes: &mut [u8]) {
     let width = 1 << dice.below(4);
     if bytes.len() < width {
@@ -113,7 +113,7 @@ fn overwrite_number(dice: &mut Dice, bytes: &mut [u8]) {
     }
 }
 
-/// Puts a number of bincode's, which has its width before it, in the place of a byte.
+/// Replaces one byte with a boundary value in bincode's varint encoding, which starts with a width marker.
 fn varying_number(dice: &mut Dice, bytes: &mut Vec<u8>) {
     let at = dice.below(bytes.len() + 1);
     let number = edge(dice, bytes.len()).to_le_bytes();
@@ -127,7 +127,7 @@ fn edge(dice: &mut Dice, length: usize) -> u64 {
     dice.one_of(&near).wrapping_add(dice.one_of(&[0, 0, 1, u64::MAX]))
 }
 
-/// Puts a number at an edge in the place of digits.
+/// Replaces a run of ASCII digits with one of `DIGITS`.
 fn digits(dice: &mut Dice, bytes: &mut Vec<u8>) {
     let from = dice.below(bytes.len());
     let Some(start) = bytes[from..].iter().position(u8::is_ascii_digit).map(|more| from + more) else { return };
@@ -135,7 +135,7 @@ fn digits(dice: &mut Dice, bytes: &mut Vec<u8>) {
     bytes.splice(start..end, dice.one_of(&DIGITS).bytes());
 }
 
-/// Repeats a piece, often a few times, sometimes until the input is as long as it may be.
+/// Repeats a random range: usually a few times, and sometimes up to the maximum input length.
 fn repeat(dice: &mut Dice, bytes: &mut Vec<u8>) {
     let range = dice.range(bytes.len());
     let piece = bytes[range.clone()].to_vec();

@@ -1,4 +1,4 @@
-//! One run of one target: its corpus, beginnings of its samples, dense inputs, mutations.
+//! Runs one target on its samples and their prefixes, its corpus, dense inputs and mutations.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -14,25 +14,25 @@ use crate::session::Session;
 use crate::smallest::smallest;
 use crate::target::{ALLOWANCE_BYTES, Target};
 
-/// The stack of the thread that decodes: half of what a worker of tokio has.
+/// The stack size of the decoding thread: half that of a tokio worker.
 const STACK_BYTES: usize = 1 << 20;
 
-/// An input that is not done with after that has led to an endless loop, or to something as bad.
+/// An input that takes longer than this counts as a hang.
 const HANGS_AFTER: Duration = Duration::from_mins(1);
 
-/// How often somebody looks whether an input hangs.
+/// Interval between checks for a hang.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Samples up to this length are cut at each of their bytes.
+/// Every prefix of a sample is tried, up to this length.
 const CUT_EVERYWHERE_BYTES: usize = 2 << 10;
 
-/// Dense inputs end at this length.
+/// The maximum length of a dense input.
 const DENSE_BYTES: usize = 512 << 10;
 
-/// Inputs that were accepted and serve as the ground for others, beside samples and corpus.
+/// The maximum number of accepted mutations kept for further mutation, in addition to the samples and the corpus.
 const MAX_FOUND: usize = 256;
 
-/// Longer ones do not serve, since they make everything slow.
+/// Longer accepted inputs are not mutated further, because they slow the run down.
 const LONGEST_FOUND_BYTES: usize = 4 << 10;
 
 /// One run of one target.
@@ -41,16 +41,16 @@ pub(crate) struct Run<'a, T> {
     session: Session,
     decode: &'a (dyn Fn(&[u8]) -> Option<T> + Sync),
     promises: &'a (dyn Fn(&[u8], T) + Sync),
-    /// The input that is decoded now, and since when.
+    /// When decoding of the current input started, and that input.
     current: Mutex<(Instant, Vec<u8>)>,
 }
 
-/// What is counted during a run.
+/// The statistics of a run.
 #[derive(Default)]
 struct Tally {
     cases: usize,
     accepted: usize,
-    /// The most bytes held for each byte of an input, beyond what every decoder may take; times 10.
+    /// The highest ratio of peak memory to input size, in tenths, not counting the fixed allowance.
     tenths: usize,
 }
 
@@ -82,7 +82,7 @@ impl<'a, T> Run<'a, T> {
         }
     }
 
-    /// Nothing can end a loop in another thread, so the process ends.
+    /// Aborts the process if the current input hangs, because another thread cannot be stopped.
     fn end_if_it_hangs(&self) {
         let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.0.elapsed() > HANGS_AFTER {
@@ -91,12 +91,12 @@ impl<'a, T> Run<'a, T> {
         }
     }
 
-    /// A line about the run, or the failure that ended it.
+    /// Runs all inputs. Returns a summary line, or a report of the first failure.
     fn all(&self) -> Result<String, String> {
         let mut tally = Tally::default();
         let mut pool = self.known(&mut tally)?;
         for make in &self.target.dense {
-            // One element more than where lists usually grow.
+            // One element more than a power of two, where a `Vec` has just doubled.
             let sizes = (2..20).map(|power| (1 << power) + 1);
             for input in sizes.map(make).take_while(|input| input.len() <= DENSE_BYTES) {
                 self.case(&input, &mut tally)?;
@@ -134,7 +134,7 @@ impl<'a, T> Run<'a, T> {
         )
     }
 
-    /// Samples, their beginnings and the corpus; gives what mutations start from.
+    /// Runs the samples, their prefixes and the corpus. Returns the initial pool of inputs to mutate.
     fn known(&self, tally: &mut Tally) -> Result<Vec<Vec<u8>>, String> {
         let mut pool = self.target.samples.clone();
         assert!(!pool.is_empty(), "{} has no sample", self.target.name);
@@ -159,7 +159,7 @@ impl<'a, T> Run<'a, T> {
         paths.iter().map(|path| std::fs::read(path).expect("a corpus can be read")).collect()
     }
 
-    /// Decodes one input; says whether it was accepted.
+    /// Decodes one input, and returns whether it was accepted.
     fn case(&self, input: &[u8], tally: &mut Tally) -> Result<bool, String> {
         if let Some(trace) = &self.session.trace {
             std::fs::write(trace, input).expect("the trace can be written");
@@ -195,7 +195,7 @@ impl<'a, T> Run<'a, T> {
         Ok(true)
     }
 
-    /// What to say about a fault, with the smallest input that shows it.
+    /// Minimizes a failing input and returns the failure report.
     fn failure(&self, input: &[u8], fault: &Fault) -> String {
         let found = |candidate: &[u8]| self.trial(candidate, &mut Tally::default()).err();
         let small = smallest(input, |candidate| found(candidate).is_some_and(|other| other.is_like(fault)));
@@ -209,7 +209,7 @@ impl<'a, T> Run<'a, T> {
         let mut text = format!("{}: {fault}\n  input: {} bytes", self.target.name, small.len());
         let (shown, rest) = small.split_at(small.len().min(SHOWN_BYTES));
         let dots = if rest.is_empty() { "" } else { "…" };
-        let _ = write!(text, ": {}{dots}", shown.escape_ascii()); // a String takes everything
+        let _ = write!(text, ": {}{dots}", shown.escape_ascii()); // writing to a `String` cannot fail
         if kept.is_ok() {
             let _ = write!(text, "\n  kept: {}, for {}", path.display(), self.target.corpus.display());
         }
@@ -217,10 +217,10 @@ impl<'a, T> Run<'a, T> {
     }
 }
 
-/// Bytes of an input that are shown.
+/// How many bytes of a failing input are printed.
 const SHOWN_BYTES: usize = 500;
 
-/// A number by which inputs differ (FNV-1a).
+/// The FNV-1a hash of an input, for its file name.
 fn name_of(bytes: &[u8]) -> u32 {
     bytes.iter().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
 }

@@ -1,4 +1,4 @@
-//! How long a run is and what it depends on, as the environment says.
+//! Reads a run's seed and limits from environment variables.
 
 use std::env::var;
 use std::hash::{BuildHasher, RandomState};
@@ -6,23 +6,23 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// Mutations of a target when nobody asks for more.
+/// The default number of mutations per target.
 const CASES: usize = 1_000;
 
-/// The longest that a target takes when nobody asks for more.
+/// The default time limit per target.
 const WITHIN: Duration = Duration::from_secs(1);
 
-/// How long a run is and what it depends on.
+/// The seed and limits of a run.
 #[derive(Debug, Clone)]
 pub(crate) struct Session {
-    /// What all mutations follow from: `ANTFARM_SEED`, else a random number.
+    /// The seed of all mutations: `ANTFARM_SEED`, or else a random number.
     pub(crate) seed: u64,
-    /// After so many mutations a target ends.
+    /// The maximum number of mutations per target.
     pub(crate) cases: usize,
-    /// After that time a target ends: `ANTFARM_FUZZ_SECONDS`, and then whatever the number of mutations.
+    /// The time limit per target. `ANTFARM_FUZZ_SECONDS` sets it, and also lifts the limit on mutations.
     pub(crate) within: Duration,
-    /// Where each input is written before it is decoded, for a decoder that takes the whole process with it:
-    /// `ANTFARM_FUZZ_TRACE`.
+    /// The file to which each input is written before it is decoded, to debug a decoder that crashes the process.
+    /// `ANTFARM_FUZZ_TRACE` sets it.
     pub(crate) trace: Option<PathBuf>,
 }
 

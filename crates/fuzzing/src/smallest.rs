@@ -1,9 +1,9 @@
-//! The smallest input that still shows a fault.
+//! Minimizes a failing input.
 
-/// No search for a smaller input tries more.
+/// The maximum number of candidates that one minimization tries.
 const MAX_TRIALS: usize = 3_000;
 
-/// Leaves pieces out, large ones first, as long as what is left `still_fails`.
+/// Removes ranges from `input`, large ones first, as long as the rest `still_fails`.
 pub(crate) fn smallest(input: &[u8], still_fails: impl Fn(&[u8]) -> bool) -> Vec<u8> {
     let mut best = input.to_vec();
     let mut piece = best.len().div_ceil(2);

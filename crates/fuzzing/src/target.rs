@@ -1,20 +1,20 @@
-//! A decoder, samples of what it reads, and what may be expected of it.
+//! The builder for a fuzz target: its samples, memory limit and mutation options.
 
 use std::path::{Path, PathBuf};
 
 use crate::run::Run;
 use crate::session::Session;
 
-/// Memory that every decoder may take, however short its input is, in bytes.
+/// The memory that every decoder may use regardless of its input size, in bytes.
 pub(crate) const ALLOWANCE_BYTES: usize = 64 << 10;
 
-/// How much memory for each byte of its input a decoder may take unless it says otherwise.
+/// The default memory limit per byte of input.
 const USUAL_FACTOR: usize = 2;
 
-/// Makes a worst input of about so many elements.
+/// Builds a worst-case input with about the given number of elements.
 pub(crate) type Dense = Box<dyn Fn(usize) -> Vec<u8> + Send + Sync>;
 
-/// A decoder that is to be fed with hostile bytes.
+/// The samples and limits with which a decoder is fuzzed.
 #[must_use = "a target does nothing before it runs"]
 pub struct Target {
     pub(crate) name: &'static str,
@@ -28,7 +28,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// A target. Its corpus is in the folder `tests/corpus/NAME` of the crate: give `env!("CARGO_MANIFEST_DIR")`.
+    /// Creates a target whose corpus is in the crate's `tests/corpus/NAME`. Pass `env!("CARGO_MANIFEST_DIR")`.
     pub fn new(crate_folder: &str, name: &'static str) -> Self {
         Self {
             name,
@@ -42,54 +42,54 @@ impl Target {
         }
     }
 
-    /// Adds something that the decoder reads. At least one is needed.
+    /// Adds a valid input. A target needs at least one.
     pub fn sample(mut self, bytes: impl Into<Vec<u8>>) -> Self {
         self.samples.push(bytes.into());
         self
     }
 
-    /// Adds several things that the decoder reads.
+    /// Adds several valid inputs.
     pub fn samples(mut self, all: impl IntoIterator<Item = impl Into<Vec<u8>>>) -> Self {
         self.samples.extend(all.into_iter().map(Into::into));
         self
     }
 
-    /// Words of the language, which are put in anywhere.
+    /// Sets the format's tokens, which mutations insert at random positions.
     pub fn tokens(mut self, tokens: &'static [&'static str]) -> Self {
         self.tokens = tokens;
         self
     }
 
-    /// The decoder may take `factor` times its input, beside what every decoder may take. Who says more than 2 says why
-    /// in `DESIGN.md`, and gives the input that needs it to [`Target::dense`].
+    /// Lets the decoder use `factor` times its input size, plus the fixed allowance. For a factor above 2, give the
+    /// reason in `DESIGN.md`, and pass an input that needs it to [`Target::dense`].
     pub fn takes(mut self, factor: usize) -> Self {
         self.factor = factor;
         self
     }
 
-    /// The decoder may take so many more bytes, whatever its input is: for texts that are bounded by themselves.
+    /// Lets the decoder use `bytes` more regardless of its input size, for buffers that have their own limit.
     pub fn beside(mut self, bytes: usize) -> Self {
         self.beside = bytes;
         self
     }
 
-    /// Adds inputs that need much memory for each of their bytes: `make` gives one of about so many elements.
+    /// Adds inputs that need much memory per byte. `make` builds one with about the given number of elements.
     pub fn dense(mut self, make: impl Fn(usize) -> Vec<u8> + Send + Sync + 'static) -> Self {
         self.dense.push(Box::new(make));
         self
     }
 
-    /// Makes checksums right again after damage, every other time, so that what is behind them is reached.
+    /// Sets a function that fixes the checksums of half the mutations, so that they reach the code behind the checks.
     pub fn repaired_by(mut self, repair: fn(&mut Vec<u8>)) -> Self {
         self.repair = Some(repair);
         self
     }
 
-    /// Feeds the decoder. `decode` gives what it read, or nothing if it refused; `promises` panics if what was read is
-    /// not as it should be. Only `decode` is measured.
+    /// Fuzzes `decode`, which returns `None` for a refused input. `promises` checks the properties of each decoded
+    /// value, and panics on a violation. Only the memory of `decode` is measured.
     ///
     /// # Panics
-    /// If the decoder does what it must not do, with the smallest input that was found for it.
+    /// If the decoder fails on any input. The message includes the minimized input.
     pub fn run<T>(self, decode: impl Fn(&[u8]) -> Option<T> + Sync, promises: impl Fn(&[u8], T) + Sync) {
         Run::of(self, Session::from_environment(), &decode, &promises).on_a_small_stack();
     }

@@ -1,4 +1,4 @@
-//! A run must be able to fail, in each of its ways.
+//! Tests that a run detects each kind of failure.
 
 use std::time::Duration;
 

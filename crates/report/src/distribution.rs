@@ -1,4 +1,4 @@
-//! Every measurement of several series, on a logarithmic axis.
+//! A chart that plots every measurement of several series on a logarithmic axis.
 
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;

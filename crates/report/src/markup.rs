@@ -1,8 +1,8 @@
-//! Escaping, and the time axis that the charts share.
+//! HTML escaping, and the time axis that the charts share.
 
 use std::fmt::{self, Display, Formatter, Write};
 
-/// Chart geometry in SVG units: lane names stand left of `LEFT`, and the plot ends at `RIGHT`.
+/// Chart geometry in SVG units: lane names are left of `LEFT`, and the plot ends at `RIGHT`.
 pub(crate) const WIDTH: f64 = 1_000.0;
 pub(crate) const LEFT: f64 = 150.0;
 pub(crate) const RIGHT: f64 = 970.0;
@@ -40,7 +40,7 @@ pub(crate) fn open_chart(f: &mut Formatter<'_>, title: &str, rows: &[&str], tick
     Ok(())
 }
 
-/// 1, 2, 5, 10, 20 and so on, from a microsecond, in milliseconds.
+/// Round tick values in milliseconds: the 1, 2, 5, 10, 20 series, starting at one microsecond.
 pub(crate) fn round_values() -> impl Iterator<Item = f64> {
     (-3..12).flat_map(|power| [1.0, 2.0, 5.0].map(|digit| digit * 10_f64.powi(power)))
 }

@@ -11,9 +11,9 @@ use crate::timeline::Timeline;
 pub struct Page {
     /// The main heading.
     pub title: String,
-    /// The verdict.
+    /// Whether the reported run passed.
     pub passed: bool,
-    /// Why it did not pass.
+    /// The reasons why it failed.
     pub problems: Vec<String>,
     /// Names and values shown below the heading.
     pub facts: Vec<(String, String)>,
@@ -32,7 +32,7 @@ pub enum Block {
     Distribution(Distribution),
 }
 
-/// Rows of text.
+/// A table of text cells.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
     /// The column titles.

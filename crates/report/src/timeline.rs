@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::markup::{LEFT, RIGHT, Text, open_chart, round_values, row_top, tick_label};
 use crate::spread::{format_ms, millis};
 
-/// The most intervals between ticks.
+/// The maximum number of intervals between ticks.
 const MAX_TICKS: u32 = 10;
 
 /// The approximate width of a label's character, in SVG units.
@@ -25,7 +25,7 @@ pub struct Timeline {
 /// One row of a timeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lane {
-    /// Up to about 20 characters.
+    /// The row's label. About 20 characters fit.
     pub name: String,
     /// Later marks are drawn over earlier ones.
     pub marks: Vec<Mark>,
@@ -34,7 +34,7 @@ pub struct Lane {
 /// An interval, or an instant if the range is empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mark {
-    /// When.
+    /// The interval that the mark covers.
     pub time: Range<Duration>,
     /// Shown inside the mark if it fits, and always as a tooltip.
     pub label: String,

@@ -46,7 +46,7 @@ enum Rule {
     Every(Span),
 }
 
-/// Why a schedule has no [`Calendar`].
+/// Why a [`Calendar`] cannot be built for a schedule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCalendar {
     /// The cron expression is malformed.
@@ -66,9 +66,9 @@ pub enum InvalidCalendar {
     /// The database has no such zone.
     #[error("unknown time zone {name:?}{advice}")]
     Zone {
-        /// The name.
+        /// The unknown zone name.
         name: String,
-        /// The end of the message.
+        /// A suggestion, appended to the message.
         advice: String,
     },
 }
@@ -90,7 +90,7 @@ impl Calendar {
         Self::new(&schedule.timing, &schedule.timezone)
     }
 
-    /// Checks a timing and the name of a time zone.
+    /// Builds a calendar, validating the timing and the time zone name.
     pub fn new(timing: &Timing, timezone: &str) -> Result<Self, InvalidCalendar> {
         let zone = zone::find(timezone)?;
         let rule = match timing {
@@ -124,7 +124,7 @@ impl Calendar {
         std::iter::successors(self.next_after(after), |time| self.next_after(time.at))
     }
 
-    /// Any instant with the offset that the schedule's time zone has then.
+    /// Pairs any instant with the UTC offset that the schedule's time zone has then.
     pub fn localize(&self, at: WallTime) -> ScheduledTime {
         let offset = whole_second(at).map_or(0, |second| self.zone.to_offset(second).seconds());
         ScheduledTime { at, utc_offset_seconds: offset }

@@ -1,4 +1,4 @@
-//! The meaning of expressions, intervals and daylight-saving changes.
+//! Tests of cron expressions, intervals and daylight-saving changes.
 
 use std::fmt::Write as _;
 

@@ -1,18 +1,18 @@
-//! The mistakes, by the numbers of the catalogue that `chaos/PLANTED.md` shows.
+//! The planted bugs, numbered as in the catalogue in `chaos/PLANTED.md`.
 
 use std::fmt;
 
-/// Declares the mistakes: number, name, what is wrong, and what it breaks.
+/// Declares the bugs, each with its number, name, description and the property that it violates.
 macro_rules! bugs {
     ($($number:literal $name:ident: $wrong:literal, $breaks:literal;)*) => {
-        /// A mistake.
+        /// A deliberate bug that a build with `--cfg planted_bugs` can enable.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Bug {
             $(#[doc = $wrong] $name,)*
         }
 
         impl Bug {
-            /// All of them.
+            /// All bugs, in order of their numbers.
             pub const ALL: [Self; [$($number),*].len()] = [$(Self::$name),*];
 
             /// Its number in the catalogue.
@@ -20,12 +20,12 @@ macro_rules! bugs {
                 match self { $(Self::$name => $number),* }
             }
 
-            /// What is wrong, in a sentence.
+            /// A one-sentence description of the bug.
             pub const fn wrong(self) -> &'static str {
                 match self { $(Self::$name => $wrong),* }
             }
 
-            /// The property, or the incident, that it stands for.
+            /// The property that the bug violates, or the incident that it reproduces.
             pub const fn breaks(self) -> &'static str {
                 match self { $(Self::$name => $breaks),* }
             }
@@ -145,7 +145,7 @@ bugs! {
 }
 
 impl Bug {
-    /// The mistake with that number.
+    /// Looks up a bug by its number.
     pub fn of_number(number: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|bug| bug.number() == number)
     }

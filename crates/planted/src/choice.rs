@@ -1,9 +1,9 @@
-//! Which mistake this process makes: none, unless it was built for that.
+//! Selects the planted bug that is active in this process. A normal build has none.
 
 #[cfg(not(planted_bugs))]
 use crate::Bug;
 
-/// Makes this process make that mistake from now on; says whether it can. It cannot, in a normal build.
+/// Enables a bug for the rest of this process, and returns whether it could. A normal build always returns false.
 #[cfg(not(planted_bugs))]
 pub const fn plant(_: Bug) -> bool {
     false
@@ -13,19 +13,19 @@ pub const fn plant(_: Bug) -> bool {
 #[cfg(not(planted_bugs))]
 pub const fn plant_from_environment() {}
 
-/// Whether this process makes that mistake. Never, in a normal build.
+/// Whether the bug is enabled. Always false in a normal build.
 #[cfg(not(planted_bugs))]
 pub const fn planted(_: Bug) -> bool {
     false
 }
 
-/// What no two replicas see alike, as a clock or the order of a hash map. Nothing, in a normal build.
+/// A value that differs between replicas, to simulate nondeterminism. Always 0 in a normal build.
 #[cfg(not(planted_bugs))]
 pub const fn noise() -> u64 {
     0
 }
 
-/// The compiler knows that a normal build makes no mistake, and removes what would be one.
+/// Asserts at compile time that no bug can be enabled in a normal build, so the compiler can remove their code.
 #[cfg(not(planted_bugs))]
 const _: () = {
     let mut rest: &[Bug] = &Bug::ALL;
@@ -47,10 +47,10 @@ mod chosen {
 
     static CHOICE: OnceLock<Bug> = OnceLock::new();
 
-    /// Makes this process make that mistake from now on; says whether it can.
+    /// Enables a bug for the rest of this process, and returns true.
     ///
     /// # Panics
-    /// If it makes another one already.
+    /// If a different bug is already enabled.
     pub fn plant(bug: Bug) -> bool {
         let chosen = *CHOICE.get_or_init(|| bug);
         assert_eq!(chosen, bug, "a process makes one mistake");
@@ -65,12 +65,12 @@ mod chosen {
         }
     }
 
-    /// Whether this process makes that mistake.
+    /// Whether the bug is enabled.
     pub fn planted(bug: Bug) -> bool {
         CHOICE.get() == Some(&bug)
     }
 
-    /// What no two replicas see alike, as a clock or the order of a hash map: it rises with every look.
+    /// A value that differs between replicas, like a clock or hash map order. It increases with every call.
     pub fn noise() -> u64 {
         static LOOKS: AtomicU64 = AtomicU64::new(1);
         LOOKS.fetch_add(1, Ordering::Relaxed)

@@ -1,9 +1,8 @@
-//! Mistakes that are made on purpose, in builds of their own, to show that the checkers would find them.
+//! Deliberate bugs for mutation testing, which show that the checkers detect them.
 //!
-//! Product code asks [`planted`] where a mistake could be made. In a normal build the answer is the constant `false`: the
-//! compiler removes the mistake, and nothing can bring it back, no variable, file or argument. Built with
-//! `--cfg planted_bugs` a process may make one of them, which it chooses once, by [`plant`]; `chaos -- score` does that for
-//! each in turn.
+//! Product code calls [`planted`] wherever a bug can be injected. In a normal build it is the constant `false`, so the
+//! compiler removes the bug, and no variable, file or argument can enable it. In a build with `--cfg planted_bugs`, a
+//! process can enable one bug, once, with [`plant`]. `chaos -- score` does that for each bug in turn.
 
 mod bug;
 mod choice;
@@ -11,5 +10,5 @@ mod choice;
 pub use bug::Bug;
 pub use choice::{noise, plant, plant_from_environment, planted};
 
-/// Stands in every program that can make a mistake on purpose, and in no other.
+/// A string that appears in every binary built with planted bugs, and in no other.
 pub const MARK: &str = "this program was built to make mistakes on purpose";

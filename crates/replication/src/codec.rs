@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hostile_length_is_refused_before_it_is_allocated() {
+    fn a_huge_length_prefix_is_refused_before_allocating() {
         let mut bytes = encode(Kind::Vote, &());
         bytes.extend_from_slice(&[253, 255, 255, 255, 255, 255, 255, 255, 127]);
         assert_eq!(decode::<Vec<u8>>(Kind::Vote, &bytes), Err(CodecError::Malformed(Kind::Vote)));

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_stands_still_as_long_as_something_waits_and_nothing_moves() {
+    fn stall_time_grows_only_while_pending_writes_make_no_progress() {
         let clock = ByHand::default();
         let watch = DiskWatch::new(Env::new(clock.clone()));
         let still_at = |ms: u64| {

@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_upload_was_read_when_its_last_part_was_followed_and_its_reading_is_over() {
+    async fn a_draft_is_ready_only_after_its_last_part_is_applied_and_it_is_built() {
         let feed = Feed::new(State::new(0), 8);
         let drafting = Drafting::new(Env::new(SystemEnvironment::current()), feed.clone());
         let asked = ReadV1 { upload: 7, applied: 2 };

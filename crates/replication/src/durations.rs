@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_number_the_sum_and_the_longest_are_told() {
+    fn reports_the_count_total_and_maximum_duration() {
         let durations = Durations::default();
         for ms in [3, 9, 4] {
             durations.add(Duration::from_millis(ms));

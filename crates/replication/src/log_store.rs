@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_vote_waits_for_the_disk_and_the_news_that_its_leader_was_elected_does_not() {
+    async fn saving_a_new_vote_waits_for_the_sync_but_marking_it_as_won_does_not() {
         let disk = Arc::new(MemoryDisk::new());
         let engine = SegmentEngine::open_by_hand(disk, Path::new("/log"), SEGMENT_BYTES).expect("it is empty");
         let engine = Arc::new(engine);

@@ -182,7 +182,7 @@ mod tests {
     use crate::types::log_id;
 
     #[test]
-    fn the_commit_index_does_not_fall_when_a_new_leader_knows_less() {
+    fn the_commit_index_does_not_decrease_when_a_new_leader_reports_a_lower_one() {
         let (sender, receiver) = Types::watch_channel(RaftMetrics::<Types>::new_initial(1));
         let metrics = Metrics::new(MemberId(1), receiver);
         let reported = [138, 137, 143].map(|index| {

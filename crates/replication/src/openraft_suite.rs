@@ -148,16 +148,16 @@ impl StoreBuilder<C, LogStore, Gaps, TempDir> for OnSegments {
 }
 
 #[tokio::test]
-async fn the_suite_passes_on_the_memory_engine() {
+async fn openraft_storage_suite_passes_on_the_memory_engine() {
     Suite::test_all(OnMemory).await.expect("the suite passes");
 }
 
 #[tokio::test]
-async fn the_suite_passes_on_sled() {
+async fn openraft_storage_suite_passes_on_the_sled_engine() {
     Suite::test_all(OnSled).await.expect("the suite passes");
 }
 
 #[tokio::test]
-async fn the_suite_passes_on_segments() {
+async fn openraft_storage_suite_passes_on_the_segment_engine() {
     Suite::test_all(OnSegments).await.expect("the suite passes");
 }

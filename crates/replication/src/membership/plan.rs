@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn each_change_moves_one_member() {
+    fn each_change_affects_exactly_one_member() {
         assert_eq!(after(&add(5, member(5))), Ok(Some((vec![1, 2, 3], vec![4, 5]))));
         assert_eq!(after(&Change::Promote { id: MemberId(4) }), Ok(Some((vec![1, 2, 3, 4], vec![]))));
         assert_eq!(after(&remove(4)), Ok(Some((vec![1, 2, 3], vec![]))));
@@ -130,14 +130,14 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_is_in_force_changes_nothing() {
+    fn a_change_that_is_already_in_effect_is_a_no_op() {
         for change in [add(4, member(4)), add(1, member(1)), Change::Promote { id: MemberId(1) }, remove(9)] {
             assert_eq!(after(&change), Ok(None), "{change:?}");
         }
     }
 
     #[test]
-    fn ids_and_addresses_belong_to_one_member_for_ever() {
+    fn adding_a_used_id_or_address_is_refused() {
         assert_eq!(after(&add(9, member(9))), Err(ChangeError::WasRemoved(MemberId(9))));
         let moved = ChangeError::IdTaken { id: MemberId(4), member: member(4) };
         assert_eq!(after(&add(4, member(5))), Err(moved));
@@ -157,14 +157,14 @@ mod tests {
     }
 
     #[test]
-    fn who_is_no_member_is_neither_promoted_nor_removed() {
+    fn a_non_member_cannot_be_promoted_or_removed() {
         assert_eq!(after(&remove(7)), Err(ChangeError::Unknown(MemberId(7))));
         assert_eq!(after(&Change::Promote { id: MemberId(7) }), Err(ChangeError::Unknown(MemberId(7))));
         assert_eq!(after(&Change::Promote { id: MemberId(9) }), Err(ChangeError::WasRemoved(MemberId(9))));
     }
 
     #[test]
-    fn the_last_voter_stays() {
+    fn the_last_voter_cannot_be_removed() {
         let alone = Membership::new(vec![BTreeSet::from([1])], BTreeMap::from([(1, member(1)), (2, member(2))]));
         let refused = next(&alone.expect("it is sound"), &BTreeSet::new(), &remove(1));
         assert_eq!(refused, Err(ChangeError::LastVoter(MemberId(1))));

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_is_that_of_one_term() {
+    fn a_recorded_election_cause_applies_to_one_term_only() {
         let campaigns = Campaigns::default();
         campaigns.on_proof(&Vote::new_committed(4, 2));
         assert_eq!(campaigns.cause(5), ElectionCause::Proof { former: MemberId(2) });

@@ -34,7 +34,7 @@ fn campaigns(verdict: Verdict) -> bool {
 }
 
 #[test]
-fn one_statement_of_three_voters_is_no_proof() {
+fn one_failure_report_among_three_voters_starts_no_campaign() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.find(led(4));
     assert_eq!(inquest.judge(&view(led(4), 9, 3), at(0)), Verdict::Open);
@@ -43,7 +43,7 @@ fn one_statement_of_three_voters_is_no_proof() {
 }
 
 #[test]
-fn silences_add_up_only_while_they_overlap() {
+fn silence_reports_form_a_quorum_only_while_they_are_repeated() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.hear(3, led(4), last(9), at(0));
     inquest.find_silent(led(4));
@@ -53,7 +53,7 @@ fn silences_add_up_only_while_they_overlap() {
 }
 
 #[test]
-fn statements_of_others_are_no_proof_without_ones_own() {
+fn a_member_does_not_campaign_on_others_reports_alone() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.hear(3, led(4), last(9), at(0));
     inquest.hear(4, led(4), last(9), at(0));
@@ -62,7 +62,7 @@ fn statements_of_others_are_no_proof_without_ones_own() {
 }
 
 #[test]
-fn statements_about_different_leaderships_do_not_add_up() {
+fn reports_about_different_terms_do_not_form_a_quorum() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.find(led(4));
     inquest.hear(3, led(5), last(9), at(0));
@@ -70,7 +70,7 @@ fn statements_about_different_leaderships_do_not_add_up() {
 }
 
 #[test]
-fn a_candidate_is_no_leader_that_could_be_gone() {
+fn reports_about_an_unelected_candidate_are_ignored() {
     let mut inquest = Inquest::new(2, SPACING);
     let candidate = Vote::new(4, LEADER);
     inquest.find(candidate);
@@ -79,7 +79,7 @@ fn a_candidate_is_no_leader_that_could_be_gone() {
 }
 
 #[test]
-fn in_a_joint_configuration_both_halves_count() {
+fn a_joint_configuration_needs_a_quorum_of_reports_in_both_halves() {
     let mut inquest = Inquest::new(2, SPACING);
     let joint = View { voters: vec![[1, 2, 3].into(), [1, 4, 5].into()], ..view(led(4), 9, 3) };
     inquest.find(led(4));
@@ -91,7 +91,7 @@ fn in_a_joint_configuration_both_halves_count() {
 }
 
 #[test]
-fn who_does_not_vote_counts_for_nothing() {
+fn non_voters_neither_count_towards_the_quorum_nor_campaign() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.find(led(4));
     inquest.hear(7, led(4), last(9), at(0));
@@ -104,7 +104,7 @@ fn who_does_not_vote_counts_for_nothing() {
 }
 
 #[test]
-fn the_longest_log_goes_first_and_then_the_lowest_id() {
+fn candidates_are_ordered_by_longest_log_then_lowest_id() {
     let logs = [(2, 8), (3, 9), (4, 9), (5, 7)];
     for (member, place) in [(3, 0), (4, 1), (2, 2), (5, 3)] {
         let mut inquest = Inquest::new(member, SPACING);
@@ -123,7 +123,7 @@ fn the_longest_log_goes_first_and_then_the_lowest_id() {
 }
 
 #[test]
-fn once_somebody_is_elected_the_others_let_it_be() {
+fn a_waiting_member_does_not_campaign_once_the_vote_has_changed() {
     let mut inquest = Inquest::new(3, SPACING);
     inquest.hear(2, led(4), last(9), at(0));
     inquest.find(led(4));
@@ -133,7 +133,7 @@ fn once_somebody_is_elected_the_others_let_it_be() {
 }
 
 #[test]
-fn a_leader_that_is_heard_again_is_not_gone() {
+fn a_withdrawn_report_starts_no_campaign() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.hear(3, led(4), last(9), at(0));
     inquest.find(led(4));
@@ -142,7 +142,7 @@ fn a_leader_that_is_heard_again_is_not_gone() {
 }
 
 #[test]
-fn an_old_statement_counts_no_more() {
+fn an_expired_report_is_ignored() {
     let mut inquest = Inquest::new(2, SPACING);
     inquest.hear(3, led(4), last(9), at(0));
     inquest.find(led(4));
@@ -150,7 +150,7 @@ fn an_old_statement_counts_no_more() {
 }
 
 #[test]
-fn after_one_leadership_the_end_of_another_is_not_stated_for_a_while() {
+fn reporting_a_second_leader_is_rate_limited() {
     let mut inquest = Inquest::new(3, SPACING);
     inquest.find(led(4));
     assert_eq!(inquest.judge(&view(led(4), 9, 3), at(0)), Verdict::Open);
@@ -163,7 +163,7 @@ fn after_one_leadership_the_end_of_another_is_not_stated_for_a_while() {
 }
 
 #[test]
-fn the_distance_counts_from_the_election_also_where_the_statement_is_older() {
+fn the_rate_limit_counts_from_the_election_not_from_the_earlier_report() {
     let mut inquest = Inquest::new(3, SPACING);
     inquest.find(led(4));
     assert_eq!(inquest.judge(&view(led(4), 9, 3), at(0)), Verdict::Open);
@@ -197,7 +197,7 @@ proptest! {
     /// For any findings and any loss of reports, a campaign is backed by a quorum's reports, and campaigns against
     /// successive leaders are at least `SPACING` apart.
     #[test]
-    fn campaigns_are_founded_and_rare(happenings in happenings()) {
+    fn campaigns_need_a_quorum_of_reports_and_are_rate_limited(happenings in happenings()) {
         let mut members: BTreeMap<u64, Inquest> = (1..=5).map(|id| (id, Inquest::new(id, SPACING))).collect();
         let (mut now, mut vote) = (at(0), led(1));
         let mut stated: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
@@ -234,7 +234,7 @@ proptest! {
     /// If all survivors have all reports, one with the longest log campaigns at once, and no two campaign at the same
     /// time.
     #[test]
-    fn survivors_that_know_the_same_never_campaign_together(logs in prop::collection::vec(0..4_u64, 2..=4)) {
+    fn members_with_the_same_reports_campaign_in_turn(logs in prop::collection::vec(0..4_u64, 2..=4)) {
         let voters = logs.len() as u64 + 1;
         let survivors: Vec<(u64, u64)> = (2..).zip(logs).collect();
         let mut turns = BTreeMap::new();

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_arrives_as_it_was_sent_and_keeps_its_golden_bytes() {
+    async fn a_frame_round_trips_and_keeps_its_golden_bytes() {
         let mut bytes = Vec::new();
         write_frame(&mut bytes, b"ants").await.expect("a vector takes everything");
         assert_eq!(bytes, [4, 0, 0, 0, 0xae, 0x0b, 0x7b, 0xb5, b'a', b'n', b't', b's']);
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_long_a_torn_and_a_flipped_frame_are_refused() {
+    async fn oversized_truncated_and_corrupted_frames_are_refused() {
         let mut bytes = Vec::new();
         write_frame(&mut bytes, b"ants").await.expect("a vector takes everything");
         let kind = |result: io::Result<Bytes>| result.expect_err("it must be refused").kind();

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn silence_begins_when_no_acknowledgement_is_good_any_more_and_probes_interrupt_it() {
+    fn the_leader_pauses_after_one_timeout_and_probes_between_pauses() {
         let quiet = |ms| is_quiet(Duration::from_millis(ms), Duration::from_millis(300));
         assert!(!quiet(299));
         assert!(quiet(300));
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_that_has_seen_a_longer_log_campaigns_within_one_silence() {
+    fn one_pause_outlasts_the_longest_election_wait_of_a_follower() {
         let timeout_ms = 300;
         // After the last heartbeat: one timeout to give up on the leader, two that openraft adds, and one to campaign.
         let campaigns_ms = timeout_ms + (1 + 2 + 1) * timeout_ms;

@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn greetings_keep_their_golden_bytes() {
+    fn handshake_messages_keep_their_golden_bytes() {
         let cluster = Name::new("ants").expect("it is a name");
         let hello = HelloV1 {
             magic: MAGIC,

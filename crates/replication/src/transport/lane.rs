@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_snapshot_that_takes_long_to_install_is_waited_for_and_a_silent_peer_is_not() {
+    async fn a_call_waits_while_the_peer_reports_progress_and_fails_if_it_is_silent() {
         let (streams, mut accepted) = mpsc::unbounded_channel();
         let net = Net::new(ToPeer(streams));
         let (own, peer) = (context(1, net.clone()), context(2, net));

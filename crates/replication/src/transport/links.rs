@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_end_of_the_last_connection_is_a_break() {
+    fn only_losing_the_last_connection_counts_as_a_break() {
         let links = Links::new();
         let (control, heartbeat) = (links.open(PEER), links.open(PEER));
         control.broke();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_this_side_ends_is_no_break() {
+    fn closing_a_connection_locally_does_not_count_as_a_break() {
         let links = Links::new();
         drop(links.open(PEER));
         assert_eq!(standing(&links), (false, 0));

@@ -5,7 +5,7 @@ use antfarm_model::MemberId;
 use crate::harness::{Cluster, eventually};
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_begins_only_when_all_initial_members_are_there() {
+async fn a_cluster_bootstraps_only_when_all_initial_members_are_running() {
     let mut cluster = Cluster::new(3);
     cluster.start(1).await.expect("a member starts");
     cluster.start(2).await.expect("a member starts");
@@ -29,7 +29,7 @@ fn met(cluster: &Cluster, member: u64, other: u64) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_that_were_told_of_other_initial_members_do_not_begin() {
+async fn members_with_different_initial_members_do_not_bootstrap() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {
         if config.member == MemberId(3) {

@@ -25,7 +25,7 @@ fn uploads() -> Vec<Command> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_is_read_on_every_replica_and_its_submission_comes_to_the_same_also_after_a_restart() {
+async fn an_uploaded_graph_gives_the_same_state_on_all_replicas_and_after_a_restart() {
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];
@@ -47,7 +47,7 @@ async fn an_upload_is_read_on_every_replica_and_its_submission_comes_to_the_same
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_that_comes_out_of_a_snapshot_is_read_when_it_is_submitted() {
+async fn an_upload_loaded_from_a_snapshot_can_be_submitted() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| {
         config.snapshot_floor_bytes = 1024;

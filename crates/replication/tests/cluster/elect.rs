@@ -50,7 +50,7 @@ async fn a_leader_of_three_that_restarts_at_once_never_resumes_its_term() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_answers_are_lost_is_replaced_although_its_heartbeats_arrive() {
+async fn a_leader_that_can_send_but_not_receive_is_replaced() {
     let cluster = Cluster::running(3).await;
     let committed = cluster.commit().await;
     let (old, office) = cluster.leader().await;
@@ -98,7 +98,7 @@ async fn an_isolated_follower_does_not_raise_the_term() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leadership_is_handed_over_on_request() {
+async fn leadership_is_transferred_on_request() {
     let cluster = Cluster::running(3).await;
     let (old, before) = cluster.leader().await;
     let to = cluster.replicas[&old].transfer(None).await.expect("somebody takes over");
@@ -113,7 +113,7 @@ async fn leadership_is_handed_over_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_quorum_nothing_is_confirmed() {
+async fn leadership_cannot_be_confirmed_without_a_quorum() {
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != leader) {

@@ -6,7 +6,7 @@ use antfarm_replication::{Failure, ReplicaConfig, StartError};
 use crate::harness::{Cluster, PATIENCE, Storage, address, eventually, members, name};
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_lost_its_disk_is_refused_and_says_what_to_do() {
+async fn a_member_that_lost_its_disk_is_refused_with_advice() {
     let mut cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
     cluster.agree(index).await;
@@ -27,7 +27,7 @@ async fn a_member_that_lost_its_disk_is_refused_and_says_what_to_do() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_without_memory_cannot_make_a_quorum() {
+async fn a_wiped_member_does_not_count_towards_a_quorum() {
     let mut cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
     cluster.agree(index).await;
@@ -59,7 +59,7 @@ async fn a_replica_of_another_cluster_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_data_folder_serves_only_its_own_cluster_and_member() {
+async fn a_replica_refuses_the_data_directory_of_another_cluster_or_member() {
     let mut cluster = Cluster::running(1).await;
     cluster.crash(1).await;
     cluster.change = |config| config.cluster = name("bees");

@@ -36,7 +36,7 @@ async fn a_queen_that_lost_its_disk_comes_back_under_a_new_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn three_grow_to_five_and_shrink_to_one() {
+async fn a_cluster_grows_from_three_voters_to_five_and_shrinks_to_one() {
     let mut cluster = Cluster::running(3).await;
     cluster.grow(4).await;
     cluster.grow(5).await;
@@ -57,7 +57,7 @@ async fn three_grow_to_five_and_shrink_to_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_is_removed_hands_over_first() {
+async fn a_leader_transfers_leadership_before_it_is_removed() {
     let cluster = Cluster::running(3).await;
     let (old, before) = cluster.leader().await;
     let refused = cluster.replicas[&old].change_membership(&remove(old)).await;
@@ -71,7 +71,7 @@ async fn a_leader_that_is_removed_hands_over_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_that_missed_its_removal_deposes_nobody_and_stops() {
+async fn a_queen_that_missed_its_removal_stops_without_deposing_the_leader() {
     let mut cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
     let away = (1..=3).find(|id| *id != leader).expect("there are others");
@@ -100,7 +100,7 @@ async fn a_queen_that_missed_its_removal_deposes_nobody_and_stops() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_ids_of_removed_members_are_remembered_by_who_comes_later() {
+async fn a_member_that_joins_from_a_snapshot_knows_the_removed_ids() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| {
         config.snapshot_floor_bytes = 1024;
@@ -128,7 +128,7 @@ async fn the_ids_of_removed_members_are_remembered_by_who_comes_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_learner_that_is_behind_or_away_is_not_promoted() {
+async fn a_lagging_or_unreachable_learner_is_not_promoted() {
     let mut cluster = Cluster::running(3).await;
     cluster.change(add(4)).await.expect("it need not run yet");
     let last = cluster.commit().await;
@@ -170,7 +170,7 @@ async fn a_change_that_leaves_no_quorum_is_refused_unless_forced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_is_made_once_however_often_it_is_asked_for() {
+async fn membership_changes_are_idempotent() {
     let mut cluster = Cluster::running(1).await;
     for new in [true, false, false] {
         assert_eq!(cluster.change(add(2)).await.map(|changed| changed.new), Ok(new));
@@ -192,7 +192,7 @@ async fn a_change_is_made_once_however_often_it_is_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_changes_at_the_same_time_one_is_made_and_the_others_are_refused() {
+async fn a_change_is_refused_while_another_is_in_progress() {
     let cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
     let changes: Vec<Change> = (4..=7).map(add).collect();
@@ -210,7 +210,7 @@ async fn of_changes_at_the_same_time_one_is_made_and_the_others_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_that_joins_restarts_safely_at_any_time_and_is_told_when_it_waits_in_vain() {
+async fn a_joining_queen_survives_restarts_and_stops_if_its_id_is_taken() {
     let mut cluster = Cluster::running(1).await;
     cluster.start(2).await.expect("it starts");
     cluster.crash(2).await;

@@ -41,7 +41,7 @@ async fn large_entries_replicate_and_too_large_ones_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_proposals_than_may_be_under_way_wait() {
+async fn proposals_beyond_the_in_flight_limit_wait() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| config.proposals_in_flight = 2;
     cluster.start_all().await;
@@ -66,7 +66,7 @@ async fn entry_waits(replica: &antfarm_replication::Replica, epoch: antfarm_mode
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reader_of_outcomes_that_is_too_slow_is_told() {
+async fn a_slow_reader_of_outcomes_gets_a_lagged_gap() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| config.outcomes_kept = 4;
     cluster.start_all().await;
@@ -81,7 +81,7 @@ async fn a_reader_of_outcomes_that_is_too_slow_is_told() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stranger_that_sends_nonsense_is_dropped_and_disturbs_nobody() {
+async fn garbage_on_the_raft_port_closes_only_that_connection() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
     for nonsense in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 64], &[4, 0, 0, 0, 1, 2, 3, 4, b'a', b'n', b't', b's']] {

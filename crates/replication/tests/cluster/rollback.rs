@@ -5,7 +5,7 @@ use antfarm_model::MemberId;
 use crate::harness::{Cluster, Storage, eventually};
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_leader_reports_and_repairs_an_old_copy_from_its_log_or_a_snapshot() {
+async fn an_idle_leader_reports_and_repairs_a_follower_started_from_old_data() {
     for needs_snapshot in [false, true] {
         let mut cluster = Cluster::new(3);
         if needs_snapshot {

@@ -43,14 +43,14 @@ async fn a_follower_knows_how_long_the_leader_has_been_silent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_single_member_is_a_quorum_at_any_time() {
+async fn a_single_voter_always_has_a_fresh_quorum_acknowledgement() {
     let cluster = Cluster::running(1).await;
     assert_eq!(cluster.replicas[&1].quorum_acked(), Some(Duration::ZERO));
     cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_wall_clocks_of_all_voters_are_asked_and_a_silent_one_has_none() {
+async fn wall_clocks_lists_all_voters_with_none_for_an_unreachable_one() {
     let mut cluster = Cluster::running(3).await;
     cluster.agree(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;
@@ -69,7 +69,7 @@ async fn the_wall_clocks_of_all_voters_are_asked_and_a_silent_one_has_none() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leadership_is_told_as_it_changes() {
+async fn the_leadership_watch_reports_a_new_leader() {
     let mut cluster = Cluster::running(3).await;
     let (old, _) = cluster.leader().await;
     let mut hints: Vec<_> =

@@ -10,7 +10,7 @@ use antfarm_storage::StorageError;
 use crate::harness::{Cluster, PATIENCE, entry, eventually, propose};
 
 #[tokio::test(start_paused = true)]
-async fn a_failing_disk_stops_the_replica_and_the_others_go_on() {
+async fn a_failing_disk_stops_the_leader_and_the_others_elect_a_new_one() {
     let cluster = Cluster::running(3).await;
     let (leader, office) = cluster.leader().await;
     let error = StorageError::Io {
@@ -44,7 +44,7 @@ async fn impatient() -> Cluster {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_disk_hangs_gives_up_office_and_follows_when_it_goes_on() {
+async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_it_recovers() {
     let cluster = impatient().await;
     let (leader, office) = cluster.leader().await;
     cluster.storages[&leader].engine.hold(true);
@@ -61,7 +61,7 @@ async fn a_leader_whose_disk_hangs_gives_up_office_and_follows_when_it_goes_on()
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_all_disks_hang_nobody_leads_and_terms_stay() {
+async fn the_leader_steps_down_without_repeated_elections_when_all_disks_hang() {
     let cluster = impatient().await;
     let (leader, office) = cluster.leader().await;
     let hold = |held| cluster.storages.values().for_each(|storage| storage.engine.hold(held));
@@ -87,7 +87,7 @@ async fn where_all_disks_hang_nobody_leads_and_terms_stay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_shutdown_nothing_is_answered() {
+async fn operations_fail_with_stopped_after_shutdown() {
     let cluster = Cluster::running(1).await;
     let replica = cluster.replicas[&1].clone();
     let mut outcomes = replica.outcomes();

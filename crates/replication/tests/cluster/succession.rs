@@ -56,7 +56,7 @@ async fn a_crashed_leader_of_five_is_replaced_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_next_life_answers_at_its_address_is_replaced_at_once() {
+async fn a_leader_that_restarts_before_it_is_probed_is_replaced_at_once() {
     let mut cluster = patient(3).await;
     let (former, before) = cluster.leader().await;
     // No connection is refused, so the only proof of the crash is the restarted process's response.
@@ -70,7 +70,7 @@ async fn a_leader_whose_next_life_answers_at_its_address_is_replaced_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_box_that_resets_between_the_leader_and_one_voter_deposes_nobody() {
+async fn connection_resets_between_the_leader_and_one_voter_cause_no_election() {
     let cluster = Cluster::running(3).await;
     let (leader, before) = cluster.leader().await;
     let other = (1..=3).find(|id| *id != leader).expect("there are others");
@@ -91,7 +91,7 @@ async fn a_box_that_resets_between_the_leader_and_one_voter_deposes_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_resets_cut_off_from_all_costs_one_election() {
+async fn connection_resets_between_the_leader_and_all_voters_cause_one_election() {
     let cluster = patient(3).await;
     let (former, before) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != former) {
@@ -106,7 +106,7 @@ async fn a_leader_that_resets_cut_off_from_all_costs_one_election() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn elections_on_proof_keep_their_distance() {
+async fn fast_failover_elections_are_rate_limited() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(5);
     cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
@@ -124,7 +124,7 @@ async fn elections_on_proof_keep_their_distance() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leadership_that_has_lasted_the_distance_ends_at_once_however_quietly_it_began() {
+async fn the_failover_rate_limit_expires_even_if_a_transfer_opened_no_connection() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(3);
     cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
@@ -168,7 +168,7 @@ async fn a_quorum_replaces_a_silent_leader_before_the_election_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_is_silent_to_one_voter_after_the_other_stays() {
+async fn a_leader_cut_off_from_one_voter_at_a_time_stays_leader() {
     let cluster = Cluster::running(3).await;
     let (leader, before) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != leader).cycle().take(6) {
@@ -183,7 +183,7 @@ async fn a_leader_that_is_silent_to_one_voter_after_the_other_stays() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_office_says_that_it_was_handed_over() {
+async fn a_leadership_transfer_is_reported_as_the_election_cause() {
     let cluster = patient(3).await;
     let (former, _) = cluster.leader().await;
     cluster.replicas[&former].transfer(None).await.expect("somebody takes over");

@@ -32,7 +32,7 @@ async fn earlier_outages_do_not_slow_down_a_failover() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn recent_contact_confirms_no_read_and_renews_no_acknowledgement() {
+async fn a_partitioned_leader_fails_reads_despite_recent_quorum_contact() {
     let cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != leader) {

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sync_is_counted_once_at_the_first_bound_that_it_does_not_exceed() {
+    fn a_sync_is_counted_in_the_first_bucket_that_fits() {
         let timer = SyncTimer::default();
         timer.time(7, || Ok::<_, ()>(())).unwrap();
         assert_eq!(timer.times(), SyncTimes::default(), "without a clock nothing is timed");

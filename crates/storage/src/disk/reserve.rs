@@ -61,7 +61,7 @@ mod tests {
     use crate::SystemDisk;
 
     #[test]
-    fn the_reserve_takes_real_blocks_until_the_disk_is_full() {
+    fn the_reserve_is_allocated_when_there_is_room_and_released_when_the_disk_is_full() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let mut reserve = Reserve::new(Arc::new(SystemDisk), folder.path());
         let mut exists_at = |free_kib: u64| {

@@ -7,13 +7,13 @@ use std::path::Path;
 use antfarm_storage::{DataFolderLock, Disk, MemoryDisk, StorageError, SystemDisk, write_atomically};
 
 #[test]
-fn the_system_disk_behaves() {
+fn the_system_disk_meets_the_disk_contract() {
     let folder = tempfile::tempdir().unwrap();
     check(&SystemDisk, folder.path());
 }
 
 #[test]
-fn the_memory_disk_behaves() {
+fn the_memory_disk_meets_the_disk_contract() {
     let disk = MemoryDisk::new();
     disk.create_folders(Path::new("/root")).unwrap();
     check(&disk, Path::new("/root"));
@@ -83,7 +83,7 @@ fn check_file(disk: &dyn Disk, path: &Path) {
 }
 
 #[test]
-fn a_power_cut_takes_what_was_written_in_place_since_the_sync() {
+fn a_power_cut_discards_unsynced_overwrites() {
     let disk = MemoryDisk::new();
     disk.create_folders(Path::new("/d")).unwrap();
     let path = Path::new("/d/a");
@@ -110,7 +110,7 @@ fn a_power_cut_takes_what_was_written_in_place_since_the_sync() {
 }
 
 #[test]
-fn a_power_cut_takes_unsynced_contents_names_and_removals() {
+fn a_power_cut_undoes_unsynced_writes_creations_and_removals() {
     let disk = MemoryDisk::new();
     disk.create_folders(Path::new("/d")).unwrap();
     write_atomically(&disk, Path::new("/d/kept"), b"old").unwrap();
@@ -130,7 +130,7 @@ fn a_power_cut_takes_unsynced_contents_names_and_removals() {
 }
 
 #[test]
-fn a_power_cut_ends_locks_and_an_old_lock_does_not_end_a_new_one() {
+fn a_power_cut_releases_locks_and_dropping_a_stale_lock_has_no_effect() {
     let disk = MemoryDisk::new();
     let old = DataFolderLock::acquire(&disk, Path::new("/d")).unwrap();
     disk.crash();
@@ -140,7 +140,7 @@ fn a_power_cut_ends_locks_and_an_old_lock_does_not_end_a_new_one() {
 }
 
 #[test]
-fn an_atomic_write_that_is_cut_short_leaves_the_old_content() {
+fn an_interrupted_atomic_write_leaves_the_old_content() {
     let disk = MemoryDisk::new();
     disk.create_folders(Path::new("/d")).unwrap();
     write_atomically(&disk, Path::new("/d/a"), b"old").unwrap();

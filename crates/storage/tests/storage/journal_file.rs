@@ -31,7 +31,7 @@ fn records_come_back_in_order() {
 }
 
 #[test]
-fn what_was_synced_survives_a_power_cut_and_the_rest_does_not() {
+fn only_synced_records_survive_a_power_cut() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     journal.append(b"synced").unwrap();
@@ -44,7 +44,7 @@ fn what_was_synced_survives_a_power_cut_and_the_rest_does_not() {
 }
 
 #[test]
-fn what_was_read_once_is_durable() {
+fn opening_a_journal_makes_its_records_durable() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     journal.append(b"written by a process that was killed").unwrap();
@@ -55,7 +55,7 @@ fn what_was_read_once_is_durable() {
 }
 
 #[test]
-fn a_torn_tail_is_cut_at_every_byte() {
+fn a_tail_torn_at_any_byte_is_truncated() {
     let (disk, whole, ends) = file_synced_up_to_the_first_record();
     for length in ends[0]..whole.len() {
         write(&disk, &whole[..length]);
@@ -69,7 +69,7 @@ fn a_torn_tail_is_cut_at_every_byte() {
 }
 
 #[test]
-fn what_was_never_synced_is_kept_up_to_the_first_byte_that_did_not_arrive() {
+fn unsynced_records_are_kept_up_to_the_first_corrupt_one() {
     let (disk, whole, ends) = file_synced_up_to_the_first_record();
     for place in ends[0]..whole.len() {
         let mut bytes = whole.clone();
@@ -81,7 +81,7 @@ fn what_was_never_synced_is_kept_up_to_the_first_byte_that_did_not_arrive() {
 }
 
 #[test]
-fn a_synced_record_that_is_gone_is_refused() {
+fn a_journal_truncated_within_its_synced_part_is_refused() {
     let (disk, whole, _) = small_file();
     for length in 0..whole.len() {
         expect_damage(&disk, &whole[..length]);
@@ -89,7 +89,7 @@ fn a_synced_record_that_is_gone_is_refused() {
 }
 
 #[test]
-fn a_tail_of_zeros_is_cut() {
+fn a_tail_of_zeros_is_truncated() {
     let (disk, mut whole, _) = small_file();
     whole.extend([0; 5000]);
     write(&disk, &whole);
@@ -98,7 +98,7 @@ fn a_tail_of_zeros_is_cut() {
 }
 
 #[test]
-fn the_bytes_of_a_journal_stay_as_they_are() {
+fn a_journal_keeps_its_golden_bytes() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     journal.append(b"one").unwrap();

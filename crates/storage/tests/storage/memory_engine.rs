@@ -11,7 +11,7 @@ use antfarm_storage::{Bounds, Fact, LogEngine, MemoryEngine, OnDurable, Record, 
 use bytes::Bytes;
 
 #[test]
-fn nothing_is_acknowledged_before_the_test_says_so() {
+fn a_held_engine_acknowledges_changes_only_when_released() {
     let engine = MemoryEngine::held();
     let (first, answer) = callback();
     let (second, later) = callback();
@@ -26,7 +26,7 @@ fn nothing_is_acknowledged_before_the_test_says_so() {
 }
 
 #[test]
-fn what_waits_is_shown_until_it_is_durable() {
+fn the_queue_length_counts_changes_until_they_are_durable() {
     let engine = MemoryEngine::held();
     let bytes = |records: &[Record]| records.iter().map(|record| record.payload.len()).sum::<usize>();
     engine.append(records(0..3), ignore());
@@ -39,7 +39,7 @@ fn what_waits_is_shown_until_it_is_durable() {
 }
 
 #[test]
-fn a_restart_keeps_what_was_released_and_nothing_else() {
+fn a_restart_keeps_only_released_changes() {
     let engine = MemoryEngine::held();
     engine.append(records(0..9), ignore());
     engine.purge_to(1, ignore());
@@ -58,7 +58,7 @@ fn a_restart_keeps_what_was_released_and_nothing_else() {
 }
 
 #[test]
-fn a_failure_answers_everything_that_waits_and_everything_later() {
+fn an_engine_failure_fails_all_waiting_and_later_operations() {
     let engine = MemoryEngine::held();
     let (done, answer) = callback();
     engine.append(records(0..1), done);

@@ -12,7 +12,7 @@ use expect_test::expect;
 const META: &[u8] = b"who and when";
 
 #[test]
-fn a_snapshot_comes_back_as_it_was_written() {
+fn a_snapshot_round_trips() {
     let (_disk, files) = open();
     assert_eq!(files.latest().unwrap(), None);
     for size in [0, 1, 1000, (256 << 10) - 1, 256 << 10, (256 << 10) + 1, 3 << 20] {
@@ -27,7 +27,7 @@ fn a_snapshot_comes_back_as_it_was_written() {
 }
 
 #[test]
-fn a_snapshot_on_the_real_disk_comes_back_as_it_was_written() {
+fn a_snapshot_round_trips_on_the_system_disk() {
     let folder = tempfile::tempdir().unwrap();
     let files = SnapshotFiles::open(Arc::new(SystemDisk), &folder.path().join("a/b")).unwrap();
     let saved = files.save(3, META, [content(1 << 20)]).unwrap();
@@ -36,7 +36,7 @@ fn a_snapshot_on_the_real_disk_comes_back_as_it_was_written() {
 }
 
 #[test]
-fn a_large_snapshot_reaches_the_disk_while_it_is_written_and_not_all_at_its_end() {
+fn a_large_snapshot_is_synced_periodically_while_it_is_written() {
     let ((disk, files), folder) = (open(), Path::new("/snapshots"));
     let mut unfinished = files.begin(1, META).unwrap();
     disk.sync_folder(folder).unwrap();
@@ -60,7 +60,7 @@ fn a_finished_snapshot_survives_a_power_cut_and_an_unfinished_one_leaves_nothing
 }
 
 #[test]
-fn a_snapshot_that_is_given_up_leaves_nothing() {
+fn dropping_an_unfinished_snapshot_removes_its_file() {
     let (disk, files) = open();
     let mut given_up = files.begin(2, META).unwrap();
     given_up.write(b"some").unwrap();
@@ -81,7 +81,7 @@ fn leftovers_of_a_killed_process_are_removed_and_foreign_files_are_not() {
 }
 
 #[test]
-fn the_newest_two_are_kept() {
+fn only_the_newest_two_snapshots_are_kept() {
     let (disk, files) = open();
     for index in [5, 9, 10, 200] {
         files.save(index, META, [b"x"]).unwrap();
@@ -104,14 +104,14 @@ fn two_writers_of_the_same_index_do_not_disturb_each_other() {
 }
 
 #[test]
-fn an_oversized_description_is_refused() {
+fn oversized_metadata_is_refused() {
     let (_disk, files) = open();
     let meta = vec![0; SnapshotWriter::MAX_META_BYTES + 1];
     assert!(matches!(files.begin(1, &meta), Err(StorageError::TooLarge { .. })));
 }
 
 #[test]
-fn the_bytes_of_a_snapshot_stay_as_they_are() {
+fn a_snapshot_keeps_its_golden_bytes() {
     let (disk, files) = open();
     let saved = files.save(0x0102, b"meta", [b"content"]).unwrap();
     let bytes = disk.read(&saved.path).unwrap();
@@ -144,7 +144,7 @@ fn every_changed_bit_is_noticed() {
 }
 
 #[test]
-fn every_missing_or_added_end_is_noticed() {
+fn truncation_and_trailing_bytes_are_detected() {
     let (disk, files) = open();
     let saved = files.save(1, META, [b"a small state"]).unwrap();
     let whole = disk.read(&saved.path).unwrap();
@@ -155,7 +155,7 @@ fn every_missing_or_added_end_is_noticed() {
 }
 
 #[test]
-fn chunks_in_another_order_are_noticed() {
+fn reordered_chunks_are_detected() {
     const CHUNK: usize = 8 + (256 << 10);
     let (disk, files) = open();
     let saved = files.save(1, META, [content(512 << 10)]).unwrap();
@@ -166,7 +166,7 @@ fn chunks_in_another_order_are_noticed() {
 }
 
 #[test]
-fn a_snapshot_under_the_name_of_another_is_noticed() {
+fn a_file_name_with_the_wrong_index_is_detected() {
     let (disk, files) = open();
     let saved = files.save(1, META, [b"one"]).unwrap();
     let bytes = disk.read(&saved.path).unwrap();

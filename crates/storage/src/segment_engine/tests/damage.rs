@@ -44,14 +44,14 @@ fn change_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
 }
 
 #[test]
-fn a_changed_bit_anywhere_is_refused_or_makes_no_difference() {
+fn a_flipped_bit_is_either_detected_or_harmless() {
     let (refused, harmless, lost) = change_bits(&seasoned());
     assert!(refused > 1000 && harmless > 100, "{refused} refused, {harmless} harmless");
     assert_eq!(lost, 0);
 }
 
 #[test]
-fn without_the_newest_note_only_damage_to_the_last_group_is_taken_for_a_torn_write() {
+fn with_a_stale_acknowledged_file_only_a_damaged_last_group_passes_as_torn() {
     let disk = seasoned();
     let note = Path::new(FOLDER).join("acknowledged");
     let newest = disk.read(&note).unwrap();
@@ -84,7 +84,7 @@ fn without_the_newest_note_only_damage_to_the_last_group_is_taken_for_a_torn_wri
 }
 
 #[test]
-fn the_refusal_names_the_file_the_record_and_the_way_out() {
+fn the_damage_error_names_the_file_the_position_and_the_remedy() {
     let disk = seasoned();
     let path = segments(&disk).remove(0);
     let mut bytes = disk.read(&path).unwrap();
@@ -123,7 +123,7 @@ fn a_missing_segment_is_refused_wherever_it_was() {
 }
 
 #[test]
-fn a_segment_in_the_place_of_another_is_refused() {
+fn a_segment_under_another_segments_name_is_refused() {
     let all = segments(&seasoned());
     for (number, path) in all.iter().enumerate() {
         let disk = seasoned();
@@ -134,7 +134,7 @@ fn a_segment_in_the_place_of_another_is_refused() {
 }
 
 #[test]
-fn a_stale_tail_is_refused() {
+fn a_tail_from_a_different_history_is_refused() {
     // Two logs with the same positions and indices, but different histories.
     let log = |vote: &[u8]| {
         let disk = MemoryDisk::new();
@@ -163,7 +163,7 @@ fn fresh_note() -> Vec<u8> {
 }
 
 #[test]
-fn a_format_of_the_future_is_refused_and_not_taken_for_a_torn_write() {
+fn a_newer_format_version_is_refused_and_not_mistaken_for_a_torn_write() {
     let disk = seasoned();
     let path = segments(&disk).pop().unwrap();
     let mut bytes = disk.read(&path).unwrap();
@@ -178,7 +178,7 @@ fn a_format_of_the_future_is_refused_and_not_taken_for_a_torn_write() {
 }
 
 #[test]
-fn a_missing_or_damaged_note_of_what_was_acknowledged_is_refused() {
+fn a_missing_or_damaged_acknowledged_file_is_refused() {
     let disk = seasoned();
     let note = Path::new(FOLDER).join("acknowledged");
     put(&disk, &note, &[1; 16]);

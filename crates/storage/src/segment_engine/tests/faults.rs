@@ -50,7 +50,7 @@ fn ended(engine: &crate::QueuedEngine) {
 }
 
 #[test]
-fn whichever_operation_fails_nothing_that_was_acknowledged_is_lost() {
+fn no_failed_disk_operation_loses_acknowledged_records() {
     const EIO: i32 = 5;
     const ENOSPC: i32 = 28;
     let whole = MemoryDisk::new();
@@ -81,7 +81,7 @@ fn whichever_operation_fails_nothing_that_was_acknowledged_is_lost() {
 }
 
 #[test]
-fn a_full_disk_says_which_file_could_not_be_written() {
+fn a_disk_full_error_names_the_file() {
     let memory = MemoryDisk::new();
     drop(open(&memory).unwrap());
     let disk = HookedDisk::new(Arc::new(memory.clone()), |operation, path| {

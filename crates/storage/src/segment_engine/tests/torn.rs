@@ -65,7 +65,7 @@ impl Torn {
 }
 
 #[test]
-fn any_sectors_of_the_last_write_may_be_missing() {
+fn recovery_tolerates_any_missing_sectors_of_the_last_write() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);
         // Skip the preallocated zeros, which `grown` below treats as a single case.
@@ -91,7 +91,7 @@ fn any_sectors_of_the_last_write_may_be_missing() {
 }
 
 #[test]
-fn a_segment_may_end_at_any_byte_of_the_last_write() {
+fn recovery_tolerates_truncation_at_any_byte_of_the_last_write() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);
         let used = torn.new.iter().rposition(|byte| *byte != 0).unwrap() + 1;
@@ -106,7 +106,7 @@ fn a_segment_may_end_at_any_byte_of_the_last_write() {
 }
 
 #[test]
-fn what_was_cut_is_passed_over_ever_after() {
+fn torn_tail_stays_ignored_after_restart() {
     let torn = torn(false);
     let disk = copy(&torn.before);
     let mut left = torn.new.clone();
@@ -123,7 +123,7 @@ fn what_was_cut_is_passed_over_ever_after() {
 }
 
 #[test]
-fn a_write_of_several_groups_may_be_torn_anywhere() {
+fn recovery_tolerates_a_tear_anywhere_in_a_write_of_several_groups() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     append(&engine, 0..3).unwrap();

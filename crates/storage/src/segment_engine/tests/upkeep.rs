@@ -11,7 +11,7 @@ use crate::error::StorageError;
 use crate::{EngineName, SegmentEngine, SledEngine};
 
 #[test]
-fn a_purge_frees_whole_segments_and_what_they_said_is_kept() {
+fn a_purge_deletes_whole_segments_and_keeps_the_vote_and_facts() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     write(&engine, |engine, done| engine.save_vote(b"vote".to_vec(), done)).unwrap();
@@ -35,7 +35,7 @@ fn a_purge_frees_whole_segments_and_what_they_said_is_kept() {
 }
 
 #[test]
-fn a_log_that_is_purged_and_truncated_to_nothing_begins_where_it_should() {
+fn an_emptied_log_keeps_its_start_index_across_crashes() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     append(&engine, 5..20).unwrap();
@@ -56,7 +56,7 @@ fn a_log_that_is_purged_and_truncated_to_nothing_begins_where_it_should() {
 }
 
 #[test]
-fn a_process_that_starts_and_writes_nothing_leaves_the_files_as_they_are() {
+fn reopening_without_writing_creates_no_files() {
     let disk = MemoryDisk::new();
     append(&open(&disk).unwrap(), 0..3).unwrap();
     let before = disk.list(Path::new(FOLDER)).unwrap();
@@ -67,7 +67,7 @@ fn a_process_that_starts_and_writes_nothing_leaves_the_files_as_they_are() {
 }
 
 #[test]
-fn changes_that_wait_are_one_group() {
+fn queued_changes_are_readable_but_lost_in_a_crash() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     for index in 0..10 {
@@ -80,7 +80,7 @@ fn changes_that_wait_are_one_group() {
 }
 
 #[test]
-fn a_folder_of_the_other_engine_is_refused_by_both_and_left_as_it_is() {
+fn each_engine_refuses_the_others_directory_and_leaves_it_intact() {
     let (sled, segments) = (folder(), folder());
     drop(SledEngine::open(sled.path()).unwrap());
     let engine = SegmentEngine::open(Arc::new(SystemDisk), segments.path()).unwrap();

@@ -59,7 +59,7 @@ fn a_missing_record_is_refused() {
 }
 
 #[test]
-fn a_missing_piece_is_refused() {
+fn a_record_with_a_missing_piece_is_refused() {
     for piece in 0..3 {
         let folder = folder();
         let engine = open(&folder);
@@ -71,7 +71,7 @@ fn a_missing_piece_is_refused() {
 }
 
 #[test]
-fn a_format_of_the_future_is_refused() {
+fn a_newer_format_version_is_refused() {
     let folder = written();
     tamper(&folder, |db| {
         let mut value = db.get(VOTE_KEY).unwrap().unwrap().to_vec();
@@ -97,7 +97,7 @@ fn acknowledged_writes_that_sled_lost_are_noticed() {
 }
 
 #[test]
-fn a_missing_or_damaged_note_of_what_was_acknowledged_is_refused() {
+fn a_missing_or_damaged_acknowledged_file_is_refused() {
     let folder = written();
     let note = folder.path().join("acknowledged");
     std::fs::write(&note, [1; 16]).unwrap();
@@ -109,7 +109,7 @@ fn a_missing_or_damaged_note_of_what_was_acknowledged_is_refused() {
 }
 
 #[test]
-fn sleds_own_file_changed_anywhere_is_refused_or_makes_no_difference() {
+fn corruption_of_the_sled_data_file_is_either_detected_or_harmless() {
     let original = seasoned();
     let whole = contents(original.path()).unwrap();
     let bytes = std::fs::read(original.path().join("db")).unwrap();

@@ -7,7 +7,7 @@ use super::{folder, open, record, records, tamper, wait};
 use crate::engine::LogEngine;
 
 #[test]
-fn a_process_that_ends_in_its_first_write_leaves_what_the_next_one_can_open() {
+fn the_log_reopens_after_a_crash_during_the_first_write_of_a_process() {
     let before = folder();
     let engine = open(&before);
     wait(|done| engine.append(records(0..5), done)).unwrap();
@@ -33,7 +33,7 @@ fn a_process_that_ends_in_its_first_write_leaves_what_the_next_one_can_open() {
 }
 
 #[test]
-fn a_power_cut_during_the_very_first_start_leaves_what_the_next_one_can_open() {
+fn the_log_opens_after_a_power_cut_during_its_creation() {
     let whole = folder();
     drop(open(&whole));
     let settings = fs::read(whole.path().join("conf")).unwrap();

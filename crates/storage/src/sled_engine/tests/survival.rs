@@ -9,7 +9,7 @@ use crate::engine::LogEngine;
 use crate::sled_engine::value::{self, START_KEY, piece_key};
 
 #[test]
-fn records_larger_than_a_piece_survive_and_never_become_unsynced_files() {
+fn large_records_survive_a_restart_without_creating_unsynced_blob_files() {
     let folder = folder();
     let large = |index: u64| {
         record(index, &vec![index.to_le_bytes()[0]; (64 << 10) * (1 + usize::from(index.to_le_bytes()[0] % 17))])

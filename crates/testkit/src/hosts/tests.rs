@@ -24,7 +24,7 @@ fn names() -> Vec<String> {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn hosts_reach_each_other_until_they_are_cut_and_again_when_it_is_healed() {
+fn a_cut_blocks_connections_until_it_is_healed() {
     let hosts = pair();
     let right = (hosts.address("right"), PORT);
     let _listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
@@ -42,7 +42,7 @@ fn hosts_reach_each_other_until_they_are_cut_and_again_when_it_is_healed() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_direction_can_be_lost_alone() {
+fn a_one_way_cut_drops_packets_in_one_direction_only() {
     let hosts = pair();
     let bind = |name| hosts.inside(name, || UdpSocket::bind((hosts.address(name), PORT))).expect("it can listen");
     let (left, right) = (bind("left"), bind("right"));
@@ -61,7 +61,7 @@ fn a_direction_can_be_lost_alone() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_reset_is_told_at_once_to_who_speaks_and_to_who_connects() {
+fn a_reset_breaks_open_connections_and_refuses_new_ones() {
     let hosts = pair();
     let right = (hosts.address("right"), PORT).into();
     let listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
@@ -79,7 +79,7 @@ fn a_reset_is_told_at_once_to_who_speaks_and_to_who_connects() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn an_isolated_host_hears_nobody_and_the_others_hear_each_other() {
+fn isolating_a_host_leaves_the_others_connected() {
     let hosts = Hosts::new(&["one", "two", "three"]);
     hosts.isolate("two");
     let listen = |name| hosts.inside(name, || TcpListener::bind((hosts.address(name), PORT))).expect("it can listen");
@@ -94,7 +94,7 @@ fn an_isolated_host_hears_nobody_and_the_others_hear_each_other() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn what_runs_on_hosts_ends_with_them_and_nothing_is_left() {
+fn dropping_hosts_kills_their_processes_and_removes_their_namespaces() {
     let hosts = pair();
     let mut sleeper = hosts.command("left", "sleep").arg("613").spawn().expect("it can be run");
     let prefix = hosts.machine("left").namespace.name().trim_end_matches("host-left").to_owned();
@@ -112,7 +112,7 @@ fn what_runs_on_hosts_ends_with_them_and_nothing_is_left() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn the_network_of_a_killed_test_is_swept_up_and_that_of_another_is_not() {
+fn only_the_namespaces_of_dead_processes_are_cleaned_up() {
     let other = pair();
     let mut killed = Command::new("sleep").arg("613").spawn().expect("it can be run");
     let left = format!("{}switch", leftovers::prefix(killed.id(), 0));

@@ -43,7 +43,7 @@ fn once(ledger: &Ledger) {
 }
 
 #[test]
-fn a_ledger_without_faults_passes_every_check() {
+fn a_valid_ledger_passes_every_check() {
     with_ledger(&SOUND, |ledger| {
         once(ledger);
         ledger.no_overlapping_attempts();
@@ -63,7 +63,7 @@ fn a_second_start_is_found() {
 }
 
 #[test]
-fn a_missing_end_a_missing_node_and_a_foreign_node_are_found() {
+fn a_missing_end_a_missing_node_and_an_unexpected_node_are_detected() {
     assert!(complaint(&SOUND[..5], once).contains("g/b[0] never ended"));
     assert!(complaint(&SOUND[..2], once).contains("never started [\"b\", \"c\"]"));
     let foreign = [&SOUND[..], &[("start", "x", 7, 1, 1), ("end", "x", 7, 1, 2)]].concat();
@@ -71,7 +71,7 @@ fn a_missing_end_a_missing_node_and_a_foreign_node_are_found() {
 }
 
 #[test]
-fn overlapping_attempts_and_falling_fences_are_found() {
+fn overlapping_attempts_and_decreasing_fences_are_detected() {
     let overlapping = [("start", "a", 1, 1, 1), ("start", "a", 2, 1, 2), ("end", "a", 1, 1, 3), ("end", "a", 2, 1, 4)];
     assert!(complaint(&overlapping, Ledger::no_overlapping_attempts).contains("overlapped"));
     let falling = [("start", "a", 2, 1, 1), ("end", "a", 2, 1, 2), ("start", "a", 1, 1, 3)];
@@ -79,7 +79,7 @@ fn overlapping_attempts_and_falling_fences_are_found() {
 }
 
 #[test]
-fn a_child_before_its_parent_is_found() {
+fn a_child_that_starts_before_its_parent_ends_is_detected() {
     let early = [SOUND[0], SOUND[2], SOUND[1], SOUND[3], SOUND[4], SOUND[5]];
     assert!(complaint(&early, |ledger| ledger.children_after_parents("g", EDGES)).contains("b began at line Some(1)"));
 }

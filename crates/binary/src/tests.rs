@@ -35,7 +35,7 @@ fn theirs<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
 }
 
 #[test]
-fn what_was_written_is_read_and_nothing_may_follow() {
+fn values_round_trip_and_trailing_bytes_are_refused() {
     for value in all() {
         let mut bytes = encode(&value);
         assert_eq!(decode::<Everything>(&bytes).as_ref(), Some(&value));
@@ -47,7 +47,7 @@ fn what_was_written_is_read_and_nothing_may_follow() {
 }
 
 #[test]
-fn hostile_bytes_are_read_as_bincode_reads_them_or_refused() {
+fn mutated_input_decodes_as_in_plain_bincode_or_is_refused() {
     let target = Target::new(env!("CARGO_MANIFEST_DIR"), "everything").samples(all().iter().map(encode));
     // An element takes 2 bytes of input and 24 of memory, or three times that while the list grows.
     let dense = |elements| encode(&Everything::List(vec![(0, None); elements]));
@@ -62,7 +62,7 @@ fn hostile_bytes_are_read_as_bincode_reads_them_or_refused() {
 }
 
 #[test]
-fn a_text_and_a_list_that_claim_much_take_little() {
+fn huge_length_prefixes_cause_no_large_allocation() {
     let claims = |bytes: &[u8]| [bytes, &[253, 255, 255, 255, 0, 0, 0, 0, 0]].concat();
     let target = Target::new(env!("CARGO_MANIFEST_DIR"), "claims").sample(encode("text"));
     target.dense(move |_| claims(b"")).run(decode::<String>, |_, _| ());

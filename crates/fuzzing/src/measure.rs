@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_that_was_held_at_once_counts() {
+    fn the_peak_is_the_most_memory_held_at_once() {
         let (held, peak) = peak_bytes(|| {
             drop(vec![0_u8; 5_000]);
             vec![0_u8; 3_000]
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn an_allocation_that_grows_counts_twice() {
+    fn a_reallocation_counts_both_buffers() {
         let (_, peak) = peak_bytes(|| {
             let mut growing = vec![0_u8; 1_000];
             growing.reserve_exact(1_000);
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn other_threads_do_not_count() {
+    fn allocations_on_other_threads_are_not_counted() {
         let (_, peak) = peak_bytes(|| {
             let other = std::thread::spawn(|| vec![0_u8; 1 << 20].len());
             other.join().expect("it only allocates")
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_is_what_it_said() {
+    fn a_panic_is_returned_with_its_message() {
         let (result, _) = peak_bytes(|| assert_eq!(1, 2, "numbers differ"));
         assert!(result.expect_err("it panicked").contains("numbers differ"));
     }

@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_seed_gives_the_same_damage_and_no_input_is_too_long() {
+    fn mutations_are_reproducible_and_within_the_length_limit() {
         let pool = [b"{\"a\": [1, 22, 333]}".to_vec(), Vec::new()];
         let all = |seed| {
             let mut dice = Dice::named(seed, "this");

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_shows_the_fault_is_left() {
+    fn minimizing_keeps_only_the_bytes_that_cause_the_failure() {
         let input: Vec<u8> = (0..200).collect();
         let shows = |bytes: &[u8]| [7, 99, 150].iter().all(|wanted| bytes.contains(wanted));
         assert_eq!(smallest(&input, shows), [7, 99, 150]);

@@ -38,7 +38,7 @@ fn a_panic_is_found_with_its_smallest_input() {
 }
 
 #[test]
-fn memory_that_the_input_does_not_account_for_is_found() {
+fn exceeding_the_memory_limit_fails_the_run() {
     let decode = |bytes: &[u8]| Some(vec![0; if bytes.first() == Some(&b'b') { 70_000 } else { 60_000 }]);
     let failure = outcome(target(), decode, |_, _| ()).expect_err("it takes more than 64 KiB");
     assert!(failure.contains("held 70000 bytes at once, and its input accounts for 65538"), "{failure}");
@@ -50,7 +50,7 @@ fn memory_that_the_input_does_not_account_for_is_found() {
 }
 
 #[test]
-fn a_broken_promise_is_found() {
+fn a_violated_property_fails_the_run() {
     let promises = |bytes: &[u8], _| assert_ne!(bytes.len(), 7, "seven");
     let failure = outcome(target(), |_| Some(Vec::new()), promises).expect_err("seven bytes come soon");
     assert!(failure.contains("does not keep a promise: ") && failure.contains("seven"), "{failure}");
@@ -58,6 +58,6 @@ fn a_broken_promise_is_found() {
 
 #[test]
 #[should_panic(expected = "a sample is refused: ab")]
-fn a_sample_that_is_refused_is_no_sample() {
+fn a_sample_that_the_decoder_refuses_fails_the_run() {
     let _ = outcome(target(), |_| None, |_, _| ());
 }

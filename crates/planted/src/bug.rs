@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_mistake_has_its_number_and_the_numbers_rise() {
+    fn bug_numbers_increase_and_identify_their_bugs() {
         assert!(Bug::ALL.windows(2).all(|pair| pair[0].number() < pair[1].number()));
         assert!(Bug::ALL.into_iter().all(|bug| Bug::of_number(bug.number()) == Some(bug)));
         assert_eq!((Bug::SentBeforeCommit.to_string(), Bug::of_number(0)), ("M3".to_owned(), None));

@@ -1,9 +1,9 @@
-//! The core simulator: the pure scheduler over an abstract log, with leaders that overlap and a network that lies.
+//! The core simulator: the pure scheduler over an abstract log, with overlapping leaders and an unreliable network.
 //!
-//! One seed decides everything. Three replicas apply a committed log at their own pace. Several leaderships may believe
-//! in themselves at once; only the newest appends, and what an older one had under way is kept or lost at random, as in
-//! Raft. Foragers keep the rules of the contract: they fence epochs, deduplicate attempts, and kill guarded ones when
-//! their lease ends.
+//! One seed determines the whole run. Three replicas apply a committed log, each at its own pace. Several leaders can
+//! be active at once, but only the newest appends. As in Raft, an election keeps or loses uncommitted entries at
+//! random. Foragers follow the protocol: they reject lower epochs, deduplicate attempts, and kill guarded attempts when
+//! their lease expires.
 
 mod applied;
 mod forager;
@@ -22,10 +22,10 @@ use crate::checkers::Violation;
 use forager::Rules;
 use world::World;
 
-/// How many things happen in a history.
+/// The number of simulation steps in one run.
 const STEPS: usize = 1_500;
 
-/// What a run, or many, contained.
+/// Event counts for one run, or totals for several.
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
     pub(crate) simulated: Duration,
@@ -56,7 +56,7 @@ impl Summary {
         self.graphs_finished += other.graphs_finished;
     }
 
-    /// A fault that never happened was not survived.
+    /// Fails if some kind of event never occurred, because the runs then did not test it.
     pub(crate) fn check_coverage(&self) -> anyhow::Result<()> {
         let kinds = [
             ("elections", self.elections),
@@ -93,7 +93,7 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Runs the history of a seed.
+/// Simulates one seed and checks the resulting history.
 pub(crate) fn run(seed: u64) -> Result<Summary, Violation> {
     run_with(seed, Rules::default())
 }
@@ -111,7 +111,7 @@ fn run_with(seed: u64, rules: Rules) -> Result<Summary, Violation> {
 mod tests {
     use super::*;
 
-    /// Seeds within which a broken rule must be found.
+    /// Disabling a rule must cause a violation within this many seeds.
     const BUDGET: u64 = 3_000;
 
     fn is_found(rules: Rules, property: &str) {

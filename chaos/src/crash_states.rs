@@ -1,4 +1,4 @@
-//! Crash states: what a power cut may leave of a store at any moment, each recovered and judged.
+//! Enumerates the disk states that a power loss can leave, recovers a store from each, and checks its contents.
 //!
 //! ```text
 //!  workload ── recorder (a disk in memory, or a mounted file system) ──▶ operations
@@ -45,7 +45,7 @@ pub(crate) use crate::crash_states::condition::Condition;
 pub(crate) use crate::crash_states::sled::answer_questions;
 pub(crate) use crate::crash_states::volume::Volume;
 
-/// What the tier in CI looks at.
+/// The default scope: a sample that is small enough for CI.
 const QUICK: Scope = Scope {
     bounds: Bounds { subsets: 64, torn: 4 },
     most_states: 1_500,
@@ -54,7 +54,7 @@ const QUICK: Scope = Scope {
     seed: 0,
 };
 
-/// Everything, up to the bound of subsets at each moment.
+/// The scope of `--full`: every state, except that the subsets at each crash point are bounded.
 const FULL: Scope = Scope {
     bounds: Bounds { subsets: 256, torn: usize::MAX },
     most_states: usize::MAX,
@@ -63,14 +63,14 @@ const FULL: Scope = Scope {
     seed: 0,
 };
 
-/// The damage that the engine on sled notices. A flipped bit in a log of several of its segments may take the last records
-/// with it, unnoticed: a reason why it is not the default.
+/// The kinds of damage that the sled engine detects. A flipped bit in a log of several sled segments can silently drop
+/// the last records, which is one reason why sled is not the default.
 const SLED_NOTICES: [DamageClass; 3] = [DamageClass::CutShort, DamageClass::Gone, DamageClass::Stale];
 
-/// Where a recovery is a matter of milliseconds, it is looked into few of them.
+/// sled takes milliseconds to recover, so only one in this many of its recoveries is repeated and interrupted.
 const SLOW_RECOVERIES_EVERY: usize = 100;
 
-/// What the tier in CI looks at of a long story, whose files have megabytes.
+/// The default scope for the long workloads, whose files are megabytes in size.
 const QUICK_LONG: Scope = Scope {
     bounds: Bounds { subsets: 3, torn: 1 },
     most_states: 200,
@@ -79,7 +79,7 @@ const QUICK_LONG: Scope = Scope {
     seed: 0,
 };
 
-/// What can be looked at of it in a quarter of an hour.
+/// The scope of `--full` for the long workloads. It takes about 15 minutes.
 const FULL_LONG: Scope = Scope {
     bounds: Bounds { subsets: 32, torn: 4 },
     most_states: 5_000,
@@ -88,7 +88,7 @@ const FULL_LONG: Scope = Scope {
     seed: 0,
 };
 
-/// What one seed looks at, where mistakes are made on purpose.
+/// The scope of one seed when searching for a planted bug.
 const SCORED: Scope = Scope {
     bounds: Bounds { subsets: 16, torn: 2 },
     most_states: 400,
@@ -97,14 +97,14 @@ const SCORED: Scope = Scope {
     seed: 0,
 };
 
-/// A store in which mistakes can be made on purpose.
+/// A store that has planted bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Examined {
     Snapshots,
     Journal,
 }
 
-/// Examines a sample of the crash states of a store, and says what it does not survive.
+/// Checks a sample of a store's crash states and returns the violations.
 pub(crate) fn violations(store: Examined, seed: u64) -> anyhow::Result<Vec<Violation>> {
     let (subject, property) = match store {
         Examined::Snapshots => (snapshots::SNAPSHOTS, "S14 a crash leaves a snapshot whole or absent"),
@@ -187,7 +187,8 @@ fn on_sled(name: &str, lives: log::Lives, scope: Scope) -> anyhow::Result<usize>
     Ok(report(name, &story, scope, &DamageClass::ALL, &SLED_NOTICES, &store))
 }
 
-/// Says what was found, and how much of it is held against the store: no crash may harm it, but not all damage is noticed.
+/// Examines a store, prints the results and returns the number of violations that fail the run.
+/// These are all violations after a crash, and those after the kinds of damage in `notices`.
 fn report(
     name: &str,
     story: &Story,

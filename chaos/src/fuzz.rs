@@ -1,4 +1,4 @@
-//! Hostile bytes for every decoder, for as long as somebody likes: the targets stand in the tests of the crates.
+//! Runs the fuzz target of every decoder for a given time. The targets are tests in the other crates.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -20,7 +20,7 @@ pub(crate) struct FuzzArguments {
     seed: Option<u64>,
 }
 
-/// What a target's line begins with when it has passed.
+/// The prefix of the line that a target prints when it passes.
 const PASSED: &str = "fuzzed ";
 
 /// Runs the targets, and prints a line for each.

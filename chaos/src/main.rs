@@ -1,4 +1,4 @@
-//! Faults on purpose: finds histories in which a promise of the scheduler breaks, and says how to replay them.
+//! Injects faults, checks the resulting histories against Antfarm's properties, and prints how to replay a failure.
 
 mod checkers;
 mod core;
@@ -19,12 +19,12 @@ use std::time::Instant;
 use anyhow::bail;
 use clap::{Parser, Subcommand};
 
-/// The product's own: with the system's, a simulation spends a seventh of its time there.
+/// The product's allocator. With the system allocator, a simulation spends a seventh of its time allocating.
 #[cfg(not(any(test, planted_bugs)))] // scenes read the size of the process, and jemalloc reserves ahead
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Seeds of the tier that runs before every change lands.
+/// The number of `core` seeds in the `quick` tier.
 const QUICK_SEEDS: u64 = 5_000;
 
 #[derive(Debug, Parser)]

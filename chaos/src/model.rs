@@ -1,17 +1,18 @@
 //! A bounded exhaustive model: every interleaving of two leaders, two foragers, one node and two attempts.
 //!
-//! The state machine, the leader's decisions and the arithmetic of leases are the product's own; what foragers do, and
-//! how they are heard, is told again here, each rule with the place that it is from.
+//! The state machine, the leader's decisions and the lease arithmetic are the product's code. Foragers and the leader's
+//! handling of their messages are modeled here, with references to the sources of the rules.
 //!
-//! The log is a sequence to which only the leader of the newest term adds; an election keeps or loses what was under way.
-//! The leader before need not notice, applies what is committed, grants and sends. Messages to foragers are late, lost,
-//! doubled and reordered. A forager talks to any leader at any time, is silent for any time, and is restarted.
+//! Only the leader of the newest term appends to the log, and an election keeps or loses the entries in flight.
+//! A deposed leader need not notice: it keeps applying committed entries, granting leases and dispatching. Messages to
+//! foragers can be late, lost, duplicated and reordered. A forager can contact any leader at any time, stay silent for
+//! any length of time, and restart.
 //!
-//! Where one of two things is always the worse one, only that is tried: what can be sent is sent at once, and may arrive at
-//! any time later; a heartbeat is heard and answered as soon as it is sent, since its lease counts from then.
+//! Where one choice is always the worse, only that one is explored. A message is sent as early as possible and can
+//! arrive at any later time. A heartbeat is answered as soon as it is sent, because its lease counts from then.
 //!
-//! Absent: what a clock does by itself (deadlines, back-offs, time-outs), rejects, drains, reboots, ranges, and what is
-//! suspect, which means nothing to what must not overlap.
+//! Not modeled: deadlines, backoff, timeouts, rejects, drains, reboots, ranges, and the suspect state, which does not
+//! affect attempts that must not overlap.
 
 mod action;
 mod check;
@@ -48,7 +49,7 @@ use switches::SWITCHES;
 use turn::Turn;
 use world::World;
 
-/// What is visited in full.
+/// The effect classes and scopes that are explored exhaustively by default.
 const RUNS: [(EffectClass, Scope); 6] = [
     (EffectClass::Guarded, Scope::SUCCESSION),
     (EffectClass::Guarded, Scope::PIPELINE),
@@ -58,7 +59,7 @@ const RUNS: [(EffectClass, Scope); 6] = [
     (EffectClass::Guarded, Scope::GRACE),
 ];
 
-/// The model of one effect class, within a scope, by some of the rules.
+/// The model for one effect class, scope and set of enabled rules.
 struct Ants {
     effects: EffectClass,
     scope: Scope,
@@ -107,14 +108,15 @@ impl Model for Ants {
     }
 }
 
-/// What breaks with all rules, as long as no mistake is made in the code that the model shares with the product.
+/// Returns the first violation with all rules enabled. There is none unless the shared product code has a bug.
 pub(crate) fn violations() -> Vec<Violation> {
     let broken = RUNS.into_iter().find_map(|(effects, scope)| check::broken(effects, scope));
     let violation = |(property, way): (Property, check::Way)| Violation::new(property.name(), format!("\n{way}"));
     broken.map(violation).into_iter().collect()
 }
 
-/// Visits every state with all rules, then looks for what breaks without each; if `is_deep`, in the largest scope, too.
+/// Explores every state with all rules, then finds the violations that disabling each rule causes.
+/// `is_deep` adds the largest scopes.
 pub(crate) fn model(is_deep: bool) -> anyhow::Result<()> {
     let deep = [EffectClass::Guarded, EffectClass::Irrevocable].map(|effects| (effects, Scope::DEEP));
     let deep = deep.into_iter().chain(Scope::DEEP_WAITS.map(|scope| (EffectClass::Guarded, scope)));

@@ -15,17 +15,17 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Below `bound`, which must not be 0.
+    /// A number below `bound`, which must not be 0.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }
 
-    /// True so many times in a hundred.
+    /// Returns true with a probability of `percent` %.
     pub(crate) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
 
-    /// A position in a list of that length, if it has any.
+    /// A random index into a list of length `len`, or `None` if the list is empty.
     pub(crate) fn pick(&mut self, len: usize) -> Option<usize> {
         if len == 0 { None } else { usize::try_from(self.below(len as u64)).ok() }
     }

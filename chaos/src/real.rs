@@ -1,11 +1,11 @@
-//! Faults on real processes: the shipped binary under work and faults, and the history that it leaves held to its promises.
+//! Runs the shipped binary under load and injected faults, and checks the recorded history against the properties.
 //!
 //! ```text
-//!  scenario ──> run ──┬── cluster      queens and foragers, each a process, on a host of its own where there can be hosts
+//!  scenario ──> run ──┬── cluster      queen and forager processes, each in its own network namespace if possible
 //!                     ├── workload     clients that submit, retry, cancel, read and decide ─┐
 //!                     ├── nemesis      faults from a catalogue, each confirmed              ├──> history, ledger
 //!                     ├── watch        events, metrics, digests, logs                       ┘         │
-//!                     └── closing      no fault any more: how soon is all well?                       v
+//!                     └── closing      times the recovery after the last fault                        v
 //!                                                                        verdict <── checkers of each property
 //! ```
 
@@ -102,7 +102,7 @@ impl RealArguments {
     }
 }
 
-/// Does what was asked.
+/// Runs the `real` subcommand: lists scenarios, runs them, or checks a saved history.
 pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
     if let Some(folder) = &arguments.judge {
         return judge(folder, arguments.report.as_deref());
@@ -129,7 +129,7 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
     session.end(arguments.report.as_deref())
 }
 
-/// The short runs of the tier that comes before every change.
+/// The two short runs of the `quick` tier.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let on_sled = Setup { engine: Engine::Sled, ..Setup::DEFAULT };
     let mut session = Session::begin(&RealArguments::default())?;

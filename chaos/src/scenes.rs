@@ -1,4 +1,4 @@
-//! Directed scenes: small situations in which one property could break that no random history brings about often.
+//! Directed tests of single properties, in situations that random histories rarely reach.
 
 mod announced_length;
 mod coming_back;
@@ -11,29 +11,29 @@ mod surroundings;
 
 use crate::checkers::Violation;
 
-/// A scene, with what of it a seed decides.
+/// A directed test. A seed determines its details.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scene {
-    /// A peer announces a frame that is longer than any may be.
+    /// A peer announces a frame above the size limit.
     AnnouncedLength,
-    /// Foragers try to come back to a queen that is away.
+    /// Foragers try to reconnect to a queen that is down.
     ComingBack,
-    /// A byte of a journal is not what was written.
+    /// One byte of a journal is corrupted.
     DamagedJournal,
-    /// A forager does not read what it is sent.
+    /// A forager stops reading from its connection.
     DeafForager,
-    /// A leader that was deposed goes on giving orders.
+    /// A deposed leader keeps sending assignments.
     FormerLeader,
-    /// Long jobs meet quorum outages, dropped connections, partitions and changing leaders.
+    /// Long jobs run through quorum outages, dropped connections, partitions and leader changes.
     Outages,
-    /// The power fails after a snapshot was promised.
+    /// The power fails after a snapshot was acknowledged as durable.
     PowerCut,
     /// Every changing route is called through a network that delivers requests late and twice.
     Requests,
 }
 
 impl Scene {
-    /// All of them.
+    /// All scenes.
     pub(crate) const ALL: [Self; 8] = [
         Self::AnnouncedLength,
         Self::ComingBack,
@@ -45,7 +45,7 @@ impl Scene {
         Self::Requests,
     ];
 
-    /// Its name.
+    /// The scene's name in kebab case.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::AnnouncedLength => "announced-length",
@@ -59,7 +59,7 @@ impl Scene {
         }
     }
 
-    /// Plays it.
+    /// Runs the scene with a seed.
     pub(crate) fn play(self, seed: u64) -> Result<(), Violation> {
         match self {
             Self::AnnouncedLength => announced_length::play(seed),

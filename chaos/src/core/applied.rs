@@ -1,4 +1,4 @@
-//! What replicas answered when they applied the log: an index has one outcome, whoever applies it.
+//! Records and checks the outcomes of applied entries. Every replica must get the same outcome at an index.
 
 mod s07_one_result;
 mod s10_idempotent_submission;
@@ -11,7 +11,7 @@ use antfarm_scheduler::{Command, Outcome, Reply};
 
 use crate::checkers::Violation;
 
-/// An entry, and what the first replica answered that applied it.
+/// An entry's commands, and their outcome on the first replica that applied it.
 #[derive(Debug)]
 struct Seen {
     commands: Vec<Command>,
@@ -27,16 +27,16 @@ impl Seen {
     }
 }
 
-/// The log as it was applied, by index.
+/// The applied entries, by log index.
 #[derive(Debug, Default)]
 pub(super) struct Applied {
     seen: BTreeMap<u64, Seen>,
-    /// The first index at which another replica answered otherwise.
+    /// The first index at which two replicas got different outcomes.
     differs: Option<u64>,
 }
 
 impl Applied {
-    /// A replica applied an entry.
+    /// Records that a replica applied an entry, and compares the outcome with the first replica's.
     pub(super) fn note(&mut self, commands: &[Command], outcome: &Outcome) {
         let index = outcome.position.index.0;
         let commands = || Seen { commands: commands.to_vec(), outcome: outcome.clone() };
@@ -58,7 +58,7 @@ impl Applied {
         }
     }
 
-    /// The graphs that started another run, with the index at which they did.
+    /// The graphs that a retry restarted, each with the log index of the retry.
     pub(super) fn retries(&self) -> impl Iterator<Item = (u64, GraphNo)> {
         self.seen.iter().flat_map(|(index, seen)| seen.retries().map(|graph| (*index, graph)))
     }

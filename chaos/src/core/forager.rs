@@ -1,11 +1,11 @@
-//! A forager process that keeps the contract's rules, without a process or a disk.
+//! An in-memory model of a forager process that follows the protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{EffectClass, Epoch, Incarnation};
 use antfarm_scheduler::AttemptId;
 
-/// A message of a leader.
+/// A message from a leader to a forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ToForager {
     Assign { attempt: AttemptId, effects: EffectClass },
@@ -13,17 +13,17 @@ pub(super) enum ToForager {
     Lease { until: u64 },
 }
 
-/// The rules that foragers and leaders keep; a simulation without one of them must find a violation.
+/// The safety rules that foragers and leaders follow. Disabling any one of them must cause a violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a rule of its own, switched off alone")]
 pub(super) struct Rules {
-    /// A forager ignores lower epochs than it has seen.
+    /// A forager ignores messages with a lower epoch than the highest it has seen.
     pub(super) fencing: bool,
     /// A forager kills guarded attempts when its lease ends.
     pub(super) lease: bool,
-    /// A forager remembers what it started, cancelled or ended.
+    /// A forager's journal prevents it from starting an attempt that already started, ended or was cancelled.
     pub(super) journal: bool,
-    /// A leader gives nothing to an incarnation whose loss or successor it has proposed.
+    /// A leader sends no work or lease to an incarnation once it has proposed its loss or replacement.
     pub(super) withholding: bool,
 }
 
@@ -36,23 +36,23 @@ impl Default for Rules {
 #[derive(Debug, Default)]
 pub(super) struct Forager {
     pub(super) rules: Rules,
-    /// Which name it has; two processes have each.
+    /// The index of the forager's name. Two processes compete for each name.
     pub(super) name: usize,
-    /// The number that it drew when it started.
+    /// The random process id that it chose at startup.
     pub(super) process: u64,
-    /// The incarnation of the process before it, whose journal it holds.
+    /// The previous process's incarnation, inherited through the journal.
     pub(super) former: Option<Incarnation>,
     pub(super) incarnation: Option<Incarnation>,
     pub(super) epoch_seen: Epoch,
     pub(super) lease_until: u64,
     pub(super) running: BTreeMap<AttemptId, EffectClass>,
-    /// Started, cancelled or ended before: never started again. Stands for the journal.
+    /// Models the journal: attempts that started, ended or were cancelled, and must not start again.
     pub(super) known: BTreeSet<AttemptId>,
-    /// Ends that no leader has confirmed: whether the attempt succeeded, or was interrupted.
+    /// Unacknowledged results: `true` if the attempt succeeded, `false` if it was interrupted.
     pub(super) ended: BTreeMap<AttemptId, bool>,
-    /// It hears and says nothing until then.
+    /// The forager is partitioned until this time.
     pub(super) cut_until: u64,
-    /// The same, as far as the leader of that term is concerned.
+    /// If set, the partition cuts it off only from the leader of this term.
     pub(super) cut_from: Option<u64>,
 }
 
@@ -62,7 +62,7 @@ impl Forager {
         now < self.cut_until && self.cut_from.is_none_or(|from| from == term)
     }
 
-    /// The process ends, and another one begins with its journal.
+    /// Replaces the process with a new one that uses the same journal.
     pub(super) fn restart(&mut self, process: u64) {
         self.former = self.incarnation.or(self.former);
         self.incarnation = None;
@@ -70,14 +70,14 @@ impl Forager {
         self.lease_until = 0;
     }
 
-    /// Whether a message of that epoch counts; the highest one is remembered.
+    /// Records the highest epoch seen, and returns whether a message with this epoch is accepted.
     pub(super) fn accepts(&mut self, epoch: Epoch) -> bool {
         let fresh = epoch >= self.epoch_seen || !self.rules.fencing;
         self.epoch_seen = self.epoch_seen.max(epoch);
         fresh
     }
 
-    /// Whether an assigned attempt starts now.
+    /// Starts an assigned attempt unless it lacks a required lease or is a duplicate. Returns whether it started.
     pub(super) fn starts(&mut self, attempt: AttemptId, effects: EffectClass, now: u64) -> bool {
         let unleased = self.rules.lease && !effects.may_overlap() && now >= self.lease_until;
         if unleased || (!self.known.insert(attempt) && self.rules.journal) {
@@ -87,7 +87,7 @@ impl Forager {
         true
     }
 
-    /// Ends an attempt; tells whether it ran.
+    /// Ends an attempt and returns whether it was running.
     pub(super) fn ends(&mut self, attempt: AttemptId, succeeded: bool) -> bool {
         let ran = self.running.remove(&attempt).is_some();
         self.known.insert(attempt);
@@ -97,7 +97,7 @@ impl Forager {
         ran
     }
 
-    /// What must be killed because the lease is over. An irrevocable program runs on.
+    /// The guarded attempts to kill because the lease has expired. Irrevocable attempts keep running.
     pub(super) fn unleased(&self, now: u64) -> Vec<AttemptId> {
         let over = self.rules.lease && now >= self.lease_until;
         self.running

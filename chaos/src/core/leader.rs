@@ -1,4 +1,4 @@
-//! A leadership over the abstract log; it may be over without knowing.
+//! A leader of the abstract log. It may have been deposed without noticing.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ pub(super) struct Leader {
     /// Log indices of its own entries that it has not seen applied.
     pub(super) under_way: Vec<u64>,
     pub(super) liveness: Liveness,
-    /// When it asked a quorum last that answered. A former leader is not answered.
+    /// When it last sent a message that a quorum acknowledged. This stops advancing once it is deposed.
     pub(super) quorum_asked_at: u64,
 }
 
@@ -29,7 +29,8 @@ impl Leader {
         self.liveness.contacts.insert(forager, contact);
     }
 
-    /// What it grants to a forager that it hears now: nothing beyond what it had from a quorum. The model shows why.
+    /// The lease length for a heartbeat received at `now`, bounded by the last quorum acknowledgement.
+    /// The model checker shows why the bound is needed.
     pub(super) fn grant(&self, now: u64) -> Option<u64> {
         let [now, asked_at] = [now, self.quorum_asked_at].map(Duration::from_millis);
         Policy::default().lease().grant(now, asked_at).map(|length| length.0)
@@ -44,7 +45,7 @@ impl Leader {
         decide(state, &self.in_flight, now, &self.liveness, &Policy::default(), Budget::default())
     }
 
-    /// What can be assigned of what commands make ready, which are noted already.
+    /// Assigns the instances that `commands` will make ready. Call `note` with the commands first.
     pub(super) fn foresee(&mut self, state: &State, now: u64, index: u64, commands: &[Command]) -> Vec<Command> {
         let now = Now { wall: WallTime(now), elapsed: Elapsed(now) };
         let all: Vec<&Command> = commands.iter().collect();
@@ -53,13 +54,13 @@ impl Leader {
         foreseen.commands
     }
 
-    /// Notes the commands of an own entry that is about to be appended.
+    /// Marks the commands of an entry that this leader is about to append as in flight.
     pub(super) fn note(&mut self, state: &State, index: u64, commands: &[Command]) {
         self.in_flight.add(index, state, commands);
         self.under_way.push(index);
     }
 
-    /// Forgets own entries up to an index.
+    /// Stops tracking this leader's entries up to the applied index.
     pub(super) fn settle(&mut self, applied: u64) {
         let in_flight = &mut self.in_flight;
         self.under_way.retain(|index| {

@@ -1,12 +1,12 @@
-//! An abstract replicated log: what a leader of the newest term appends is committed sooner or later, or lost at the
-//! next election.
+//! An abstract replicated log. An entry from the newest leader is either committed eventually or lost in the next
+//! election.
 
 use antfarm_model::LogIndex;
 use antfarm_scheduler::{Entry, Position};
 
 use crate::random::Random;
 
-/// An entry, or the first one of a term, which is empty.
+/// A log entry. The first entry of each term is empty.
 #[derive(Debug, Clone)]
 pub(super) struct Logged {
     pub(super) term: u64,
@@ -29,7 +29,7 @@ impl Log {
         self.committed as u64
     }
 
-    /// A new term: some of what was not committed is kept, the rest is lost; the term begins with an empty entry.
+    /// Starts and returns a new term with an empty entry. Only a random prefix of the uncommitted entries survives.
     pub(super) fn elect(&mut self, random: &mut Random) -> u64 {
         let uncommitted = (self.entries.len() - self.committed) as u64;
         let kept = usize::try_from(random.below(uncommitted + 1)).unwrap_or(0);
@@ -40,12 +40,12 @@ impl Log {
         self.term
     }
 
-    /// Appends in a term of which [`Log::next`] told that it is the newest.
+    /// Appends an entry. The caller must have checked with [`Log::next`] that `term` is the newest.
     pub(super) fn append(&mut self, term: u64, entry: Entry) {
         self.entries.push(Logged { term, entry: Some(entry) });
     }
 
-    /// Where the next entry of a leader comes; none, if it is not the leader any more.
+    /// The index of the next entry, or `None` if the leader of `term` has been deposed.
     pub(super) fn next(&self, term: u64) -> Option<u64> {
         (term == self.term).then_some(self.entries.len() as u64 + 1)
     }

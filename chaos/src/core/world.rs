@@ -1,4 +1,4 @@
-//! Replicas, leaders, foragers and messages on their way; each step lets one of them do something.
+//! The simulated cluster: replicas, leaders, foragers and messages in flight. Each step runs one random action.
 
 mod operator;
 
@@ -21,16 +21,16 @@ const REPLICAS: usize = 3;
 const NAMES: usize = 3;
 const SLOTS: u32 = 2;
 
-/// Processes that want the same name, each with a data folder of its own.
+/// The number of processes that compete for each forager name, each with its own data directory.
 const RIVALS: usize = 2;
 
-/// Messages that are on their way at most; more are lost.
+/// The maximum number of messages in flight. Above it, random messages are dropped.
 const MAX_MESSAGES: usize = 64;
 
 const TOOLS: [(&str, EffectClass); 3] =
     [("pure", EffectClass::Pure), ("write", EffectClass::Guarded), ("pay", EffectClass::Irrevocable)];
 
-/// A session belongs to one incarnation: what an older one carried is never read after the next one has begun.
+/// A message in flight. It is delivered only to its incarnation, because a session belongs to one incarnation.
 struct Message {
     incarnation: Incarnation,
     term: u64,
@@ -60,7 +60,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// The world of a seed, whose foragers keep these rules.
+    /// Builds the initial cluster for a seed. Its foragers and leaders follow `rules`.
     pub(super) fn new(seed: u64, rules: Rules) -> Self {
         let mut world = Self {
             rules,
@@ -133,7 +133,7 @@ impl World {
         self.kill_unleased();
     }
 
-    /// Every replica applies what is committed; then everything is held to what must hold.
+    /// Applies all committed entries on every replica, then checks the properties.
     pub(super) fn check(&mut self) -> Result<(), Violation> {
         for replica in 0..REPLICAS {
             while self.apply_one(replica) {}
@@ -161,7 +161,7 @@ impl World {
         self.summary
     }
 
-    /// A new leader. Its replica has everything that is committed; former leaders do not know, unless they are told.
+    /// Elects a leader, whose replica applies all committed entries. Former leaders do not notice at first.
     fn elect(&mut self) {
         let term = self.log.elect(&mut self.random);
         let replica = usize::try_from(self.random.below(REPLICAS as u64)).unwrap_or(0);
@@ -220,7 +220,7 @@ impl World {
         self.foragers[which].cut_until = self.now + self.random.below(20_000);
     }
 
-    /// The process dies and starts again with its journal: what ran is interrupted, as its keeper or its group is killed.
+    /// Restarts a forager with its journal. Running attempts are interrupted, as if the keeper were killed too.
     fn restart_forager(&mut self) {
         let Some(which) = self.random.pick(self.foragers.len()) else { return };
         for attempt in self.foragers[which].running.keys().copied().collect::<Vec<_>>() {
@@ -231,7 +231,7 @@ impl World {
         self.summary.restarts += 1;
     }
 
-    /// A replica that does not lead starts again from a snapshot of itself.
+    /// Restarts a random replica from its own snapshot. If it was a leader, it loses leadership.
     fn restart_replica(&mut self) {
         let replica = usize::try_from(self.random.below(REPLICAS as u64)).unwrap_or(0);
         let records: Vec<_> = self.replicas[replica].snapshot().records().map(Ok::<_, LoadError>).collect();
@@ -240,7 +240,7 @@ impl World {
         self.leaders.retain(|leader| leader.replica != replica);
     }
 
-    /// A leader, the newest or an older one, decides and dispatches.
+    /// Lets a random leader, current or deposed, decide and dispatch.
     fn lead(&mut self) {
         let Some(which) = self.random.pick(self.leaders.len()) else { return };
         let replica = self.leaders[which].replica;
@@ -256,11 +256,11 @@ impl World {
         }
         self.dispatch(which);
         if self.leaders[which].term < self.log.term() && self.random.percent(2) {
-            self.leaders.remove(which); // it hears of the newer term
+            self.leaders.remove(which); // it learns of the newer term
         }
     }
 
-    /// Sends every forager that this leader hears what it should run, whether it was sent before or not.
+    /// Sends each connected forager the assignments and cancellations of its open attempts, even if sent before.
     fn dispatch(&mut self, which: usize) {
         let leader = &self.leaders[which];
         let state = &self.replicas[leader.replica];
@@ -317,13 +317,13 @@ impl World {
                 && own.incarnation < Some(incarnation)
                 && self.random.percent(60)
             {
-                own.incarnation = Some(incarnation); // the answer reached it
+                own.incarnation = Some(incarnation); // the forager received the response
             }
         }
         true
     }
 
-    /// A message arrives, late, in any order, perhaps twice, or never.
+    /// Delivers a random message, so messages can be late, reordered, duplicated or lost.
     fn deliver(&mut self) {
         let Some(which) = self.random.pick(self.messages.len()) else { return };
         let twice = self.random.percent(10);
@@ -357,7 +357,7 @@ impl World {
         }
     }
 
-    /// Something that runs ends.
+    /// Completes a random running attempt successfully.
     fn work(&mut self) {
         let Some(which) = self.random.pick(self.foragers.len()) else { return };
         let running: Vec<_> = self.foragers[which].running.keys().copied().collect();
@@ -380,7 +380,7 @@ impl World {
         }
     }
 
-    /// A forager talks to a leader: heartbeat, lease, unconfirmed ends.
+    /// A random forager sends a heartbeat and its unacknowledged results to a random leader, which may grant a lease.
     fn report(&mut self) {
         let Some(which) = self.random.pick(self.foragers.len()) else { return };
         let Some(to) = self.random.pick(self.leaders.len()) else { return };
@@ -397,7 +397,7 @@ impl World {
         let ended: Vec<_> = forager.ended.iter().map(|(attempt, succeeded)| (*attempt, *succeeded)).collect();
         self.leaders[to].hear(no, incarnation, self.now);
         let is_judged = self.rules.withholding && self.leaders[to].in_flight.touches_forager(no);
-        let sent_at = self.now - self.random.below(500).min(self.now); // its heartbeat was on its way for a while
+        let sent_at = self.now - self.random.below(500).min(self.now); // the heartbeat took up to 500 ms
         let length = self.leaders[to].grant(self.now).filter(|_| !lost && !is_judged);
         if let Some(length) = length {
             let (until, epoch) = (sent_at + length, self.replicas[replica].epoch(term));

@@ -1,4 +1,4 @@
-//! What a store says it holds, as names and bytes, so that all stores are judged alike.
+//! A store's contents as a map from names to bytes, so that the same checks work for every store.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -8,10 +8,10 @@ use antfarm_storage::{Fact, LogEngine, StorageError};
 /// Everything that can be read back from a store.
 pub(crate) type Contents = BTreeMap<String, Vec<u8>>;
 
-/// Facts that workloads keep.
+/// The facts that the workloads save.
 pub(crate) const FACTS: [Fact; 4] = [Fact::Committed, Fact::Purged, Fact::Identity, Fact::PeerDisk(7)];
 
-/// What an engine holds.
+/// Reads a log engine's bounds, size, records, vote and facts.
 pub(crate) fn of_engine(engine: &dyn LogEngine) -> Result<Contents, StorageError> {
     let mut contents = Contents::new();
     let bounds = engine.bounds();
@@ -25,7 +25,7 @@ pub(crate) fn of_engine(engine: &dyn LogEngine) -> Result<Contents, StorageError
     Ok(contents)
 }
 
-/// In what way one differs from another, in one line.
+/// Describes in one line how `found` differs from `expected`.
 pub(crate) fn difference(found: &Contents, expected: &Contents) -> String {
     let mut text = String::new();
     for (name, content) in found {

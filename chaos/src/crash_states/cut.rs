@@ -1,4 +1,4 @@
-//! A power cut after some operation: what is durable then, and what may be lost.
+//! Models a power loss after a given operation: which changes are durable, and which can be lost.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -9,30 +9,30 @@ use crate::crash_states::files::Files;
 use crate::crash_states::operation::{FileNo, Operation};
 use crate::crash_states::recorder::Recording;
 
-/// A write is kept or lost by pages: a longer one is several changes.
+/// Each page of a write is kept or lost independently, so a longer write becomes several changes.
 const PAGE_BYTES: u64 = 4096;
 
-/// A disk writes a sector whole.
+/// A disk writes each sector atomically.
 pub(crate) const SECTOR_BYTES: u64 = 512;
 
-/// One moment of a recording.
+/// A crash point: the state of the disk after a prefix of the recorded operations.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Cut {
-    /// How many operations came before.
+    /// The number of operations before this point.
     pub(crate) operations: usize,
-    /// What no power cut takes.
+    /// The synced state, which survives any power loss.
     durable: Files,
-    /// What is not synced, in order.
+    /// The unsynced changes, in order.
     pub(crate) pending: Vec<Change>,
-    /// How many steps of the workload may have had an effect.
+    /// The number of workload steps that have started and may have taken effect.
     pub(crate) began: usize,
-    /// How many of them are promised.
+    /// The number of workload steps that were acknowledged as durable.
     pub(crate) acknowledged: usize,
-    /// Everything that was done, lost or not.
+    /// The files with every change applied, synced or not.
     whole: Files,
 }
 
-/// One change that is lost or kept as a whole, unless it is a write that is torn.
+/// An unsynced change. It is kept or lost atomically, except that a write can be torn.
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
     Folder { path: PathBuf },
@@ -43,14 +43,14 @@ pub(crate) enum Change {
     Write { file: FileNo, offset: u64, bytes: Bytes },
 }
 
-/// What becomes of a change.
+/// What a power loss does to an unsynced change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     Lost,
     Kept,
-    /// Only the first so many bytes of a write arrived.
+    /// Only this many leading bytes of a write reached the disk.
     Torn(usize),
-    /// Only the first so many bytes arrived, but the file is as long as if all had.
+    /// Like `Torn`, but the file has grown to the end of the whole write.
     Stretched(usize),
 }
 
@@ -89,7 +89,7 @@ impl Change {
         }
     }
 
-    /// The folder whose names it changes.
+    /// The directory whose entries it changes.
     fn folder(&self) -> Option<&Path> {
         match self {
             Self::Folder { path } | Self::Name { path, .. } | Self::Removal { path, .. } => path.parent(),
@@ -98,7 +98,7 @@ impl Change {
         }
     }
 
-    /// Whether the other write is to the same place, so that only the last one that was kept counts.
+    /// Whether both are writes to the same byte range of a file, so that the later one overwrites the earlier.
     pub(crate) fn same_place(&self, other: &Self) -> bool {
         match (self, other) {
             (
@@ -139,12 +139,12 @@ fn forget(files: &mut Files, path: &Path, file: FileNo) {
 }
 
 impl Cut {
-    /// The moment before anything happened.
+    /// The crash point before the first operation.
     pub(crate) fn before(recording: &Recording) -> Self {
         Self { durable: recording.base.clone(), whole: recording.base.clone(), ..Self::default() }
     }
 
-    /// The next operation happens.
+    /// Moves the crash point past the next operation.
     pub(crate) fn advance(&mut self, operation: &Operation) {
         self.operations += 1;
         match operation {
@@ -174,18 +174,18 @@ impl Cut {
         self.whole.apply(operation);
     }
 
-    /// What is on the disk if everything pending is lost.
+    /// The files on disk if all pending changes are lost.
     pub(crate) fn durable(&self) -> &Files {
         &self.durable
     }
 
-    /// What is on the disk if each pending change has its fate.
+    /// The files on disk, given one fate for each pending change.
     pub(crate) fn files(&self, fates: &[Fate]) -> Files {
         let mut files = self.durable.clone();
         for (change, fate) in self.pending.iter().zip(fates) {
             change.apply(&mut files, *fate);
         }
-        // What is in a folder that is not there is not there.
+        // A file is lost if its directory is lost.
         let Files { folders, names, .. } = &mut files;
         names.retain(|path, _| path.parent().is_none_or(|folder| folder == Path::new("/") || folders.contains(folder)));
         files

@@ -1,4 +1,4 @@
-//! Damage to what is durable: flipped bits, files cut short, files gone, and files as they were before.
+//! Generates damage to durable files: flipped bits, and truncated, missing or stale files.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,20 +9,20 @@ use crate::crash_states::files::Files;
 use crate::crash_states::subject::Story;
 use crate::random::Random;
 
-/// Every byte of a file of at most so many is damaged, and every length is tried; of a larger one so many, drawn at random,
-/// and all around the first and the last.
+/// Up to this file size, every byte is damaged and every truncation is tried. A larger file gets this many random
+/// positions, and all positions near its start and end.
 const EVERY_BYTE_BELOW: usize = 16 << 10;
 
-/// What kind of damage.
+/// A kind of damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DamageClass {
-    /// A bit of what the workload gave: a payload, a vote, a fact, a description.
+    /// A flipped bit in the workload's data: a payload, vote, fact or snapshot metadata.
     BitOfContent,
-    /// A bit of anything else: lengths, checksums, versions, places, padding.
+    /// A flipped bit in the framing: lengths, checksums, versions, offsets or padding.
     BitOfFrame,
     CutShort,
     Gone,
-    /// A file as it was at an earlier moment, when something else was promised.
+    /// An older version of a file, from when fewer steps were acknowledged.
     Stale,
 }
 
@@ -42,7 +42,7 @@ impl fmt::Display for DamageClass {
     }
 }
 
-/// One damage to one file.
+/// A single corruption of one file.
 #[derive(Debug, Clone)]
 pub(crate) struct Damaged {
     path: PathBuf,
@@ -68,7 +68,7 @@ impl Damaged {
         }
     }
 
-    /// The files with this damage.
+    /// Returns a copy of the files with this damage.
     pub(crate) fn apply(&self, whole: &Files) -> Files {
         let mut files = whole.clone();
         let file = files.names[&self.path];
@@ -96,7 +96,7 @@ impl fmt::Display for Damaged {
     }
 }
 
-/// All damage to the files that a story leaves.
+/// Lists the corruptions to try on a workload's final files.
 pub(crate) fn of(story: &Story, random: &mut Random) -> Vec<Damaged> {
     let whole = story.recording.files();
     let known: Vec<&Vec<u8>> = story.history.last().into_iter().flat_map(|contents| contents.values()).collect();
@@ -125,7 +125,7 @@ fn places(length: usize, random: &mut Random) -> Vec<usize> {
     (0..AROUND).chain(length - AROUND..length).chain(drawn).collect()
 }
 
-/// Which bytes of a file are what the workload gave. A long value may be stored in pieces, so it is looked for by small ones.
+/// Marks the bytes of a file that hold workload data. A long value may be split on disk, so it is matched in pieces.
 fn content_places(file: &[u8], known: &[&Vec<u8>]) -> Vec<bool> {
     const PIECE: usize = 16;
     const SHORTEST: usize = 4;
@@ -144,7 +144,7 @@ fn content_places(file: &[u8], known: &[&Vec<u8>]) -> Vec<bool> {
     is_content
 }
 
-/// Each file as it was durable at earlier moments at which fewer steps were promised.
+/// The distinct durable versions of each file from before the last step was acknowledged.
 fn stale(story: &Story, whole: &Files) -> Vec<Damaged> {
     let mut all: Vec<Damaged> = Vec::new();
     let mut cut = Cut::before(&story.recording);

@@ -1,4 +1,4 @@
-//! All that a power cut may leave, up to a bound.
+//! Enumerates the disk states that a power loss can leave, up to a bound.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,16 +8,16 @@ use crate::crash_states::files::Files;
 use crate::crash_states::recorder::Recording;
 use crate::random::Random;
 
-/// How crash states came to be.
+/// The kind of failure that produced a crash state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Class {
-    /// Only the process ended: every operation up to here is there.
+    /// Only the process died, so every write so far is visible.
     Killed,
-    /// Some of what was not synced is lost.
+    /// Some unsynced changes are lost.
     Subset,
-    /// As `Subset`, and a write arrived in part.
+    /// Like `Subset`, and one write is torn.
     Torn,
-    /// As `Subset`, and a file grew without the content that it grew for.
+    /// Like `Subset`, and a file grew but some of the new bytes were never written.
     Stretched,
 }
 
@@ -32,15 +32,15 @@ impl fmt::Display for Class {
     }
 }
 
-/// Of writes that a later one to the same place hides, so many are also tried as the last one that arrived.
+/// How many overwritten writes are also tried as the last write to their byte range that reached the disk.
 const OLDER_WRITES: usize = 8;
 
-/// How far to go.
+/// Limits on the states generated at each crash point.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bounds {
-    /// At each moment, so many subsets of the unsynced changes; all of them if there are no more.
+    /// The maximum number of subsets of the unsynced changes.
     pub(crate) subsets: usize,
-    /// At each moment, so many of the writes that may be torn; all of them if there are no more.
+    /// The maximum number of writes to tear.
     pub(crate) torn: usize,
 }
 
@@ -48,13 +48,13 @@ pub(crate) struct Bounds {
 #[derive(Debug, Clone)]
 pub(crate) struct CrashState {
     pub(crate) class: Class,
-    /// In which of the cuts.
+    /// The index of its crash point in `Enumeration::cuts`.
     pub(crate) cut: usize,
     pub(crate) fates: Vec<Fate>,
 }
 
 impl CrashState {
-    /// Which changes are lost or torn.
+    /// Describes which changes are lost or torn.
     pub(crate) fn describe(&self, cut: &Cut) -> String {
         const SHOWN: usize = 6;
         let odd = cut.pending.iter().zip(&self.fates).filter(|(_, fate)| **fate != Fate::Kept);
@@ -70,7 +70,7 @@ impl CrashState {
     }
 }
 
-/// The crash states of a recording, each once.
+/// The distinct crash states of a recording.
 #[derive(Debug, Default)]
 pub(crate) struct Enumeration {
     pub(crate) cuts: Vec<Cut>,
@@ -79,7 +79,7 @@ pub(crate) struct Enumeration {
 }
 
 impl Enumeration {
-    /// All states of crashes after at least `from` operations.
+    /// Enumerates the states of all crashes after at least `from` operations.
     pub(crate) fn of(recording: &Recording, from: usize, bounds: Bounds, random: &mut Random) -> Self {
         let mut enumeration = Self::default();
         let mut cut = Cut::before(recording);
@@ -94,7 +94,7 @@ impl Enumeration {
         enumeration
     }
 
-    /// What is on the disk in a state.
+    /// The files on disk in a crash state.
     pub(crate) fn files(&self, state: &CrashState) -> Files {
         self.cuts[state.cut].files(&state.fates)
     }
@@ -114,7 +114,7 @@ impl Enumeration {
     }
 }
 
-/// Fates by which changes are kept; of writes to the same place only the last that is kept, since it hides the others.
+/// Converts `kept` to fates. A write that a later kept write overwrites counts as lost.
 fn latest(pending: &[Change], kept: &[bool]) -> Vec<Fate> {
     let mut fates: Vec<_> = kept.iter().map(|kept| if *kept { Fate::Kept } else { Fate::Lost }).collect();
     for (number, change) in pending.iter().enumerate() {
@@ -126,10 +126,11 @@ fn latest(pending: &[Change], kept: &[bool]) -> Vec<Fate> {
     fates
 }
 
-/// Subsets of what is pending: all, or so many as are asked for, among them nothing, everything but one, and only one.
+/// Chooses subsets of the pending changes to keep: all subsets if there are at most `most`, otherwise a sample.
+/// The sample prefers the empty set, single changes, all changes but one, and prefixes.
 ///
-/// Of several writes to the same place only the last counts here; for each of the others there is one more state, in which
-/// everything is kept but what came later to that place.
+/// The subsets use only the last write to each byte range. Up to `OLDER_WRITES` overwritten writes each add one
+/// state, which keeps everything except the later writes to that range.
 fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Fate>> {
     let everything = latest(pending, &vec![true; pending.len()]);
     let (last, hidden): (Vec<usize>, Vec<usize>) =
@@ -167,7 +168,7 @@ fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Fate
     found
 }
 
-/// Each pending write torn, with everything else kept and with nothing else kept.
+/// Tears up to `most` pending writes, each with all other changes kept and with all other changes lost.
 fn torn(pending: &[Change], kept: &[Fate], most: usize, random: &mut Random) -> Vec<(Class, Vec<Fate>)> {
     let mut writes: Vec<usize> = (0..pending.len()).filter(|place| kept[*place] == Fate::Kept).collect();
     writes.retain(|place| matches!(pending[*place], Change::Write { .. }));
@@ -190,8 +191,8 @@ fn torn(pending: &[Change], kept: &[Fate], most: usize, random: &mut Random) -> 
     found
 }
 
-/// How a write within one page may arrive in part: after 1 byte, after 512, at the first and at the last end of a sector in
-/// it; and with none of its bytes, where the file was made longer before.
+/// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary.
+/// Each is also tried with the file already extended, as is a write of which no byte arrived.
 fn partly(offset: u64, length: usize) -> Vec<Fate> {
     let sector = usize::try_from(SECTOR_BYTES).expect("a sector fits into memory");
     let in_sector = usize::try_from(offset % SECTOR_BYTES).expect("a sector fits into memory");

@@ -1,4 +1,4 @@
-//! Recovering a store from every crash state, and judging what it says.
+//! Recovers a store from each crash state and checks the recovered contents.
 
 use std::time::{Duration, Instant};
 
@@ -13,29 +13,29 @@ use crate::crash_states::subject::{Recovered, Store, Story};
 use crate::crash_states::tally::{Row, Tally};
 use crate::random::Random;
 
-/// Longer than this no recovery of these small stores may take, on a busy machine too.
+/// The time limit for recovering one of these small stores, even on a busy machine.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(5);
 
-/// Crashes during a recovery, and after it: a recovery does little, and there are many of them.
+/// The bounds for crashes during or after a recovery. They are small because there are many short recoveries.
 const IN_RECOVERY: Bounds = Bounds { subsets: 16, torn: 2 };
 
-/// How much of everything to look at.
+/// Limits on how many states are examined.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Scope {
-    /// Into every so many-th recovery from a crash state it is looked: what happens when it is cut short, or done twice.
+    /// One in this many recoveries is also repeated, and interrupted by another crash.
     pub(crate) recoveries_every: usize,
     pub(crate) bounds: Bounds,
-    /// So many crash states, drawn at random if there are more.
+    /// The maximum number of crash states. If there are more, a random sample is examined.
     pub(crate) most_states: usize,
-    /// So many damaged files, drawn at random if there are more.
+    /// The maximum number of corruptions. If there are more, a random sample is examined.
     pub(crate) most_damaged: usize,
     pub(crate) seed: u64,
 }
 
-/// Makes the store of one thread.
+/// Creates a store for one worker thread.
 pub(crate) type MakeStore<'a> = &'a (dyn Fn() -> Box<dyn Store> + Sync);
 
-/// Examines all crash states of a story, and all damage to what it leaves of the kinds that the store notices.
+/// Examines a workload's crash states, then damage of the kinds in `notices` to its final files.
 pub(crate) fn examine(story: &Story, scope: Scope, notices: &[DamageClass], store: MakeStore<'_>) -> Tally {
     let mut random = Random::new(scope.seed);
     let mut enumeration = Enumeration::of(&story.recording, 0, scope.bounds, &mut random);
@@ -117,7 +117,7 @@ impl Examiner<'_> {
         }
     }
 
-    /// What was recovered is recovered to the same once more.
+    /// Checks that a second recovery returns the same contents as the first.
     fn again(&mut self, first: &Recovered, steps: usize, place: &dyn Fn() -> String) {
         let began = Instant::now();
         let second = self.store.recover(&first.recording.files());
@@ -125,7 +125,7 @@ impl Examiner<'_> {
         self.tally.count(Row::Again, &verdict, began.elapsed(), || format!("recovered twice {}", place()));
     }
 
-    /// A power cut during the recovery, and one after it. What a recovery said must stay.
+    /// Checks power losses during and after a recovery. Contents that a completed recovery returned must be durable.
     fn crash_in_recovery(
         &mut self,
         state: &CrashState,
@@ -141,7 +141,7 @@ impl Examiner<'_> {
         }
         let cut = &self.enumeration.cuts[state.cut];
         let mut whole = if killed {
-            // The machine goes on: what was not synced is still not.
+            // Only the process died, so its unsynced changes are still unsynced.
             let before = &self.story.recording;
             Recording { base: before.base.clone(), operations: before.operations[..cut.operations].to_vec() }
         } else {
@@ -154,7 +154,7 @@ impl Examiner<'_> {
         let nested = Enumeration::of(&whole, from, IN_RECOVERY, &mut Random::new(from as u64));
         for state in &nested.states {
             let cut = &nested.cuts[state.cut];
-            // `Began` is marked before `Acknowledged`, and for a moment it may be the smaller one.
+            // `Began` is marked before `Acknowledged`, and can briefly be the smaller of the two.
             let latest = cut.began.max(cut.acknowledged);
             let began = Instant::now();
             let found = self.store.recover(&nested.files(state));

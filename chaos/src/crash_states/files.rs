@@ -1,4 +1,4 @@
-//! Folders, names and contents at one moment.
+//! An in-memory file system: directories, file names and contents.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ pub(crate) struct Files {
 #[derive(Debug, Clone, Default)]
 struct Content {
     bytes: Vec<u8>,
-    /// Of the bytes, once somebody asked for it.
+    /// A hash of the bytes, computed on first use.
     fingerprint: OnceLock<u64>,
 }
 
@@ -32,17 +32,17 @@ impl Content {
 }
 
 impl Files {
-    /// The number of the next file that is made.
+    /// The number that the next new file gets.
     pub(crate) fn next_file(&self) -> FileNo {
         self.contents.len()
     }
 
-    /// What a file holds.
+    /// The bytes of a file.
     pub(crate) fn content(&self, file: FileNo) -> &[u8] {
         &self.contents[file].bytes
     }
 
-    /// What the file of that name holds.
+    /// The bytes of the file at `path`, if it exists.
     pub(crate) fn content_of(&self, path: &Path) -> Option<&[u8]> {
         self.names.get(path).map(|file| self.content(*file))
     }
@@ -52,18 +52,18 @@ impl Files {
         self.names.values().map(|file| self.content(*file).len() as u64).sum()
     }
 
-    /// Gives a file another content.
+    /// Replaces a file's content.
     pub(crate) fn replace(&mut self, file: FileNo, content: Vec<u8>) {
         *self.change(file) = content;
     }
 
-    /// Makes room for a file without a name.
+    /// Allocates an empty file that has no name yet.
     pub(crate) fn make(&mut self) -> FileNo {
         self.contents.push(Arc::default());
         self.contents.len() - 1
     }
 
-    /// What the operation does to files of which nothing is ever lost.
+    /// Applies an operation in full, whether or not it is ever synced.
     pub(crate) fn apply(&mut self, operation: &Operation) {
         match operation {
             Operation::CreateFolder { path } => drop(self.folders.insert(path.clone())),
@@ -87,7 +87,7 @@ impl Files {
         }
     }
 
-    /// Puts bytes into a file; what it lacks before them becomes zeros.
+    /// Writes bytes at an offset, and fills any gap before it with zeros.
     pub(crate) fn write(&mut self, file: FileNo, offset: u64, bytes: &[u8]) {
         let content = self.change(file);
         let (from, to) = (position(offset), position(offset) + bytes.len());
@@ -95,12 +95,12 @@ impl Files {
         content[from..to].copy_from_slice(bytes);
     }
 
-    /// Cuts a file, or lets it grow by zeros.
+    /// Truncates a file, or extends it with zeros.
     pub(crate) fn set_length(&mut self, file: FileNo, length: u64) {
         self.change(file).resize(position(length), 0);
     }
 
-    /// A number that equal files share and different ones, as far as one can tell, do not.
+    /// A hash of all directories, names and contents, used to skip duplicate states.
     pub(crate) fn fingerprint(&self) -> u64 {
         let mut mix = Mix::new();
         for folder in &self.folders {
@@ -120,7 +120,7 @@ impl Files {
     }
 }
 
-/// A position in memory of an offset in a file that is held in memory.
+/// Converts a file offset to an index. It always fits, because the files are held in memory.
 pub(crate) fn position(offset: u64) -> usize {
     usize::try_from(offset).expect("files are held in memory")
 }

@@ -1,20 +1,20 @@
-//! Whether what was found after a crash is what may be found.
+//! Decides whether the contents recovered after a crash or damage are valid.
 
 use crate::crash_states::contents::{Contents, difference};
 use crate::crash_states::subject::Refusal;
 
-/// What a recovery came to.
+/// The result of checking one recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// It holds what it held after so many steps.
+    /// The store has the contents that it had after this many steps.
     Sound(usize),
-    /// It says that it is damaged.
+    /// The store refused to open and reported damage.
     Refused(String),
-    /// Something is wrong with it.
+    /// The store has wrong contents, failed to open without a valid reason, or recovered too slowly.
     Violation(String),
 }
 
-/// After a crash everything promised must be there, and nothing that was never begun.
+/// After a crash, the store must hold every acknowledged step and no step that never started.
 pub(crate) fn after_crash(
     history: &[Contents],
     acknowledged: usize,
@@ -32,7 +32,7 @@ pub(crate) fn after_crash(
     }
 }
 
-/// What was damaged on purpose must be noticed, or make no difference.
+/// After damage, the store must either report the damage or return its contents unchanged.
 pub(crate) fn after_damage(history: &[Contents], found: &Result<Contents, Refusal>) -> Verdict {
     let last = history.len() - 1;
     match found {

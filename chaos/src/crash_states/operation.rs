@@ -1,14 +1,14 @@
-//! One operation on files, as every recorder writes it down.
+//! The file operations that the recording disk and the recording mount log.
 
 use std::fmt;
 use std::path::PathBuf;
 
 use bytes::Bytes;
 
-/// A file, whatever its name is: what an inode is to a file system.
+/// Identifies a file independently of its name, like an inode number.
 pub(crate) type FileNo = usize;
 
-/// What happened to files, or what the workload says of itself.
+/// A file operation, or a marker of the workload's progress.
 #[derive(Debug, Clone)]
 pub(crate) enum Operation {
     CreateFolder {
@@ -41,9 +41,9 @@ pub(crate) enum Operation {
     SyncFolder {
         path: PathBuf,
     },
-    /// From here on, the first so many steps of the workload may have an effect.
+    /// Marks that this many workload steps have started and may have taken effect.
     Began(usize),
-    /// From here on, the first so many steps of the workload are promised.
+    /// Marks that this many workload steps were acknowledged as durable.
     Acknowledged(usize),
 }
 
@@ -65,7 +65,7 @@ impl fmt::Display for Operation {
 }
 
 impl Operation {
-    /// What it is called in reports.
+    /// The operation's name in reports.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::CreateFolder { .. } => "create folder",
@@ -80,7 +80,7 @@ impl Operation {
         }
     }
 
-    /// Whether it changes nothing that can be read.
+    /// Whether it is a sync or a marker, and so changes nothing that a read can see.
     pub(crate) fn is_sync(&self) -> bool {
         match self {
             Self::SyncFile { .. } | Self::SyncFolder { .. } | Self::Began(_) | Self::Acknowledged(_) => true,

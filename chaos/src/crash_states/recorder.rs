@@ -1,4 +1,4 @@
-//! What happened to some files, in order.
+//! Records file operations in order.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,50 +6,50 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::crash_states::files::Files;
 use crate::crash_states::operation::Operation;
 
-/// Files that write down what happens to them. Clones are the same files.
+/// In-memory files that record every operation. Clones share the files and the recording.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Recorder(Arc<Mutex<Recorded>>);
 
-/// The files as they are now, and how they became so.
+/// The current files, and the operations that produced them.
 #[derive(Debug, Default)]
 pub(crate) struct Recorded {
     pub(crate) files: Files,
     pub(crate) recording: Recording,
 }
 
-/// Files on a disk, and what happened to them.
+/// A set of initial files and the operations performed on them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Recording {
-    /// What was durable before.
+    /// The files that were durable before the first operation.
     pub(crate) base: Files,
     pub(crate) operations: Vec<Operation>,
 }
 
 impl Recorder {
-    /// Begins with these files, all of them durable.
+    /// Starts a recording on these files, which count as durable.
     pub(crate) fn on(base: Files) -> Self {
         let recorded = Recorded { files: base.clone(), recording: Recording { base, operations: Vec::new() } };
         Self(Arc::new(Mutex::new(recorded)))
     }
 
-    /// The files and the record, to look at and to change by [`Recorded::act`].
+    /// Locks the files and the recording. Change them only through [`Recorded::act`].
     pub(crate) fn recorded(&self) -> MutexGuard<'_, Recorded> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes down what the workload says of itself.
+    /// Records a marker of the workload's progress.
     pub(crate) fn mark(&self, mark: Operation) {
         self.recorded().act(mark);
     }
 
-    /// What has happened so far.
+    /// A copy of the recording so far.
     pub(crate) fn recording(&self) -> Recording {
         self.recorded().recording.clone()
     }
 }
 
 impl Recorded {
-    /// Does something to the files, and writes it down.
+    /// Applies an operation to the files and records it.
     pub(crate) fn act(&mut self, operation: Operation) {
         self.files.apply(&operation);
         self.recording.operations.push(operation);
@@ -66,7 +66,7 @@ impl Recording {
         kinds
     }
 
-    /// The files when everything has happened and nothing was lost.
+    /// The files after all operations, with nothing lost.
     pub(crate) fn files(&self) -> Files {
         let mut files = self.base.clone();
         self.operations.iter().for_each(|operation| files.apply(operation));

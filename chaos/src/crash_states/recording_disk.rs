@@ -1,4 +1,4 @@
-//! A disk in memory that records what is done to it.
+//! An in-memory `Disk` that records every change and sync.
 
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};

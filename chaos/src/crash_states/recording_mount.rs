@@ -1,7 +1,7 @@
-//! A mounted file system in memory that records what is done to it, for programs that use the operating system's files.
+//! An in-memory FUSE file system that records operations, for code that does not use the `Disk` trait.
 //!
-//! FUSE in user space, without a page cache for writes: every write of the program under test is one operation here (or
-//! several, when the kernel divides it), and `sync_file_range` is none, because it makes nothing durable.
+//! There is no write-back cache, so each write is recorded as one operation, or several if the kernel splits it.
+//! `sync_file_range` is not recorded, because it makes nothing durable.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ use crate::crash_states::files::{Files, position};
 use crate::crash_states::operation::{FileNo, Operation};
 use crate::crash_states::recorder::{Recorded, Recorder};
 
-/// For how long the kernel may believe what it was told: nothing changes but through it.
+/// How long the kernel may cache entries and attributes. This is safe because every change goes through the kernel.
 const BELIEF: Duration = Duration::from_hours(1);
 
 /// Inode numbers of folders are odd, of files even; number 1 is the root.
@@ -30,21 +30,21 @@ const FIRST_FILE: u64 = 2;
 
 const BLOCK_BYTES: u32 = 4096;
 
-/// The files of a recorder as a folder of the operating system, until it is dropped.
+/// A recorder's files, mounted on a temporary directory. Dropping it unmounts them.
 pub(crate) struct RecordingMount {
     session: Option<BackgroundSession>,
     folder: TempDir,
 }
 
 impl RecordingMount {
-    /// Mounts the files. An error says why this machine cannot.
+    /// Mounts the files. Fails if this machine cannot mount a FUSE file system.
     pub(crate) fn new(recorder: Recorder) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
         let session = mount(recorder, Health::default(), folder.path(), "recording".to_owned())?;
         Ok(Self { session: Some(session), folder })
     }
 
-    /// Where it is mounted.
+    /// The mount point.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
@@ -75,7 +75,7 @@ pub(super) fn mount(
 struct Mounted {
     recorder: Recorder,
     health: Health,
-    /// The folders by their inode numbers.
+    /// The directory paths, indexed by half the inode number.
     folders: Mutex<Vec<PathBuf>>,
 }
 

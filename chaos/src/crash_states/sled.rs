@@ -1,4 +1,4 @@
-//! The log engine on sled: recorded on a mounted file system, recovered from folders by processes of their own.
+//! Crash states of the sled log engine, which is recorded through FUSE and recovered in a child process.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
@@ -18,13 +18,13 @@ use crate::crash_states::recording_mount::RecordingMount;
 use crate::crash_states::subject::{FOLDER, Recovered, Refusal, Store, Story};
 use crate::crash_states::subjects::log::{self, Lives};
 
-/// Where the log is, below [`FOLDER`].
+/// The log's directory, relative to [`FOLDER`].
 const LOG: &str = "log";
 
-/// Memory that goes with the machine: folders there cost no disk anything.
+/// A tmpfs, so that writing out crash states causes no disk I/O.
 const MEMORY_FOLDER: &str = "/dev/shm";
 
-/// Uses the engine on a mounted file system, and records it.
+/// Runs a workload on the engine over a recording mount.
 pub(crate) fn story(lives: Lives) -> anyhow::Result<Story> {
     let recorder = Recorder::on(empty());
     let mount = RecordingMount::new(recorder.clone())?;
@@ -53,7 +53,7 @@ fn open(folder: &Path) -> Result<Contents, Refusal> {
     Ok(contents::of_engine(&engine)?)
 }
 
-/// Puts files into a folder of the operating system.
+/// Writes the in-memory files to a real directory.
 fn materialise(files: &Files, root: &Path) -> std::io::Result<()> {
     const BLOCK: usize = 4096;
     for folder in &files.folders {
@@ -72,12 +72,12 @@ fn materialise(files: &Files, root: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// A process that opens one folder after the other. It may end by a panic of sled's, which ends a queen too; then the next
-/// folder gets a new one.
+/// Recovers crash states one at a time in a child process, because sled can panic, which would also stop a queen.
+/// After a panic, the next state gets a new process.
 pub(crate) struct Recoverer {
     folder: TempDir,
     process: Option<Process>,
-    /// Not in another process but in this one.
+    /// Whether to recover in this process instead of a child.
     here: bool,
 }
 
@@ -87,7 +87,7 @@ struct Process {
     output: BufReader<ChildStdout>,
 }
 
-/// What such a process says of a folder, in one line.
+/// The child's response for one directory, sent as a line of JSON.
 #[derive(Serialize, Deserialize)]
 enum Answer {
     Contents(Contents),
@@ -101,13 +101,13 @@ impl Recoverer {
         Ok(Self { folder: folder.context("no folder for crash states")?, process: None, here: false })
     }
 
-    /// One that opens folders in this process, which may be no chaos of its own.
+    /// Recovers in this process. Tests need this, because their binary has no `recover-log` subcommand.
     #[cfg(test)]
     pub(crate) fn here() -> anyhow::Result<Self> {
         Ok(Self { here: true, ..Self::new()? })
     }
 
-    /// Opens the engine in a process of its own.
+    /// Writes out the files and opens the engine on them, in the child process unless `here` is set.
     fn ask(&mut self, files: &Files) -> anyhow::Result<Result<Contents, Refusal>> {
         let root = self.folder.path().join("root");
         materialise(files, &root)?;
@@ -135,7 +135,7 @@ impl Recoverer {
         })
     }
 
-    /// Where a process complains before it ends.
+    /// The file that receives the child's standard error.
     fn words(&self) -> PathBuf {
         self.folder.path().join("words")
     }
@@ -168,9 +168,9 @@ impl Process {
         Ok(Self { child, input, output })
     }
 
-    /// Nothing if it ended.
+    /// Asks the child to open a directory. Returns `None` if the child exited.
     fn ask(&mut self, folder: &Path) -> anyhow::Result<Option<Answer>> {
-        // If it has ended, its output has, too.
+        // If the child has exited, the read below sees the end of its output.
         let _ = writeln!(self.input, "{}", folder.display());
         let mut line = String::new();
         self.output.read_line(&mut line)?;
@@ -180,13 +180,13 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It ends with its input; whether it was to be waited for is no matter of anybody's.
+        // Errors are ignored, because the child exits anyway when its input closes.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// What such a process does: for each line, which names a folder, a line that says what is in it.
+/// The child's main loop: reads one directory path per line, and prints the recovered contents or the error.
 pub(crate) fn answer_questions() -> anyhow::Result<()> {
     let mut output = std::io::stdout().lock();
     for folder in std::io::stdin().lock().lines() {

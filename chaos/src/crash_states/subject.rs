@@ -1,4 +1,4 @@
-//! A store that is written through the `Disk` trait, with a workload, and a way to recover it from files.
+//! Describes a store under test: its workload, and how to recover it from files.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,23 +12,23 @@ use crate::crash_states::operation::Operation;
 use crate::crash_states::recorder::{Recorder, Recording};
 use crate::crash_states::recording_disk::RecordingDisk;
 
-/// Where stores are, on every recorded disk.
+/// The directory of the store on every recorded disk.
 pub(crate) const FOLDER: &str = "/data";
 
-/// A store that was used, and what it must hold after so many steps.
+/// A recorded workload, with the contents expected after each step.
 #[derive(Debug, Clone)]
 pub(crate) struct Story {
     pub(crate) recording: Recording,
-    /// What the store holds after so many steps; the first is what an empty one holds.
+    /// The expected contents, indexed by the number of completed steps. Index 0 is the empty store.
     pub(crate) history: Vec<Contents>,
 }
 
-/// Why a store does not open.
+/// The error with which a store failed to open.
 #[derive(Debug, Clone)]
 pub(crate) struct Refusal {
-    /// Its own words.
+    /// The error message.
     pub(crate) text: String,
-    /// Whether it says that what is stored is damaged, and where.
+    /// Whether the error reports damaged data and its location.
     pub(crate) damage: bool,
 }
 
@@ -38,19 +38,19 @@ impl From<StorageError> for Refusal {
     }
 }
 
-/// A recovery, and what it did to the files.
+/// The result of a recovery, and the file operations that it performed.
 #[derive(Debug)]
 pub(crate) struct Recovered {
     pub(crate) contents: Result<Contents, Refusal>,
     pub(crate) recording: Recording,
 }
 
-/// What can be recovered, by one thread.
+/// A store that can be recovered from files. Each worker thread has its own.
 pub(crate) trait Store {
-    /// Opens the store on such files.
+    /// Opens the store on these files and reads its contents.
     fn recover(&mut self, files: &Files) -> Result<Contents, Refusal>;
 
-    /// The same, written down.
+    /// Like `recover`, and also records the recovery's file operations.
     fn recover_recorded(&mut self, files: &Files) -> Recovered;
 }
 
@@ -58,34 +58,34 @@ pub(crate) trait Store {
 #[derive(Clone, Copy)]
 pub(crate) struct Subject {
     pub(crate) name: &'static str,
-    /// Uses the store, and says what it must hold after each step.
+    /// Runs the workload, and returns the contents expected after each step.
     pub(crate) work: fn(&Notes<'_>) -> Result<Vec<Contents>, StorageError>,
-    /// Opens the store, and says what it holds.
+    /// Opens the store and reads its contents.
     pub(crate) open: fn(&Arc<dyn Disk>) -> Result<Contents, Refusal>,
-    /// The damage that it must notice by itself.
+    /// The kinds of damage that the store must detect without the help of other files.
     pub(crate) notices: &'static [DamageClass],
 }
 
-/// What a workload has to work with.
+/// The disk that a workload writes to, and the recorder for its progress markers.
 pub(crate) struct Notes<'a> {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) recorder: &'a Recorder,
 }
 
 impl Notes<'_> {
-    /// The first so many steps may have an effect from now on.
+    /// Marks that this many steps have started and may have taken effect.
     pub(crate) fn began(&self, steps: usize) {
         self.recorder.mark(Operation::Began(steps));
     }
 
-    /// The first so many steps are promised from now on.
+    /// Marks that this many steps were acknowledged as durable.
     pub(crate) fn acknowledged(&self, steps: usize) {
         self.recorder.mark(Operation::Acknowledged(steps));
     }
 }
 
 impl Subject {
-    /// Uses the store from the beginning, and records it.
+    /// Runs the workload on an empty disk and records it.
     pub(crate) fn story(&self) -> Result<Story, StorageError> {
         let recorder = Recorder::default();
         let disk = Arc::new(RecordingDisk::new(recorder.clone()));

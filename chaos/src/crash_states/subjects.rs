@@ -1,4 +1,4 @@
-//! The stores that are put to the test.
+//! The stores under test, each with its workload.
 
 pub(crate) mod journal;
 pub(crate) mod log;
@@ -14,7 +14,7 @@ use crate::crash_states::subject::Subject;
 pub(crate) const ON_DISK: [Subject; 4] =
     [segments::SEGMENTS, snapshots::SNAPSHOTS, journal::JOURNAL, small_file::SMALL_FILE];
 
-/// Bytes that differ from place to place and from step to step, and are never zero.
+/// Non-zero bytes that vary with the position and the step.
 pub(crate) fn payload(step: usize, length: usize) -> Vec<u8> {
     (0..length).map(|place| u8::try_from((step * 31 + place * 7 + place / 251) % 255).unwrap_or_default() + 1).collect()
 }

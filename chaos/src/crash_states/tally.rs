@@ -1,4 +1,4 @@
-//! What an examination found, counted by class.
+//! Counts the verdicts of an examination by kind of crash or damage.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,14 +8,14 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::enumeration::Class;
 use crate::crash_states::judge::Verdict;
 
-/// So many violations of each row are kept with their words; the others are counted.
+/// The number of violation messages kept for each row. Further violations are only counted.
 const SHOWN_VIOLATIONS: usize = 3;
 
-/// What is counted together.
+/// A row of the results table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Row {
     Crash(Class),
-    /// A recovery of what was recovered.
+    /// A second recovery, on the files that the first one left.
     Again,
     /// A crash during a recovery or after it.
     InRecovery,
@@ -33,7 +33,7 @@ impl fmt::Display for Row {
     }
 }
 
-/// The numbers of one row.
+/// The counts of one row.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Counts {
     pub(crate) sound: usize,
@@ -42,18 +42,18 @@ pub(crate) struct Counts {
     pub(crate) slowest: Duration,
 }
 
-/// What an examination found.
+/// The results of an examination.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
-    /// How many crash states there are; not all of them may have been drawn.
+    /// The number of crash states before sampling.
     pub(crate) enumerated: usize,
     pub(crate) rows: BTreeMap<Row, Counts>,
-    /// The first ones of each row, with their words.
+    /// The messages of each row's first violations.
     violations: BTreeMap<Row, Vec<String>>,
 }
 
 impl Tally {
-    /// Nothing yet, of so many crash states.
+    /// An empty tally for this many crash states.
     pub(crate) fn of(enumerated: usize) -> Self {
         Self { enumerated, ..Self::default() }
     }
@@ -74,7 +74,7 @@ impl Tally {
         }
     }
 
-    /// Takes in what another found.
+    /// Merges another tally into this one.
     pub(crate) fn add(&mut self, other: Self) {
         self.enumerated += other.enumerated;
         for (row, more) in other.rows {
@@ -91,17 +91,17 @@ impl Tally {
         }
     }
 
-    /// The first violations of each row, in words.
+    /// The messages of each row's first violations.
     pub(crate) fn words(&self) -> impl Iterator<Item = &String> {
         self.violations.values().flatten()
     }
 
-    /// How many violations there are.
+    /// The total number of violations.
     pub(crate) fn violated(&self) -> usize {
         self.rows.values().map(|counts| counts.violations).sum()
     }
 
-    /// How many there are, without those after damage that the store need not notice.
+    /// The number of violations, excluding those after damage that the store need not detect.
     pub(crate) fn held_against(&self, notices: &[DamageClass]) -> usize {
         let held = self.rows.iter().filter(|(row, _)| match row {
             Row::Damage(class) => notices.contains(class),

@@ -1,4 +1,4 @@
-//! The enumeration finds what is planted, and nothing in what is sound.
+//! Checks that the enumeration catches faulty stores and passes correct ones.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ fn finds(subject: Subject, lost: fn(&Operation) -> bool) {
     assert!(tally.violated() > 0, "{}: {tally}", subject.name);
 }
 
-/// The same story of a program that forgot some operations.
+/// Removes some operations from a recording, as if the store had omitted them.
 fn without(story: &Story, forgotten: impl Fn(&Operation) -> bool) -> Story {
     let Recording { base, operations } = &story.recording;
     let operations = operations.iter().filter(|operation| !forgotten(operation)).cloned().collect();
@@ -83,7 +83,7 @@ fn tally_of(subject: Subject, story: &Story) -> Tally {
     examine(story, SCOPE, subject.notices, &|| Box::new(subject))
 }
 
-/// Takes everything for what was never synced, and so whatever does not fit for the end of it.
+/// A faulty recovery: it resets the journal's sync mark, so any corrupt record is treated as a torn tail.
 fn open_carelessly(disk: &Arc<dyn Disk>) -> Result<Contents, Refusal> {
     let other: Arc<dyn Disk> = Arc::new(RecordingDisk::new(Recorder::default()));
     other.create_folders(Path::new(FOLDER))?;

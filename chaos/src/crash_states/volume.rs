@@ -1,4 +1,4 @@
-//! A mounted directory for a real process: it can fail, fill up, and say what a power loss would leave of it.
+//! A mounted directory for a real process, which can inject I/O errors, fill up and simulate a power loss.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,7 +26,7 @@ pub(crate) struct Volume {
     _session: BackgroundSession,
 }
 
-/// What a power loss leaves.
+/// The state of a volume after a power loss.
 pub(crate) struct Remains {
     /// Contents by path relative to the volume.
     pub(crate) files: BTreeMap<PathBuf, Vec<u8>>,

@@ -1,4 +1,4 @@
-//! What can happen in one step.
+//! The actions that the model can take in one step.
 
 use std::fmt;
 
@@ -7,21 +7,21 @@ use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, MAX_RESTARTS, Office, Worl
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
-    /// Time passes; leases and what runs under them end.
+    /// Time passes. Leases run down, and guarded attempts are killed when theirs expires.
     Tick,
-    /// The other queen is elected; of what the first one had under way, so many entries are kept.
+    /// The second queen is elected, and `kept` of the first queen's entries in flight survive.
     Elect { kept: usize },
     /// An entry is committed and applied.
     Commit { leader: usize },
-    /// A leader proposes what follows from what she knows.
+    /// A leader runs `decide` and proposes the resulting commands.
     Decide { leader: usize },
-    /// The queen who led applies what was committed since, and does not notice that she leads no more.
+    /// The deposed leader applies the newly committed entries without noticing that it was deposed.
     CatchUp,
-    /// The first queen is restarted, and resumes her term.
+    /// The first queen restarts and resumes its term.
     Resume,
-    /// A forager says who it is, what it holds, and that it is there.
+    /// A forager sends a hello with its identity and attempts, followed by a heartbeat.
     Hello { forager: usize, leader: usize },
-    /// A forager says that an attempt has ended.
+    /// A forager reports that an attempt has ended.
     Report { forager: usize, leader: usize, attempt: usize },
     /// `task.assign` arrives.
     HearAssign { leader: usize, attempt: usize },
@@ -31,18 +31,18 @@ pub(super) enum Action {
     HearConfirmed { leader: usize, attempt: usize },
     /// `queen.welcome` arrives.
     HearWelcome { leader: usize, forager: usize },
-    /// A program ends by itself.
+    /// A program completes successfully.
     Finish { forager: usize, attempt: usize },
-    /// A forager's process is killed and started again, with its keeper or without.
+    /// A forager process is killed and restarted. Its keeper survives if `with_keeper` is set.
     Restart { forager: usize, with_keeper: bool },
-    /// Somebody decides that the node is tried again.
+    /// An operator decides to retry the node.
     Retry,
     /// The first leader marks a silent forager.
     Mark,
 }
 
 impl Action {
-    /// Whether it can change anything, as far as that is seen at a glance.
+    /// A cheap precondition that filters out actions which cannot change the state.
     pub(super) fn is_possible(self, world: &World) -> bool {
         let [former, successor] = &world.leaders;
         let leads = |leader: usize| matches!(world.leaders[leader].office, Office::Held | Office::Lost);
@@ -67,7 +67,7 @@ impl Action {
         }
     }
 
-    /// All that may be possible, always in the same order.
+    /// All actions of a scope, in a fixed order.
     pub(super) fn all(scope: &Scope) -> Vec<Self> {
         let mut all = vec![Self::Tick, Self::CatchUp, Self::Resume, Self::Retry];
         all.extend(scope.marks.then_some(Self::Mark));

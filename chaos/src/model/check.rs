@@ -1,4 +1,4 @@
-//! Runs the model: through everything, or to the shortest way in which a property breaks.
+//! Runs the model checker, either over all states or to the shortest counterexample of a property.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -14,12 +14,12 @@ use super::properties::{self, Property};
 use super::rules::Rules;
 use super::scope::Scope;
 
-/// A way through the model.
+/// A sequence of actions from the initial state.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Way(Vec<Action>);
 
 impl Way {
-    /// How many steps it has.
+    /// The number of steps.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
@@ -34,7 +34,7 @@ impl fmt::Display for Way {
     }
 }
 
-/// A run through everything.
+/// The statistics of an exhaustive run.
 pub(super) struct Run {
     scope: Scope,
     effects: EffectClass,
@@ -58,7 +58,7 @@ impl fmt::Display for Run {
     }
 }
 
-/// Visits every state with all rules. A violation is an error, and so is something that was never reached.
+/// Visits every state with all rules enabled. Fails on a violation, or if a required state is unreachable.
 pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run> {
     let began = Instant::now();
     let ants = Ants::new(effects, scope, Rules::ALL);
@@ -91,7 +91,7 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
     })
 }
 
-/// A property that breaks with all rules, and how.
+/// Finds a property that is violated with all rules enabled, and its counterexample.
 pub(super) fn broken(effects: EffectClass, scope: Scope) -> Option<(Property, Way)> {
     let ants = Ants::new(effects, scope, Rules::ALL);
     let checker = ants.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
@@ -101,14 +101,14 @@ pub(super) fn broken(effects: EffectClass, scope: Scope) -> Option<(Property, Wa
     })
 }
 
-/// The shortest way on which a property breaks without a rule, if there is one.
+/// The shortest counterexample of a property under `rules`, if there is one.
 pub(super) fn shortest(
     effects: EffectClass,
     scope: Scope,
     rules: Rules,
     property: Property,
 ) -> anyhow::Result<Option<Way>> {
-    // The search notes the last way that it finds before it stops, which may be a step longer than the first one.
+    // The search keeps the last counterexample that it finds before stopping, which can be one step too long.
     let mut best = find(effects, scope, rules, property, usize::MAX);
     while let Some(found) = &best {
         ensure!(found.len() > 0, "{} does not hold at the beginning", property.name());
@@ -124,7 +124,7 @@ fn find(effects: EffectClass, scope: Scope, rules: Rules, property: Property, mo
     let checker = ants
         .checker()
         .finish_when(HasDiscoveries::AnyOf(names))
-        .target_max_depth(most_steps.saturating_add(2)) // it counts states, and stops before that many
+        .target_max_depth(most_steps.saturating_add(2)) // the limit counts states and is exclusive
         .spawn_bfs()
         .join();
     checker.discovery(property.name()).map(|path| Way(path.into_actions()))

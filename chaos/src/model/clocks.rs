@@ -1,29 +1,29 @@
-//! Time in few ticks: every clock at the bound that is allowed, so that a lease ends in the tick in which it may be taken
-//! for over, and not one before.
+//! Models time in ticks, with every clock at the worst allowed drift. A lease expires in the same tick in which the
+//! leader may first treat it as expired.
 //!
-//! In each tick the clock of a leader who waits goes on by four, and that of a forager, or of a queen who leads no more, by
-//! two: the allowed difference is 100 %. A lease of three lasts until the second tick (2 < 3 ≤ 4); a leader waits for more
-//! than six, and so until the second tick (4 ≤ 6 < 8). The numbers are these; the arithmetic is the product's.
+//! Each tick advances a waiting leader's clock by 4, and a forager's or deposed leader's clock by 2, so the drift is
+//! 100 %. A lease of 3 lasts until the second tick (2 < 3 ≤ 4). A leader waits for more than 6, and so also until the
+//! second tick (4 ≤ 6 < 8). The model chooses these numbers, and the product's code does the arithmetic.
 
 use std::time::Duration;
 
 use antfarm_model::Span;
 use antfarm_scheduler::{LeaseTerms, Policy};
 
-/// What a tick is by the clock of a leader who waits.
+/// The length of a tick on the clock of a leader that waits for a lease to expire.
 pub(super) const FAST: u64 = 4;
 
-/// What it is by the clock of a forager, and of a queen who leads no more.
+/// The length of a tick on the clock of a forager or a deposed leader.
 pub(super) const SLOW: u8 = 2;
 
-/// Ticks after which everything is over.
+/// The number of ticks after which every lease and wait has expired.
 pub(super) const LONG_AGO: u8 = 2;
 
-/// The lease that the model's clusters agree on.
+/// The lease length in the model.
 const TTL: Span = Span(3);
 const DRIFT_PERCENT: u32 = 100;
 
-/// The policy: nobody is suspect, which means nothing to what must not overlap, and no graph is removed.
+/// The model's policy. No graph is removed, and no forager becomes suspect, which is irrelevant to overlap anyway.
 pub(super) fn policy(with_drift_allowance: bool) -> Policy {
     Policy {
         heartbeat: Span::from_secs(3_600),
@@ -33,7 +33,7 @@ pub(super) fn policy(with_drift_allowance: bool) -> Policy {
     }
 }
 
-/// What is granted by one whose message that a quorum acknowledged last was sent so many ticks ago.
+/// The lease that a leader grants if its last message that a quorum acknowledged was sent `ticks` ago.
 pub(super) fn grant(terms: LeaseTerms, ticks: u8) -> Option<u8> {
     let asked_at = Duration::from_secs(1);
     let now = asked_at + Duration::from_millis((SLOW * ticks).into());

@@ -1,7 +1,7 @@
-//! The product's own state machine as a part of the model: every state that is met is kept once, and so is every step.
+//! Embeds the product's state machine in the model, and caches each distinct state and transition.
 //!
-//! States that differ only in the numbers of log entries are one: a fence or an incarnation is compared with others for
-//! being the same one, never by its distance. So the log may grow without end, and the states are finitely many.
+//! States that differ only in log indexes are merged. This is sound because the distance between two fences or
+//! incarnations never matters, only whether they are equal. The state space is thus finite although the log is not.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,13 +20,13 @@ use super::scope::Scope;
 use super::view::View;
 use super::world::{ATTEMPTS, FORAGERS};
 
-/// The number of a state.
+/// The index of a state in the cache.
 pub(super) type CoreNo = u32;
 
-/// A name for what no state has.
+/// The base for placeholder fences and incarnations, which match none in any state.
 const UNKNOWN: u64 = 1 << 40;
 
-/// A state of the state machine, and what the names of the model are in it.
+/// A state of the state machine, with the mapping from the model's small ids to its fences and incarnations.
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) state: State,
@@ -35,7 +35,7 @@ pub(super) struct Core {
     incarnations: [Vec<Incarnation>; FORAGERS],
 }
 
-/// All states that were met.
+/// The cache of all states and transitions seen so far.
 #[derive(Debug)]
 pub(super) struct Cores(Mutex<Known>);
 
@@ -47,8 +47,8 @@ struct Known {
 }
 
 impl Cores {
-    /// The state from which everything begins: both foragers are registered by the leader of term 1, and one node of a tool
-    /// of that class is ready.
+    /// Creates the cache and the initial state: both foragers are registered in term 1, and one node whose tool has
+    /// this effect class is ready.
     pub(super) fn new(effects: EffectClass, scope: Scope) -> (Self, CoreNo) {
         let mut state = State::new(0);
         let manifest = Manifest { effects, ..Manifest::new(name(TOOL), CostClass::Cpu) };
@@ -74,7 +74,7 @@ impl Cores {
         (Self(Mutex::new(known)), first)
     }
 
-    /// How many there are.
+    /// The number of distinct states.
     pub(super) fn len(&self) -> usize {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).cores.len()
     }
@@ -83,7 +83,7 @@ impl Cores {
         Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner).cores[number as usize])
     }
 
-    /// Applies an entry that was written in that term.
+    /// Applies an entry of the given term to a state, and returns the resulting state's number.
     pub(super) fn apply(&self, number: CoreNo, term: u64, orders: &[Order]) -> CoreNo {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let step = (number, term, orders.to_vec());
@@ -110,7 +110,7 @@ impl Known {
 
 impl Core {
     fn new(mut state: State, fences: [Option<Fence>; ATTEMPTS], incarnations: [Vec<Incarnation>; FORAGERS]) -> Self {
-        // Every forager has level 2 as soon as it registers, if the cluster has.
+        // Every forager gets feature level 2 as soon as it registers, if the cluster is at that level.
         let set_level = |&Forager { no: forager, incarnation, .. }| {
             Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level: FeatureLevel::V2 })
         };
@@ -120,12 +120,12 @@ impl Core {
         Self { state, view, fences, incarnations }
     }
 
-    /// The fence of an attempt; one that nobody has if the state does not know it.
+    /// The fence of an attempt, or a placeholder if the attempt was never assigned in this state.
     pub(super) fn fence(&self, attempt: usize) -> Fence {
         self.fences[attempt].unwrap_or(Fence(UNKNOWN + attempt as u64))
     }
 
-    /// The n-th incarnation of a forager; one that nobody has if the state does not know it.
+    /// A forager's n-th incarnation, or a placeholder if this state has no such incarnation.
     pub(super) fn incarnation(&self, forager: usize, number: u8) -> Incarnation {
         let known = self.incarnations[forager].get(usize::from(number)).copied();
         known.unwrap_or(Incarnation(UNKNOWN + u64::from(number)))
@@ -152,7 +152,7 @@ impl Core {
         Self::new(state, fences, incarnations)
     }
 
-    /// Everything that the state knows of foragers and the instance, with names in place of numbers of log entries.
+    /// The deduplication key: the state of the foragers and the instance, with log indexes replaced by small ids.
     fn named(&self) -> String {
         let fence = |fence: Fence| {
             let name = self.fences.iter().position(|known| *known == Some(fence));
@@ -190,7 +190,7 @@ impl Core {
 
 type Answer = Result<Reply, antfarm_scheduler::Refusal>;
 
-/// The clocks of the state stand still: what only they move (deadlines, back-offs, time-outs) is no part of the model.
+/// Applies commands at time zero, because deadlines, backoff and timeouts are not modeled.
 fn apply(state: &mut State, term: u64, commands: Vec<Command>) -> Vec<Answer> {
     let position = Position { index: LogIndex(state.applied().index.0 + 1), term };
     let entry = Entry { epoch: state.epoch(term), wall: WallTime(0), elapsed: Elapsed(0), commands };

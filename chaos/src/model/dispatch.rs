@@ -1,4 +1,4 @@
-//! What leaders send: what the state says, as soon as it says so, since it may arrive at any time later.
+//! Models dispatch. A leader sends each message as early as its state allows, because delivery can be delayed anyway.
 
 use super::cores::Core;
 use super::order::{Order, forager_no};
@@ -8,7 +8,7 @@ use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS};
 
 impl Turn<'_> {
-    /// Sends a forager what it should do, if its present incarnation has talked to her.
+    /// Sends assignments and cancellations to each forager whose current incarnation has contacted this leader.
     pub(super) fn dispatch(&mut self, number: usize) {
         let leader = &self.world.leaders[number];
         if !leader.leads() {
@@ -51,7 +51,7 @@ impl Turn<'_> {
         }
     }
 
-    /// Two lives of one queen never speak in the same term.
+    /// Notes that a leader sends a message. It violates S1 if the leader has restarted within its term.
     pub(super) fn sends(&mut self, number: usize) {
         if self.world.leaders[number].life > 0 {
             self.break_property(Property::OneLeader);

@@ -1,4 +1,4 @@
-//! What a forager does with what it hears, and what becomes of it when its process ends.
+//! Models how a forager handles messages from leaders, and what happens when it restarts.
 
 use super::order::Ended;
 use super::properties::Property;
@@ -6,8 +6,8 @@ use super::turn::Turn;
 use super::world::{ATTEMPTS, FORAGERS, Held, MAX_RESTARTS};
 
 impl Turn<'_> {
-    /// A message of that leader arrives: a lower epoch is ignored, a higher one remembered first. Tells
-    /// whether it counts.
+    /// Records the epoch of a message from `leader`, and returns whether the forager accepts the message.
+    /// It ignores a lower epoch than it has seen.
     fn hears_of(&mut self, forager: usize, leader: usize) -> bool {
         let epoch = Self::epoch(leader);
         let own = &mut self.world.foragers[forager];
@@ -16,12 +16,12 @@ impl Turn<'_> {
         is_fresh
     }
 
-    /// The same for a message that names the incarnation that it is for.
+    /// Like `hears_of`, and the message must also be addressed to the forager's current incarnation.
     fn is_addressed(&mut self, forager: usize, leader: usize, incarnation: u8) -> bool {
         self.hears_of(forager, leader) && self.world.foragers[forager].incarnation() == Some(incarnation)
     }
 
-    /// `task.assign`: heard again, it is not started again.
+    /// Handles `task.assign`. A duplicate does not start the attempt again.
     pub(super) fn hear_assign(&mut self, leader: usize, attempt: usize) {
         let Some(incarnation) = self.world.post[leader].assigns[attempt] else { return };
         let forager = self.world.owners[attempt];
@@ -38,7 +38,7 @@ impl Turn<'_> {
         }
     }
 
-    /// `task.cancel`: one that never came will never be started.
+    /// Handles `task.cancel`. If it overtakes the assignment, the attempt never starts.
     pub(super) fn hear_cancel(&mut self, leader: usize, attempt: usize) {
         let Some(incarnation) = self.world.post[leader].cancels[attempt] else { return };
         let forager = self.world.owners[attempt];
@@ -53,7 +53,7 @@ impl Turn<'_> {
         }
     }
 
-    /// `task.confirmed`: an end can be forgotten.
+    /// Handles `task.confirmed`, which lets the forager discard the attempt's result.
     pub(super) fn hear_confirmed(&mut self, leader: usize, attempt: usize) {
         if !self.world.post[leader].confirmed[attempt] {
             return;
@@ -73,7 +73,7 @@ impl Turn<'_> {
         }
     }
 
-    /// A lease, which may begin what waited for one.
+    /// Handles a lease grant, which can start attempts that were waiting for one.
     pub(super) fn hear_lease(&mut self, leader: usize, forager: usize, left: u8) {
         if !self.hears_of(forager, leader) {
             return;
@@ -84,7 +84,7 @@ impl Turn<'_> {
         self.begin_held(forager);
     }
 
-    /// What was held is begun if the leader of today has sent it.
+    /// Starts the attempts that were waiting for a lease, if they were assigned in the newest known epoch.
     fn begin_held(&mut self, forager: usize) {
         for attempt in 0..ATTEMPTS {
             let own = &self.world.foragers[forager];
@@ -98,7 +98,7 @@ impl Turn<'_> {
         }
     }
 
-    /// `queen.welcome`, which belongs to the session of one process.
+    /// Handles `queen.welcome`, which is valid only in the session of the process that sent the hello.
     pub(super) fn hear_welcome(&mut self, leader: usize, forager: usize) {
         let Some(welcome) = self.world.post[leader].welcomes[forager] else { return };
         if welcome.process != self.world.foragers[forager].process || !self.hears_of(forager, leader) {
@@ -114,7 +114,7 @@ impl Turn<'_> {
         self.ants.rules.lease && self.world.foragers[forager].lease == 0
     }
 
-    /// An attempt starts, by the word of a leader of that epoch.
+    /// Starts an attempt that was assigned in `epoch`, and records any property that the start violates.
     fn start(&mut self, forager: usize, attempt: usize, epoch: u8) {
         let all_running = |number: usize| self.world.foragers[number].those(|held| held == Held::Running);
         if (0..FORAGERS).any(|number| all_running(number) != 0) {
@@ -135,7 +135,7 @@ impl Turn<'_> {
         self.world.foragers[forager].attempts[attempt] = Held::Running;
     }
 
-    /// A program ends by itself.
+    /// Completes a running program successfully.
     pub(super) fn finish(&mut self, forager: usize, attempt: usize) {
         let held = &mut self.world.foragers[forager].attempts[attempt];
         if *held == Held::Running {
@@ -143,8 +143,8 @@ impl Turn<'_> {
         }
     }
 
-    /// A process is killed and another one started with its data folder. What its keeper has goes on; without a keeper it
-    /// is interrupted (forager DESIGN, restart and upgrade).
+    /// Restarts a forager with the same data directory. Its attempts keep running if the keeper survives, and are
+    /// interrupted otherwise (forager DESIGN, restart and upgrade).
     pub(super) fn restart(&mut self, forager: usize, with_keeper: bool) {
         if self.world.restarts == MAX_RESTARTS || !self.world.owners.contains(&forager) {
             return;

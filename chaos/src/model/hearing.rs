@@ -1,4 +1,4 @@
-//! What leaders hear of foragers, and what they make of it.
+//! Models how leaders handle hellos, heartbeats and results from foragers.
 
 use super::clocks::grant;
 use super::order::{AttemptSet, Order, forager_no, process_number};
@@ -7,7 +7,7 @@ use super::turn::Turn;
 use super::world::{ATTEMPTS, Held, Office};
 
 impl Turn<'_> {
-    /// Who a forager is, and whether it may be that (queen: `leader/registration.rs`).
+    /// Handles a hello: adopts the current incarnation, or registers a new one (queen: `leader/registration.rs`).
     pub(super) fn hear_hello(&mut self, number: usize, forager: usize) {
         let leader = &self.world.leaders[number];
         let hello = &self.world.foragers[forager];
@@ -35,14 +35,14 @@ impl Turn<'_> {
         let is_under_way = self.world.leaders[number].under_way.iter().flatten().any(is_its);
         let committed = self.ants.cores.core(self.world.committed);
         let registrations: u8 = committed.view.incarnations.iter().sum();
-        // Who was never given anything need not come back.
+        // To limit the state space, a forager that never got an attempt does not register again.
         let is_of_use = self.world.owners.contains(&forager) && registrations < self.ants.scope.registrations;
         if is_of_use && !is_under_way && self.can_propose(number) {
             self.propose(number, vec![order]);
         }
     }
 
-    /// What it runs goes on, and what nobody knows is cancelled.
+    /// Accepts a forager's session. Its open attempts continue, and those that the state does not expect are cancelled.
     pub(super) fn adopt(
         &mut self,
         number: usize,
@@ -67,7 +67,7 @@ impl Turn<'_> {
         self.sends(number);
     }
 
-    /// Whether a leader hears what a process of a forager says of its work.
+    /// Whether a leader accepts heartbeats and results from the forager's current process.
     fn hears(&self, number: usize, forager: usize) -> bool {
         let leader = &self.world.leaders[number];
         let core = self.ants.cores.core(leader.applied);
@@ -78,7 +78,7 @@ impl Turn<'_> {
             && own.seen <= Self::epoch(number)
     }
 
-    /// A heartbeat is heard as soon as it is sent; later it would grant less. What is granted counts from then.
+    /// Handles a heartbeat without delay, because a later one would grant less. The lease counts from the send time.
     pub(super) fn hear_heartbeat(&mut self, number: usize, forager: usize) {
         if !self.hears(number, forager) {
             return;
@@ -89,7 +89,7 @@ impl Turn<'_> {
         if self.is_withheld(number, forager, &core) || is_marked {
             return;
         }
-        // A queen who leads no more was answered by a quorum last before her successor began.
+        // A deposed leader's last quorum acknowledgement came before its successor's term began.
         let is_lost = self.world.leaders[number].office == Office::Lost;
         let ticks = if is_lost && self.ants.rules.bounded_grants { self.world.leaders[1].since } else { 0 };
         if let Some(left) = grant(self.ants.policy.lease(), ticks) {
@@ -98,7 +98,7 @@ impl Turn<'_> {
         }
     }
 
-    /// A report is proposed if the state waits for it, and discarded otherwise (queen: `leader/results.rs`).
+    /// Proposes a result if the state expects it, and otherwise only confirms it (queen: `leader/results.rs`).
     pub(super) fn hear_report(&mut self, number: usize, forager: usize, attempt: usize) {
         if !self.hears(number, forager) {
             return;

@@ -1,4 +1,4 @@
-//! Office: gained, lost, resumed; what is proposed, committed and applied. The judgement is the product's [`decide()`].
+//! Models elections and how leaders propose, commit and apply entries. Decisions come from the product's [`decide()`].
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use super::turn::Turn;
 use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS, Held, Leader, MAX_OPENED, Office};
 
-/// A moment by a leader's clock, long after everything that it looks back to.
+/// The fixed current time on a leader's clock. It is large enough that every age can be subtracted from it.
 pub(super) const NOW: u64 = 1_000;
 
 impl Leader {
-    /// Whether she leads, or believes so.
+    /// Whether the queen acts as a leader, even if it has been deposed.
     pub(super) fn leads(&self) -> bool {
         matches!(self.office, Office::Held | Office::Lost)
     }
@@ -26,7 +26,7 @@ impl Leader {
         self.under_way.iter().flatten().any(|other| other == order)
     }
 
-    /// What this life of hers knows to be on its way.
+    /// The proposals that this process tracks as in flight, which excludes those from before a restart.
     pub(super) fn in_flight(&self, core: &Core) -> InFlight {
         let mut in_flight = InFlight::default();
         for (number, orders) in self.under_way.iter().enumerate().skip(self.of_former_life) {
@@ -48,7 +48,7 @@ impl Leader {
 }
 
 impl Turn<'_> {
-    /// The other queen wins an election. She begins when she has applied everything before her first entry.
+    /// Elects the second queen. It starts to lead after applying all entries up to its own first one.
     pub(super) fn elect(&mut self, kept: usize) {
         let [former, successor] = &mut self.world.leaders;
         if successor.office != Office::Awaited || kept > former.under_way.len() {
@@ -59,13 +59,13 @@ impl Turn<'_> {
         for orders in entries {
             self.apply(0, &orders);
         }
-        self.apply(1, &[]); // her own first entry
+        self.apply(1, &[]); // the new term's empty entry
         let successor = &mut self.world.leaders[1];
         (successor.office, successor.applied, successor.since) = (Office::Held, self.world.committed, 0);
         successor.contacts = [None; FORAGERS];
     }
 
-    /// Applies an entry that is committed.
+    /// Applies a committed entry, and checks S7.
     fn apply(&mut self, leader: usize, orders: &[Order]) {
         let before = self.ants.cores.core(self.world.committed);
         self.world.committed = self.ants.cores.apply(self.world.committed, Self::epoch(leader).into(), orders);
@@ -82,7 +82,7 @@ impl Turn<'_> {
         }
     }
 
-    /// The next entry is committed, and its leader applies it.
+    /// Commits a leader's next entry, and applies it on that leader.
     pub(super) fn commit(&mut self, number: usize) {
         let leader = &mut self.world.leaders[number];
         if leader.office != Office::Held || leader.under_way.is_empty() {
@@ -98,22 +98,22 @@ impl Turn<'_> {
         }
     }
 
-    /// Whether a leader can have one more entry taken by the log.
+    /// Whether the log accepts another entry from this leader.
     pub(super) fn can_propose(&self, number: usize) -> bool {
         let leader = &self.world.leaders[number];
         leader.office == Office::Held && leader.under_way.len() < self.ants.scope.under_way
     }
 
-    /// Hands an entry to the log.
+    /// Appends an entry to the log.
     pub(super) fn propose(&mut self, number: usize, orders: Vec<Order>) {
         self.world.leaders[number].under_way.push(orders);
         if number > 0 {
-            // What may happen meanwhile happens to the first leader, too.
+            // The second leader commits at once, because the first one already covers entries in flight.
             self.commit(number);
         }
     }
 
-    /// A leader has what is committed. Whoever spoke for a former incarnation, or for one that is lost, speaks no more.
+    /// Advances a leader to the committed state, and drops its contacts with replaced or lost incarnations.
     fn see_applied(&mut self, number: usize) {
         let leader = &mut self.world.leaders[number];
         let before = self.ants.cores.core(leader.applied);
@@ -127,7 +127,7 @@ impl Turn<'_> {
         }
     }
 
-    /// What follows from a leader's own entry, which she has applied.
+    /// Sends the confirmations and welcomes that follow once a leader has applied its own entry.
     fn settle(&mut self, number: usize, orders: &[Order]) {
         let core = self.ants.cores.core(self.world.leaders[number].applied);
         for order in orders {
@@ -149,7 +149,7 @@ impl Turn<'_> {
         }
     }
 
-    /// The product's own judgement on what she knows.
+    /// Runs the product's `decide` on the leader's state, and proposes the result.
     pub(super) fn decide(&mut self, number: usize) {
         if !self.can_propose(number) {
             return;
@@ -167,7 +167,7 @@ impl Turn<'_> {
         }
     }
 
-    /// A decision by the model's names; none if it is one attempt more than the model looks at.
+    /// Converts a command to the model's ids. Returns `None` for an assignment beyond the model's bound on attempts.
     fn named(&mut self, command: &Command, core: &Core) -> Option<Order> {
         let number = |no: antfarm_model::ForagerNo| no.0 as usize;
         if let Command::Lose { forager, .. } = command {
@@ -197,7 +197,7 @@ impl Turn<'_> {
         Some(Order::Assign { forager, incarnation: core.view.incarnations[forager], attempt })
     }
 
-    /// Somebody who has looked decides that the node is tried again.
+    /// An operator decides to retry the node, after checking that its program has stopped.
     pub(super) fn retry(&mut self) {
         let number = usize::from(self.world.leaders[1].office == Office::Held);
         let core = self.ants.cores.core(self.world.leaders[number].applied);
@@ -211,7 +211,7 @@ impl Turn<'_> {
         self.propose(number, vec![order]);
     }
 
-    /// She leads no more, does not know, and her replica goes on.
+    /// The deposed leader applies the committed entries without noticing that it was deposed.
     pub(super) fn catch_up(&mut self) {
         if self.world.leaders[0].office != Office::Lost {
             return;
@@ -223,7 +223,7 @@ impl Turn<'_> {
         }
     }
 
-    /// A restarted queen takes up her old term again: what she had proposed is in her log, and nothing else is left.
+    /// The first queen restarts and resumes its old term. It keeps the entries in its log and loses its volatile state.
     pub(super) fn resume(&mut self) {
         let leader = &mut self.world.leaders[0];
         if self.ants.rules.one_life_per_term || leader.office != Office::Held || leader.life > 0 {

@@ -1,4 +1,4 @@
-//! Commands with small names in place of log indices, so that the same thing has the same name in every history.
+//! Commands with small ids in place of log indexes, so that equivalent histories lead to equal states.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use super::leader::NOW;
 /// The only instance.
 pub(super) const INSTANCE: InstanceId = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
 
-/// The tool that it names.
+/// The instance's tool.
 pub(super) const TOOL: &str = "tool";
 
 /// How an attempt ended at its forager.
@@ -24,10 +24,10 @@ pub(super) enum Ended {
     Cancelled { started: bool },
 }
 
-/// Attempts as a set of bits.
+/// A bit set of attempts.
 pub(super) type AttemptSet = u8;
 
-/// A command of the product, named as the model names things.
+/// A scheduler command, expressed with the model's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Order {
     Assign {
@@ -71,17 +71,17 @@ pub(super) enum Order {
     },
 }
 
-/// The number that a process of a forager drew when it started.
+/// The process id of a forager after `process` restarts. A real forager chooses it at random.
 pub(super) fn process_number(forager: usize, process: u8) -> u64 {
     forager as u64 * 100 + u64::from(process)
 }
 
-/// The number that the state gives to a forager.
+/// A forager's number in the state machine.
 pub(super) fn forager_no(forager: usize) -> ForagerNo {
     ForagerNo(u32::try_from(forager).expect("there are two"))
 }
 
-/// What a process says of itself.
+/// The registration that a forager process sends.
 pub(super) fn registration(forager: usize, process: u8) -> Registration {
     Registration {
         name: name(["f0", "f1"][forager]),
@@ -98,7 +98,7 @@ pub(super) fn registration(forager: usize, process: u8) -> Registration {
 }
 
 impl Order {
-    /// The command that it is in that state.
+    /// Converts it to a scheduler command, with the fences and incarnations of `core`.
     pub(super) fn command(self, core: &Core) -> Command {
         let id = |attempt| AttemptId { instance: INSTANCE, fence: core.fence(attempt) };
         match self {

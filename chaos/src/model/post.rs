@@ -1,7 +1,7 @@
-//! Messages to foragers: what was once sent may arrive at any time later, in any order, any number of times, or never.
+//! Messages to foragers. Once sent, a message can arrive at any later time, in any order, repeatedly or never.
 //!
-//! So they are sets to which is added. A message that could have no effect any more is taken out, which changes nothing
-//! but the number of states.
+//! Sent messages are therefore kept as sets, and delivery does not remove them. A message is removed only when it can
+//! have no further effect, which reduces the number of states.
 
 use super::world::{ATTEMPTS, FORAGERS, LEADERS};
 

@@ -1,4 +1,4 @@
-//! What must always hold, and what must be reachable so that this means something.
+//! The invariants that the model checks, and the states that must be reachable so that they do not hold vacuously.
 
 use antfarm_scheduler::{Ending, InstanceState};
 use stateright::Property as Checked;
@@ -8,7 +8,7 @@ use super::order::{Ended, Order};
 use super::view::{Attempt, View};
 use super::world::{FORAGERS, Held, Office, World};
 
-/// A safety property of the catalogue.
+/// A safety property from the list in `chaos/README.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Property {
     OneLeader,
@@ -64,7 +64,7 @@ impl Property {
     }
 }
 
-/// All of them, and what is to be seen somewhere in that scope.
+/// All invariants, and the reachability conditions for the model's scope.
 pub(super) fn all(ants: &Ants) -> Vec<Checked<Ants>> {
     let always = Property::ALL.map(|property| Checked::always(property.name(), property.holds()));
     let mut sometimes = vec![
@@ -125,7 +125,7 @@ fn succeeds_after_a_loss(ants: &Ants, world: &World) -> bool {
     })
 }
 
-/// She would send it, and it knows better.
+/// Whether the deposed leader would dispatch to a forager that has already seen the newer epoch.
 fn a_former_leader_is_refused(ants: &Ants, world: &World) -> bool {
     let former = &world.leaders[0];
     let view = &ants.cores.core(former.applied).view;

@@ -1,26 +1,26 @@
-//! The rules of the contract that the model can be run without: each must then be missed.
+//! The safety rules that the model can disable. Disabling any one of them must cause a violation.
 
-/// Rules that are kept; switched off one at a time.
+/// The enabled rules. Each test disables one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a rule of its own, switched off alone")]
 pub(super) struct Rules {
-    /// Only committed assignments leave the leader.
+    /// A leader dispatches only committed assignments.
     pub(super) commit_before_dispatch: bool,
     /// A restarted leader never resumes its old term.
     pub(super) one_life_per_term: bool,
-    /// What must not overlap begins under a lease, and what is guarded is dead at its end.
+    /// An attempt that must not overlap starts only under a lease, and a guarded one is killed when the lease expires.
     pub(super) lease: bool,
-    /// A forager remembers across a restart what it started and what has ended.
+    /// A forager's journal records across restarts which attempts started and ended.
     pub(super) journal: bool,
-    /// A forager ignores a lower epoch than it has seen.
+    /// A forager ignores messages with a lower epoch than the highest it has seen.
     pub(super) fencing: bool,
-    /// What is held for a former incarnation does not begin under the lease of the next (scheduler, step 10).
+    /// An attempt assigned to a former incarnation does not start under the next one's lease (scheduler, step 10).
     pub(super) addressed_holdings: bool,
-    /// A leader grants nothing beyond what a quorum acknowledged (scheduler design, step 2).
+    /// A leader's grants are bounded by its last quorum acknowledgement (scheduler design, step 2).
     pub(super) bounded_grants: bool,
-    /// Nothing is given to an incarnation whose loss or successor is proposed (scheduler design, step 8).
+    /// An incarnation gets no work or lease once its loss or replacement is proposed (scheduler design, step 8).
     pub(super) withholding: bool,
-    /// A leader waits longer than a lease by what two clocks may differ (scheduler, steps 4 to 6).
+    /// A leader waits for the lease length plus an allowance for clock drift (scheduler, steps 4 to 6).
     pub(super) drift_allowance: bool,
     /// A forager that is marked silent gets no lease (scheduler, step S1).
     pub(super) silence: bool,
@@ -29,7 +29,7 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    /// The contract.
+    /// All rules enabled, as in the product.
     pub(super) const ALL: Self = Self {
         commit_before_dispatch: true,
         one_life_per_term: true,

@@ -1,15 +1,15 @@
-//! How much of the world the model looks at: each bound a number of its own.
+//! The bounds that limit the state space of a model run.
 
-/// The bounds of one run, beside those that all share: two foragers, one node, two attempts, one restart.
+/// The bounds of one run. All runs also have two foragers, one node, two attempts and at most one restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Scope {
     pub(super) name: &'static str,
-    /// Whether another leader may follow the first one, who need not notice.
+    /// Whether a second leader can depose the first, which need not notice.
     pub(super) has_successor: bool,
-    /// Entries that the first leader has under way at most. Her successor's are committed at once: what may happen while
-    /// they are under way happens to the first one, too.
+    /// The maximum number of entries that the first leader has in flight. The second leader's entries commit at once,
+    /// because the first leader already covers those interleavings.
     pub(super) under_way: usize,
-    /// Registrations at most, beside the first one of each forager. With none, no forager restarts.
+    /// The maximum number of registrations after each forager's first. With 0, no forager restarts.
     pub(super) registrations: u8,
     /// Whether the first leader may mark foragers silent.
     pub(super) marks: bool,
@@ -18,15 +18,15 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    /// Two leaders, the first of whom goes on as if nothing had happened.
+    /// Two leaders. The first keeps acting as a leader after it is deposed.
     pub(super) const SUCCESSION: Self =
         Self { name: "two leaders", has_successor: true, under_way: 1, registrations: 1, marks: false, grace: 0 };
 
-    /// Both leaders, and a pipeline of the first one: millions of states, by hand.
+    /// Two leaders, the first with pipelined entries. It has millions of states, so only `--deep` runs it.
     pub(super) const DEEP: Self =
         Self { name: "two leaders, the first with a pipeline", under_way: 2, ..Self::SUCCESSION };
 
-    /// One leader with a pipeline, and foragers that come back more often.
+    /// One leader with pipelined entries, and foragers that register more often.
     pub(super) const PIPELINE: Self = Self {
         name: "one leader with a pipeline",
         has_successor: false,
@@ -35,15 +35,15 @@ impl Scope {
         ..Self::SUCCESSION
     };
 
-    /// The second leader continues the first one's wait.
+    /// With silence marks, the second leader continues the first one's wait for a lease to expire.
     pub(super) const SILENCE: Self =
         Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::SUCCESSION };
 
-    /// Attempts outlive the lease.
+    /// A disconnect grace lets attempts outlive the lease.
     pub(super) const GRACE: Self =
         Self { name: "one leader and a disconnect grace", grace: 3, registrations: 1, ..Self::PIPELINE };
 
-    /// Each of the two with both a second leader and a restart; run by hand.
+    /// `SILENCE` and `GRACE`, each with both a second leader and a restart. Only `--deep` runs them.
     pub(super) const DEEP_WAITS: [Self; 2] = [
         Self { name: "two leaders, silence marks and a restart", marks: true, ..Self::SUCCESSION },
         Self { name: "two leaders and a disconnect grace", grace: 3, ..Self::SUCCESSION },

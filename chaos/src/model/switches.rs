@@ -1,4 +1,4 @@
-//! Each rule switched off alone, and what is then found.
+//! Lists each rule with the properties that must be violated when it is disabled.
 
 use antfarm_model::EffectClass;
 
@@ -6,20 +6,20 @@ use super::properties::Property;
 use super::rules::Rules;
 use super::scope::Scope;
 
-/// A rule that is switched off.
+/// A model run with one rule disabled.
 pub(super) struct Switch {
-    /// What is missing.
+    /// The name of the disabled rule.
     pub(super) without: &'static str,
     pub(super) rules: Rules,
     pub(super) effects: EffectClass,
     pub(super) scope: Scope,
-    /// What breaks: first the property that says the rule in other words, then what it is there for.
+    /// The properties that must be violated: first the one that restates the rule, then the one that it protects.
     pub(super) breaks: &'static [Property],
 }
 
 const GUARDED: EffectClass = EffectClass::Guarded;
 
-/// The four of the catalogue, then the others on which the lease rests.
+/// Every rule that can be disabled. Most of them protect the lease's guarantee of no overlap.
 pub(super) const SWITCHES: [Switch; 11] = [
     Switch {
         without: "commit before dispatch",

@@ -1,4 +1,4 @@
-//! With all rules every state is visited and nothing breaks; without one of them a named property does.
+//! Checks that every property holds with all rules, and that disabling any rule violates the expected property.
 
 use super::*;
 use properties::Property;
@@ -10,7 +10,7 @@ fn holds(effects: EffectClass, scope: Scope) {
     }
 }
 
-/// Without the rule each property breaks that it is there for, first of all that one.
+/// Asserts that disabling a rule violates each property listed for it, and that `first` heads that list.
 fn breaks(without: &str, first: Property) {
     let switch = SWITCHES.iter().find(|switch| switch.without == without).expect("there is such a rule");
     assert_eq!(switch.breaks.first(), Some(&first));

@@ -1,4 +1,4 @@
-//! One step of the world: the action, and what keeps equal worlds equal.
+//! One step of the model: applies an action, then normalizes the state so that equivalent states compare equal.
 
 use super::Ants;
 use super::action::Action;
@@ -8,14 +8,14 @@ use super::properties::Property;
 use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, Office, World};
 
-/// A step under way.
+/// A step in progress.
 pub(super) struct Turn<'a> {
     pub(super) ants: &'a Ants,
     pub(super) world: World,
 }
 
 impl Turn<'_> {
-    /// Lets something happen, if it can.
+    /// Performs an action if its preconditions hold.
     pub(super) fn take(&mut self, action: Action) {
         match action {
             Action::Tick => self.tick(),
@@ -40,12 +40,12 @@ impl Turn<'_> {
         }
     }
 
-    /// A property does not hold.
+    /// Records a violation of a property.
     pub(super) fn break_property(&mut self, property: Property) {
         self.world.broken |= property.bit();
     }
 
-    /// Time passes. At the end of its lease what is guarded is dead (scheduler DESIGN, assumption 3).
+    /// Advances time. Guarded attempts are killed when the lease and grace expire (scheduler DESIGN, assumption 3).
     fn tick(&mut self) {
         for forager in &mut self.world.foragers {
             forager.lease = forager.lease.saturating_sub(SLOW);
@@ -63,7 +63,7 @@ impl Turn<'_> {
         }
     }
 
-    /// Takes out what makes no difference any more.
+    /// Dispatches, and clears the parts of the state that cannot affect later steps.
     pub(super) fn tidy(&mut self) {
         self.forget_an_office_that_is_over();
         self.forget_ends();
@@ -75,7 +75,7 @@ impl Turn<'_> {
         }
     }
 
-    /// To nobody who has seen a higher epoch, a queen who has not noticed can do anything.
+    /// Clears a deposed leader's state once every forager has seen the higher epoch, because they all ignore it.
     fn forget_an_office_that_is_over(&mut self) {
         let everybody_knows = self.world.foragers.iter().all(|forager| forager.seen == 2);
         let [former, successor] = &mut self.world.leaders;
@@ -92,7 +92,7 @@ impl Turn<'_> {
         }
     }
 
-    /// The end of an attempt that is closed would only be discarded: it counts as forgotten already, as it may be.
+    /// Treats the result of a closed attempt as confirmed, because a leader would only discard it.
     fn forget_ends(&mut self) {
         let committed = self.ants.cores.core(self.world.committed);
         for forager in &mut self.world.foragers {
@@ -105,8 +105,8 @@ impl Turn<'_> {
         }
     }
 
-    /// Whether nothing can happen any more that a property is about: the node has its result, and nothing runs, may start
-    /// or is to be reported.
+    /// Whether no further step can affect a property: the instance is final, and no attempt is running, can start or
+    /// has an unconfirmed result.
     pub(super) fn is_over(ants: &Ants, world: &World) -> bool {
         let is_done = |held: &Held| matches!(held, Held::Unknown | Held::Confirmed);
         ants.cores.core(world.committed).view.instance.is_final()
@@ -118,7 +118,7 @@ impl Turn<'_> {
         let is_lost = self.world.leaders[number].office == Office::Lost;
         let leader = &mut self.world.leaders[number];
         if is_lost {
-            leader.since = 0; // nobody is lost by her judgement any more
+            leader.since = 0; // a deposed leader cannot declare a forager lost
         }
         let since = leader.since;
         leader.contacts.iter_mut().flatten().for_each(|ticks| *ticks = (*ticks).min(since));

@@ -1,4 +1,4 @@
-//! What the model looks at in a state of the state machine, by its own names.
+//! Extracts the facts that the model needs from a scheduler state, using the model's ids.
 
 use antfarm_model::{Fence, Incarnation};
 use antfarm_scheduler::{Ending, InstanceState, State};
@@ -6,26 +6,26 @@ use antfarm_scheduler::{Ending, InstanceState, State};
 use super::order::{INSTANCE, forager_no};
 use super::world::{ATTEMPTS, FORAGERS};
 
-/// An attempt, as the state knows it.
+/// An attempt's status in the scheduler state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attempt {
     Open { forager: usize, is_cancelled: bool },
     Closed(Ending),
 }
 
-/// A state, as the model looks at it.
+/// The model's summary of a scheduler state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct View {
-    /// The incarnation of each forager that counts.
+    /// The current incarnation of each forager.
     pub(super) incarnations: [u8; FORAGERS],
     pub(super) lost: [bool; FORAGERS],
     pub(super) attempts: [Option<Attempt>; ATTEMPTS],
     pub(super) instance: InstanceState,
-    /// The attempt whose result was taken.
+    /// The attempt whose result was accepted.
     pub(super) accepted: Option<usize>,
-    /// The attempt about which somebody has to decide.
+    /// The attempt that needs an operator's decision.
     pub(super) undecided: Option<usize>,
-    /// How often somebody decided.
+    /// The number of operator decisions so far.
     pub(super) decisions: usize,
 }
 

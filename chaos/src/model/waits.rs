@@ -31,7 +31,7 @@ impl Turn<'_> {
         }
     }
 
-    /// The verdicts on foragers whose wait counts from a stored time.
+    /// The `Lose` and `ExpireGrace` commands that are due for foragers whose wait counts from a stored time.
     pub(super) fn ended_waits(&self, core: &Core, in_flight: &InFlight, liveness: &Liveness) -> Vec<Command> {
         let verdict = |number| {
             let no = forager_no(number);

@@ -1,4 +1,4 @@
-//! One state of the model: what is committed, two leaders, two foragers, what is on its way, and what has happened.
+//! One state of the model: the committed state, two leaders, two foragers, messages in flight and past violations.
 
 use super::clocks::LONG_AGO;
 use super::cores::CoreNo;
@@ -8,97 +8,97 @@ use super::post::Post;
 pub(super) const LEADERS: usize = 2;
 pub(super) const FORAGERS: usize = 2;
 
-/// Attempts that are proposed at most. One more than may be opened: an election may lose a proposal.
+/// The maximum number of proposed attempts. It exceeds `MAX_OPENED` by one, because an election can lose a proposal.
 pub(super) const ATTEMPTS: usize = 3;
 
-/// Attempts that are opened at most.
+/// The maximum number of committed attempts.
 pub(super) const MAX_OPENED: usize = 2;
 
-/// Restarts of foragers, of both together.
+/// The maximum number of forager restarts, in total.
 pub(super) const MAX_RESTARTS: u8 = 1;
 
-/// A property that does not hold, by its bit.
+/// A bit set of violated properties.
 pub(super) type Broken = u8;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct World {
-    /// The state after everything that is committed.
+    /// The scheduler state after all committed entries.
     pub(super) committed: CoreNo,
     pub(super) leaders: [Leader; LEADERS],
     pub(super) foragers: [Forager; FORAGERS],
     pub(super) post: Post,
-    /// For whom each attempt was proposed.
+    /// The forager for which each attempt was proposed.
     pub(super) owners: Vec<usize>,
     /// Attempts that have started.
     pub(super) started: AttemptSet,
     pub(super) restarts: u8,
     /// Ticks since the time in each forager's silence mark, or since its loss was proposed.
     pub(super) waited: [u8; FORAGERS],
-    /// Properties that do not hold, as bits.
+    /// The properties violated so far.
     pub(super) broken: Broken,
 }
 
-/// Whether a queen leads.
+/// A queen's leadership status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Office {
-    /// Not yet.
+    /// Not elected yet.
     Awaited,
-    /// She does.
+    /// The current leader.
     Held,
-    /// Another one does, and she does not know.
+    /// Deposed, but still acting as a leader.
     Lost,
-    /// Nobody would listen to her any more.
+    /// Deposed, and ignored by every forager.
     Over,
 }
 
-/// A queen who leads, or believes so.
+/// A queen in its role as a future, current or deposed leader.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Leader {
     pub(super) office: Office,
-    /// The state that she has.
+    /// The state that this queen has applied.
     pub(super) applied: CoreNo,
-    /// Her entries that she has not seen applied.
+    /// Its proposed entries that it has not applied yet.
     pub(super) under_way: Vec<Vec<Order>>,
-    /// Of these, the ones that a former life of hers proposed in the same term, the first ones.
+    /// How many entries at the start of `under_way` it proposed before restarting in the same term.
     pub(super) of_former_life: usize,
-    /// Of these, the ones that the election kept, the first ones.
+    /// How many entries at the start of `under_way` survived the election.
     pub(super) kept: usize,
     pub(super) life: u8,
-    /// Ticks since she began, up to those after which a lease is over.
+    /// Ticks since it became leader, capped at `LONG_AGO`.
     pub(super) since: u8,
-    /// Ticks since she heard each forager whose present incarnation has talked to her.
+    /// Ticks since each forager's last heartbeat, or `None` if its current incarnation has not contacted this leader.
     pub(super) contacts: [Option<u8>; FORAGERS],
 }
 
-/// What a forager, with its keeper, knows of an attempt.
+/// The status of an attempt on a forager and its keeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Held {
-    /// Nothing.
+    /// The forager has no record of it.
     Unknown,
-    /// It was assigned in that epoch to that incarnation, and waits for a lease.
+    /// Assigned in this epoch to this incarnation, and waiting for a lease.
     Unstarted { epoch: u8, incarnation: u8 },
-    /// It runs.
+    /// Its program is running.
     Running,
-    /// It has ended, and no queen has confirmed that.
+    /// Ended, and no queen has confirmed the result yet.
     Ended(Ended),
-    /// It had ended, and that was confirmed.
+    /// Ended, and a queen has confirmed the result.
     Confirmed,
 }
 
-/// A forager with its keeper and its data folder.
+/// A forager with its keeper and its data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Forager {
-    /// How often it was restarted.
+    /// The number of restarts, which identifies the current process.
     pub(super) process: u8,
-    /// Whether this process knows its incarnation, which is then the journal's.
+    /// Whether this process is registered. If so, `journal` is its incarnation.
     pub(super) is_registered: bool,
-    /// The incarnation that the journal has.
+    /// The incarnation recorded in the journal.
     pub(super) journal: u8,
-    /// The highest epoch that it ever saw.
+    /// The highest epoch that it has seen.
     pub(super) seen: u8,
-    /// What is left of its lease, by its own clock.
+    /// The remaining lease time on the forager's clock.
     pub(super) lease: u8,
-    /// The same with the disconnect grace.
+    /// The remaining lease time plus the disconnect grace.
     pub(super) lease_and_grace: u8,
     pub(super) attempts: [Held; ATTEMPTS],
 }
@@ -109,7 +109,7 @@ impl Forager {
         self.is_registered.then_some(self.journal)
     }
 
-    /// The attempts that it holds in that way.
+    /// The set of attempts whose status matches `which`.
     pub(super) fn those(&self, which: impl Fn(Held) -> bool) -> AttemptSet {
         (0..ATTEMPTS).filter(|attempt| which(self.attempts[*attempt])).fold(0, |set, attempt| set | 1 << attempt)
     }

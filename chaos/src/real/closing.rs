@@ -1,4 +1,4 @@
-//! The end of a run, without faults: how soon all is well, and how everything stands.
+//! The last phase of a run: times the recovery after the last fault, and reads the final state.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,13 +12,13 @@ use super::watch::position;
 use crate::history::{Call, Goal, GraphShown, GraphSpec, NodeSpec, Scribe, Tool, What};
 use crate::work::Came;
 
-/// Between two looks.
+/// The interval between polls.
 const LOOK_EVERY: Duration = Duration::from_millis(30);
 
-/// After which time it is no use to wait any longer; each goal has its own, shorter bound, which its checker knows.
+/// The timeout for any goal. Each goal's checker enforces its own, shorter bound.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
 
-/// A page of a list.
+/// The page size for list requests.
 const PAGE: usize = 1_000;
 
 /// Waits until every queen has replayed its log and listens. Only then is a fault that restarted it over.
@@ -26,7 +26,7 @@ pub(super) fn await_restarts(field: &Field<'_>, scribe: &mut Scribe<'_>) {
     goal(scribe, Goal::Maintenance, Instant::now(), || all_answer(field));
 }
 
-/// Waits for one goal after the other, and writes down how long each took. Whether there is anybody to ask at the end.
+/// Waits for each liveness goal in turn and records how long it took. Returns whether a leader was found.
 pub(super) fn settle(field: &Field<'_>, scribe: &mut Scribe<'_>) -> bool {
     let healed = Instant::now();
     let leader = goal(scribe, Goal::Leader, healed, || linearizable(field, "/v1/graphs?limit=1").map(drop));
@@ -45,7 +45,7 @@ pub(super) fn settle(field: &Field<'_>, scribe: &mut Scribe<'_>) -> bool {
     true
 }
 
-/// Writes down how all graphs stand, and what their results are.
+/// Records the final state and results of every graph.
 pub(super) fn final_reads(field: &Field<'_>, scribe: &mut Scribe<'_>) -> anyhow::Result<()> {
     let mut after = String::new();
     loop {
@@ -62,7 +62,7 @@ pub(super) fn final_reads(field: &Field<'_>, scribe: &mut Scribe<'_>) -> anyhow:
     }
 }
 
-/// Writes down when a goal is reached. Nothing if it is not.
+/// Polls `look` until it succeeds, then records and returns the time since `since`. Returns `None` on a timeout.
 pub(super) fn goal(
     scribe: &mut Scribe<'_>,
     goal: Goal,
@@ -78,7 +78,7 @@ pub(super) fn goal(
     after
 }
 
-/// Looks again and again; how long after `since` it was as wanted, or what was wrong at the last look.
+/// Polls `look` until it succeeds. Returns the time since `since`, or the last error on a timeout.
 fn reach(since: Instant, mut look: impl FnMut() -> anyhow::Result<()>) -> Result<Duration, String> {
     let give_up = Instant::now() + GIVE_UP_AFTER;
     loop {
@@ -98,7 +98,7 @@ fn all_answer(field: &Field<'_>) -> anyhow::Result<()> {
     })
 }
 
-/// Asks the queens in turn for what only a leader with a quorum may say.
+/// Performs a linearizable read, trying each queen in turn.
 pub(super) fn linearizable(field: &Field<'_>, path: &str) -> anyhow::Result<Value> {
     let mut last = None;
     for queen in field.cluster.queens() {
@@ -121,13 +121,13 @@ pub(super) fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, gra
     Ok(())
 }
 
-/// No operator will retry a graph or resume a schedule any more.
+/// Succeeds once the operators have finished, so that none can still retry a graph or resume a schedule.
 fn operators_rest(field: &Field<'_>) -> anyhow::Result<()> {
     ensure!(field.working.is_closed(), "{} operators have requests under way", field.working.receiver_count());
     Ok(())
 }
 
-/// Every graph that is there has ended: more than was acknowledged, as a submission may have been taken unheard.
+/// Succeeds if all graphs have ended, including those whose submission was committed but never acknowledged.
 fn all_final(field: &Field<'_>) -> anyhow::Result<()> {
     let page = linearizable(field, &format!("/v1/graphs?state=running&limit={PAGE}"))?;
     let running = page["graphs"].as_array().context("a page has graphs")?;

@@ -1,4 +1,4 @@
-//! Queens and foragers as processes, each on its own host if there can be hosts.
+//! Manages the queen and forager processes, each in its own network namespace if the machine supports that.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,10 +17,10 @@ use super::process::{Process, config_path};
 use super::setup::Setup;
 use crate::history::{QueenStatus, Scribe, What};
 
-/// A queen that is asked who leads answers within this time, if it runs.
+/// The timeout for reading a queen's metrics.
 const LOOK_WITHIN: Duration = Duration::from_millis(300);
 
-/// The processes of a run. Dropping it ends them, and whatever they have started.
+/// The processes of a run. Dropping it kills them and everything that they started.
 pub(super) struct Cluster {
     pub(super) setup: Setup,
     /// Founding queens, spare queens, then foragers.
@@ -58,7 +58,7 @@ impl Cluster {
         })
     }
 
-    /// Starts all.
+    /// Starts the current members and the foragers.
     pub(super) fn start_all(&self) -> anyhow::Result<()> {
         self.names().try_for_each(|name| self.start(&name).map(drop))
     }
@@ -142,22 +142,22 @@ impl Cluster {
         (1..=FORAGERS).map(|number| format!("forager-{number}"))
     }
 
-    /// How often a queen was started.
+    /// The number of times that a queen was started.
     pub(super) fn life_of_queen(&self, queen: u16) -> u32 {
         self.processes.get(usize::from(queen) - 1).map_or(0, Process::life)
     }
 
-    /// The HTTP interface of a queen.
+    /// An HTTP client for a queen.
     pub(super) fn http(&self, queen: u16) -> Http {
         Http::at(self.network.http(queen))
     }
 
-    /// The hosts, if the processes run on hosts.
+    /// The network namespaces, or `None` if the processes run on loopback.
     pub(super) fn hosts(&self) -> Option<&Hosts> {
         self.network.hosts()
     }
 
-    /// What a queen's metrics say, if it responds.
+    /// A queen's status according to its metrics, if it responds.
     pub(super) fn status(&self, queen: u16) -> Option<QueenStatus> {
         let metrics = self.http(queen).within(LOOK_WITHIN).get("/metrics").ok()?;
         QueenStatus::read(queen, self.life_of_queen(queen), &metrics.body)
@@ -168,7 +168,7 @@ impl Cluster {
         self.queens().into_iter().find_map(|queen| self.status(queen).filter(|status| status.leads))
     }
 
-    /// Writes down which processes have ended by themselves, and starts them again.
+    /// Records and restarts the processes that exited unexpectedly.
     pub(super) fn report_deaths(&self, scribe: &mut Scribe<'_>) -> anyhow::Result<()> {
         for process in &self.processes {
             if let Some(status) = process.death()? {
@@ -190,14 +190,14 @@ pub(super) fn queen_name(id: u16) -> String {
     format!("queen-{id}")
 }
 
-/// The id in a queen's name; nothing for a forager.
+/// The id in a queen's name, or `None` for a forager.
 pub(super) fn queen_id(name: &str) -> Option<u16> {
     name.strip_prefix("queen-")?.parse().ok()
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        let _ = self.kill_all(); // what is gone needs no killing
+        let _ = self.kill_all(); // a process may have exited already
         processes_in(&self.folder).into_iter().for_each(kill);
     }
 }

@@ -1,4 +1,4 @@
-//! The configurations of daemons, as people write them, and the programs that foragers run.
+//! Generates the configuration files of queens and foragers, including the scripts that foragers run.
 
 use std::fmt::Write as _;
 
@@ -10,10 +10,10 @@ use crate::work::{LIMITED_PROGRAMS, PROGRAMS, Program};
 
 pub(super) const FORAGERS: u16 = 3;
 
-/// Attempts at once of each forager.
+/// The slots of each forager.
 pub(super) const SLOTS: u32 = 8;
 
-/// And of the class `model`.
+/// The slots of each forager for the cost class `model`.
 pub(super) const MODEL_SLOTS: u32 = 2;
 
 /// Short, so that foragers are lost within a run.
@@ -21,7 +21,7 @@ const LEASE_TTL: &str = "3s";
 const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
 
-/// Local and replicated settings, by whether a rolling restart has switched to the alternative.
+/// The local and replicated settings that a rolling restart switches between two sets of values.
 pub(super) struct Settings {
     pub(super) lease_ttl: &'static str,
     poison_limit: u32,
@@ -76,13 +76,13 @@ pub(super) fn forager(name: &str, cluster: &Cluster) -> String {
     );
     for program in PROGRAMS.iter().chain(&LIMITED_PROGRAMS) {
         let script = script(program, name, ledger);
-        // A String takes all.
+        // Writing to a `String` cannot fail.
         let _ = write!(text, "\n[tools.{}]\ncommand = [\"/bin/sh\", \"-c\", '''\n{script}''']\n", program.name);
     }
     text
 }
 
-/// A shell script that leaves marks in the ledger while it runs. It behaves like the simulator's programs.
+/// A shell script that appends lines to the ledger while it runs. It behaves like the simulator's programs.
 fn script(program: &Program, forager: &str, ledger: &str) -> String {
     let again = if program.asks_again {
         "if [ \"$ANTFARM_ATTEMPT\" = 1 ]; then mark end ',\"exit\":75'; exit 75; fi\n"

@@ -1,4 +1,4 @@
-//! What all threads of a run share: whom to ask, what was submitted, what part of the run it is, and where to write.
+//! The state that all threads of a run share: the cluster, the submitted graphs, the phase and the history recorder.
 
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,10 +12,10 @@ use crate::history::{Call, GraphShown, Phase, Recorder, Scribe, What};
 use crate::random::Random;
 use crate::work::{Came, Known, request};
 
-/// A queen looks for a leader for 1.2 s before it says that there is none; a client waits a little longer.
+/// The clients' request timeout. It exceeds the 1.2 s for which a queen waits for a leader before returning an error.
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
 
-/// What all threads of a run share.
+/// The state that all threads of a run share.
 pub(super) struct Field<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) recorder: &'a Recorder,
@@ -23,7 +23,7 @@ pub(super) struct Field<'a> {
     ///
     /// A queen shows the voters of the last entry that it has appended, which may be ahead of its applied index.
     pub(super) voters_stable_from: AtomicU64,
-    /// Its receivers are the operators that have requests under way.
+    /// Each operator holds a receiver while it has requests in flight.
     pub(super) working: watch::Sender<()>,
     ops: AtomicU64,
     phase: AtomicU8,
@@ -44,28 +44,28 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// A part of the run begins.
+    /// Starts a phase of the run and records it.
     pub(super) fn enter(&self, phase: Phase, scribe: &mut Scribe<'_>) {
         self.phase.store(phase as u8, Ordering::Release);
         scribe.write(What::Phase { phase });
     }
 
-    /// Whether clients are to go on with new work.
+    /// Whether clients should keep submitting work.
     pub(super) fn has_work(&self) -> bool {
         self.phase.load(Ordering::Acquire) < Phase::Healed as u8
     }
 
-    /// Whether the run goes on.
+    /// Whether the run has not reached the closing phase yet.
     pub(super) fn is_open(&self) -> bool {
         self.phase.load(Ordering::Acquire) < Phase::Closing as u8
     }
 
-    /// What was submitted.
+    /// The graphs submitted so far.
     pub(super) fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Some queen.
+    /// A random current member.
     pub(super) fn any_queen(&self, random: &mut Random) -> u16 {
         let queens = self.cluster.queens();
         queens[random.pick(queens.len()).unwrap_or(0)]
@@ -78,7 +78,7 @@ impl<'a> Field<'a> {
         op
     }
 
-    /// Asks a queen for something, and writes down that it was asked and what came of it.
+    /// Sends a request to a queen, and records its invocation and outcome in the history.
     pub(super) fn ask(&self, scribe: &mut Scribe<'_>, queen: u16, call: &Call) -> Came {
         let life = self.cluster.life_of_queen(queen);
         let op = self.invoke(scribe, queen, call);

@@ -14,7 +14,7 @@ use super::slow_disk::SlowDisk;
 use super::wall_clock::WallClock;
 use crate::crash_states::Volume;
 
-/// Something that a fault needs.
+/// A capability of the machine that a fault needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Means {
     Hosts,

@@ -33,27 +33,27 @@ use injection::Injection;
 use status::all_ready;
 pub(super) use target::Target;
 
-/// A fault and whom it hits.
+/// A fault and its target.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Move {
     pub(super) fault: &'static Fault,
     pub(super) target: Target,
 }
 
-/// A fault lasts at least this long, unless it is a process that is started again at once: long enough for an election.
+/// The minimum duration of a fault, long enough for an election. A kill with an immediate restart is shorter.
 const LEAST_HOLD: Duration = Duration::from_millis(800);
 
-/// A fault lasts at most this long: longer than a lease.
+/// The maximum planned duration of a fault, which is longer than a lease.
 const MOST_HOLD: Duration = Duration::from_secs(5);
 
-/// Between two faults, at least and at most.
+/// The minimum and maximum pause between two faults.
 const LEAST_REST: Duration = Duration::from_millis(300);
 const MOST_REST: Duration = Duration::from_millis(2_500);
 
-/// Of a hundred rounds whose fault may overlap with another, so many have two, where a scenario allows that.
+/// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
-/// Injects faults for `lasting`; without `in_pairs`, also until each move has had its turn. No fault is left afterwards.
+/// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until every move has run once.
 pub(super) fn torment(
     field: &Field<'_>,
     scribe: &mut Scribe<'_>,
@@ -103,7 +103,7 @@ fn inject(fault: &Fault, mut injection: Injection<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// One move, or a network fault together with a fault of a process.
+/// Draws one move, or a network fault together with a process fault.
 fn draw(moves: &[Move], random: &mut Random) -> Vec<Move> {
     let first = pick(moves, random);
     let partner = match first.map(|first| first.fault.overlap) {

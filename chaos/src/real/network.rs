@@ -1,30 +1,30 @@
-//! Where processes run: each on a host of its own, or all on loopback.
+//! The network of a run: one namespace (a host) for each process, or loopback for all.
 
 use std::net::SocketAddr;
 use std::process::Command;
 
 use antfarm_testkit::{Hosts, Ports, binary};
 
-/// Ports of queens that have a host of their own.
+/// The ports of a queen in its own namespace.
 pub(super) const HTTP_PORT: u16 = 7_101;
 const RAFT_PORT: u16 = 7_201;
 
 /// Queens in one block of loopback ports.
 const BLOCK: u16 = 4;
 
-/// The host from which clients ask and readers read. No fault cuts it off.
+/// The host on which clients and event readers run. No fault cuts it off.
 pub(super) const CLIENTS: &str = "clients";
 
-/// Where processes run.
+/// The network on which the processes run.
 pub(super) enum Network {
-    /// Each on a host of its own.
+    /// Each process has its own network namespace.
     Hosts(Hosts),
     /// All on loopback.
     Loopback([Ports; 2]),
 }
 
 impl Network {
-    /// Hosts with these names, where there can be hosts.
+    /// Creates a host for each name and one for clients. Falls back to loopback if namespaces are unavailable.
     pub(super) fn new(names: &[String]) -> Self {
         if Hosts::available().is_err() {
             return Self::Loopback([Ports::take(), Ports::take()]);
@@ -33,7 +33,7 @@ impl Network {
         Self::Hosts(Hosts::new(&names))
     }
 
-    /// Where a queen takes requests.
+    /// A queen's HTTP address.
     pub(super) fn http(&self, queen: u16) -> SocketAddr {
         match self {
             Self::Hosts(hosts) => (hosts.address(&format!("queen-{queen}")), HTTP_PORT).into(),
@@ -41,7 +41,7 @@ impl Network {
         }
     }
 
-    /// Where it hears its peers.
+    /// A queen's Raft address.
     pub(super) fn raft(&self, queen: u16) -> SocketAddr {
         match self {
             Self::Hosts(hosts) => (hosts.address(&format!("queen-{queen}")), RAFT_PORT).into(),
@@ -49,7 +49,7 @@ impl Network {
         }
     }
 
-    /// The command that runs the binary there.
+    /// A command that runs the `antfarm` binary on the named host.
     pub(super) fn command(&self, name: &str) -> Command {
         match self {
             Self::Hosts(hosts) => hosts.command(name, &binary().to_string_lossy()),
@@ -65,7 +65,7 @@ impl Network {
         }
     }
 
-    /// Runs something where clients are. Threads that it starts are there, too.
+    /// Runs a closure on the clients' host. Threads that it spawns inherit that namespace.
     pub(super) fn among_clients<T: Send>(&self, run: impl FnOnce() -> T + Send) -> T {
         match self {
             Self::Hosts(hosts) => hosts.inside(CLIENTS, run),

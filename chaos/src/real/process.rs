@@ -1,4 +1,4 @@
-//! One process of a cluster: started, killed, stopped, looked at. Each of its lives has a log of its own.
+//! Starts, signals and inspects one queen or forager process. Each start, called a life, has its own log file.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt;
@@ -12,10 +12,10 @@ use antfarm_testkit::{signal, state};
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
 
-/// A signal takes effect within this time.
+/// The timeout for a signal to take effect.
 const SIGNAL_WITHIN: Duration = Duration::from_secs(5);
 
-/// Between two looks at it.
+/// The interval between checks of the process state.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// A queen or a forager. Dropping it kills it.
@@ -24,35 +24,35 @@ pub(super) struct Process {
     pub(super) name: String,
     role: &'static str,
     config: PathBuf,
-    /// How often it was started.
+    /// The number of times that it was started.
     lives: AtomicU32,
     child: Mutex<Option<Child>>,
 }
 
 impl Process {
-    /// One that does not run yet.
+    /// Describes a process without starting it.
     pub(super) fn new(name: String, role: &'static str, config: PathBuf) -> Self {
         Self { name, role, config, lives: AtomicU32::new(0), child: Mutex::new(None) }
     }
 
-    /// How often it was started; 0 before the first time.
+    /// The number of the current life: 1 after the first start, and 0 before it.
     pub(super) fn life(&self) -> u32 {
         self.lives.load(Ordering::Acquire)
     }
 
-    /// The log of one of its lives.
+    /// The path of the log file for one life.
     pub(super) fn log(&self, life: u32) -> PathBuf {
         self.config.with_file_name(format!("{}.{life}.log", self.name))
     }
 
-    /// Starts it with a command that runs the binary; it must not run.
+    /// Starts the process with `command`, which runs the binary, and returns its pid. Fails if it is already running.
     pub(super) fn start(&self, mut command: Command) -> anyhow::Result<i32> {
         let mut child = self.child();
         ensure!(child.is_none(), "{} runs already", self.name);
         let life = self.life() + 1;
         let log = File::create(self.log(life)).with_context(|| format!("the log of {} cannot be made", self.name))?;
         command.args([self.role, "run", "--config"]).arg(&self.config);
-        // Its standard input closes when this process ends, however it ends; then the daemon ends, too.
+        // The daemon exits when its standard input closes, which happens however this process ends.
         command.arg("--exit-with-parent").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
         command.process_group(0).env("RUST_BACKTRACE", "1");
         let started = command.spawn().with_context(|| format!("{} cannot be started", self.name))?;
@@ -62,7 +62,7 @@ impl Process {
         Ok(pid)
     }
 
-    /// SIGKILL. The pid that it had; nothing if it does not run.
+    /// Sends SIGKILL and reaps the process. Returns its pid, or `None` if it was not running.
     pub(super) fn kill(&self) -> anyhow::Result<Option<i32>> {
         let Some(mut child) = self.child().take() else { return Ok(None) };
         child.kill()?;
@@ -70,7 +70,7 @@ impl Process {
         Ok(Some(child.id().cast_signed()))
     }
 
-    /// SIGSTOP, and waits until it stands still. Its pid; nothing if it does not run.
+    /// Sends SIGSTOP and waits until the process has stopped. Returns its pid, or `None` if it is not running.
     pub(super) fn pause(&self) -> anyhow::Result<Option<i32>> {
         let Some(pid) = self.pid() else { return Ok(None) };
         signal(pid, Signal::STOP);
@@ -82,28 +82,28 @@ impl Process {
         Ok(Some(pid))
     }
 
-    /// SIGTERM.
+    /// Sends SIGTERM.
     pub(super) fn terminate(&self) {
         if let Some(pid) = self.pid() {
             signal(pid, Signal::TERM);
         }
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT.
     pub(super) fn resume(&self) {
         if let Some(pid) = self.pid() {
             signal(pid, Signal::CONT);
         }
     }
 
-    /// What it holds in memory, in KiB; nothing if it does not run.
+    /// The resident memory in KiB, or `None` if the process is not running.
     pub(super) fn memory_kib(&self) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()?)).ok()?;
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
         resident.trim().strip_suffix(" kB")?.parse().ok()
     }
 
-    /// How it ended, if it did so by itself. It is told once.
+    /// The exit status, if the process exited by itself. Each exit is returned only once.
     pub(super) fn death(&self) -> anyhow::Result<Option<ExitStatus>> {
         let mut child = self.child();
         let Some(status) = child.as_mut().map(Child::try_wait).transpose()?.flatten() else { return Ok(None) };
@@ -123,11 +123,11 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = self.kill(); // it may have ended by itself
+        let _ = self.kill(); // it may have exited already
     }
 }
 
-/// The configuration of a process in a folder.
+/// The path of a process's configuration file.
 pub(super) fn config_path(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("{name}.toml"))
 }

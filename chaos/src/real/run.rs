@@ -1,4 +1,4 @@
-//! One run: a cluster, work, faults, the end of all faults, and the verdict.
+//! One run: starts a cluster, applies load and faults, waits for recovery, and checks the history.
 
 use std::fs;
 use std::path::PathBuf;
@@ -18,22 +18,22 @@ use crate::history::{Phase, Plan, Recorder, What};
 use crate::random::Random;
 use crate::work::PROGRAMS;
 
-/// Clients that work.
+/// The number of workload clients.
 const CLIENTS: usize = 4;
 
-/// Clients that follow the event stream.
+/// The number of clients that follow the event stream.
 const READERS: u16 = 3;
 
-/// A cluster is up within this time.
+/// The timeout for the cluster's startup.
 const UP_WITHIN: Duration = Duration::from_secs(30);
 
-/// All processes have one wall clock, which is stepped now and then by who keeps it right.
+/// The tolerance for timestamps. All processes share one wall clock, but time synchronization can step it.
 const CLOCK_ERROR_MS: u64 = 100;
 
-/// Between two looks.
+/// The interval between polls.
 const LOOK_EVERY: Duration = Duration::from_millis(30);
 
-/// How long the parts of a run take, and whether it has operators.
+/// How long the phases of a run take, and whether it has operators.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tempo {
     calm: Duration,
@@ -47,22 +47,22 @@ impl Tempo {
         Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20), has_operators: true };
     pub(super) const QUICK: Self =
         Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12), has_operators: false };
-    /// Each move of the scenario once.
+    /// Runs each move of the scenario once.
     pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO, has_operators: false };
 }
 
-/// A run that is to be.
+/// The parameters of one run.
 pub(super) struct Run {
     pub(super) scenario: &'static Scenario,
     pub(super) seed: u64,
     pub(super) setup: Setup,
     pub(super) tempo: Tempo,
-    /// Where everything of it stands.
+    /// The directory for the run's configurations, data, logs and history.
     pub(super) folder: PathBuf,
 }
 
 impl Run {
-    /// Plays it, and judges it.
+    /// Executes the run and checks its history.
     pub(super) fn play(&self) -> Verdict {
         match self.record() {
             Ok(()) => judge(&self.folder),
@@ -70,14 +70,14 @@ impl Run {
         }
     }
 
-    /// Removes what it left.
+    /// Removes the run's directory.
     pub(super) fn forget(&self) {
-        let _ = fs::remove_dir_all(&self.folder); // what cannot be removed does no harm
+        let _ = fs::remove_dir_all(&self.folder); // leftover files are harmless
     }
 
-    /// Leaves a history in the folder.
+    /// Executes the run and writes its history to the run's directory.
     fn record(&self) -> anyhow::Result<()> {
-        let _ = fs::remove_dir_all(&self.folder); // of an earlier run with the same seed
+        let _ = fs::remove_dir_all(&self.folder); // left by an earlier run with the same seed
         fs::create_dir_all(&self.folder).with_context(|| format!("{} cannot be made", self.folder.display()))?;
         let cluster = Cluster::prepare(&self.folder, self.setup, self.scenario.spare_queens(), &self.scenario.means())?;
         let recorder = Recorder::create(&self.folder)?;
@@ -116,7 +116,7 @@ impl Run {
                 workload::start_operators(threads, field, self.seed);
             }
             let ended = self.direct(field, &mut scribe, &mut random);
-            // Whatever came of it, the others must see that it is over: their queens go away.
+            // Even after an error, the other threads must see that the run is over, because the queens are killed next.
             field.enter(Phase::Closing, &mut scribe);
             let killed = cluster.kill_all();
             ended.and(killed)
@@ -125,7 +125,7 @@ impl Run {
         Ok(())
     }
 
-    /// The course of events.
+    /// Drives the run through its phases: calm, faults, recovery and final reads.
     fn direct(
         &self,
         field: &Field<'_>,
@@ -149,7 +149,7 @@ impl Run {
 
     fn plan(&self, cluster: &Cluster) -> Plan {
         let moves = self.scenario.possible_moves();
-        // A scenario that draws from all does not promise to draw each.
+        // A scenario that draws faults at random is not required to draw every kind.
         let mut faults: Vec<_> = moves.iter().filter(|_| !self.scenario.in_pairs).map(|one| one.fault.kind).collect();
         faults.sort_unstable();
         faults.dedup();
@@ -167,7 +167,7 @@ impl Run {
     }
 }
 
-/// Waits for all foragers, and gives the programs their manifests.
+/// Waits until all foragers are ready, then defines the tools.
 fn come_up(cluster: &Cluster) -> anyhow::Result<()> {
     let until = Instant::now() + UP_WITHIN;
     let http = cluster.http(1).within(PATIENCE);

@@ -1,4 +1,4 @@
-//! What is done to a cluster, by name.
+//! The named scenarios, each a set of faults and their targets.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use crate::history::FaultKind;
 /// Queens that can replace others in one run.
 const SPARE_QUEENS: u16 = 2;
 
-/// What is done to a cluster.
+/// A named set of moves. A move is a fault and its target.
 #[derive(Debug)]
 pub(super) struct Scenario {
     pub(super) name: &'static str,
-    /// A sentence for people.
+    /// The description that `--list` prints.
     pub(super) about: &'static str,
     source: Source,
     /// Whether moves are drawn at random, some in pairs. Otherwise they take turns.
@@ -29,7 +29,7 @@ pub(super) struct Scenario {
 enum Source {
     /// Each fault on each target.
     Product(&'static [&'static Fault], &'static [Target]),
-    /// The moves of the scenarios that take turns, as far as they pass the filter.
+    /// The moves of all scenarios without `in_pairs` that pass this filter.
     Others(fn(&Move) -> bool),
 }
 
@@ -92,19 +92,19 @@ fn is_basic_fault_of_queens(one: &Move) -> bool {
     kinds.contains(&one.fault.kind) && ![Forager, ForagerAndLeader, AllForagers].contains(&one.target)
 }
 
-/// The scenario of that name.
+/// Looks up a scenario by name.
 pub(super) fn named(name: &str) -> anyhow::Result<&'static Scenario> {
     let found = SCENARIOS.iter().find(|scenario| scenario.name == name);
     found.ok_or_else(|| anyhow::anyhow!("there is no scenario {name:?}: --list shows them"))
 }
 
-/// The scenario that draws from all.
+/// The `random` scenario, which draws from the moves of all others.
 pub(super) fn random() -> &'static Scenario {
     &SCENARIOS[SCENARIOS.len() - 1]
 }
 
 impl Scenario {
-    /// Its moves, whether or not this machine can make them.
+    /// All of its moves, including those that this machine cannot inject.
     pub(super) fn moves(&self) -> Vec<Move> {
         match self.source {
             Source::Product(faults, targets) => {
@@ -116,7 +116,7 @@ impl Scenario {
         }
     }
 
-    /// What it can draw from on this machine.
+    /// The moves that this machine can inject.
     pub(super) fn possible_moves(&self) -> Vec<Move> {
         self.moves().into_iter().filter(|one| lacks(one).is_none()).collect()
     }
@@ -126,7 +126,7 @@ impl Scenario {
         self.moves().iter().filter_map(|one| Some((one.fault.kind, lacks(one)?))).collect()
     }
 
-    /// What its possible moves need.
+    /// The machine capabilities that its possible moves need.
     pub(super) fn means(&self) -> Vec<Means> {
         self.possible_moves().iter().flat_map(|one| one.fault.means).copied().collect()
     }
@@ -135,8 +135,8 @@ impl Scenario {
         if self.moves().iter().any(|one| one.fault.kind == FaultKind::Membership) { SPARE_QUEENS } else { 0 }
     }
 
-    /// Whether programs may find themselves beyond their lease without anybody who could kill them in time, because
-    /// their forager stands still: then targets must check fences.
+    /// Whether the scenario can freeze a forager, so that its programs may outlive their lease without being killed.
+    /// The targets that the programs write to must then check fences.
     pub(super) fn needs_guard(&self) -> bool {
         let freezes = |kind| [FaultKind::Stop, FaultKind::CpuStarvation].contains(&kind);
         self.moves().iter().any(|one| one.target == Forager && freezes(one.fault.kind))

@@ -1,4 +1,4 @@
-//! Several runs, one after the other, and their common report.
+//! Executes a series of runs and writes their combined report.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,15 +21,15 @@ use crate::crash_states::Volume;
 use crate::history::Evidence;
 use crate::random::Random;
 
-/// Seeds are so small that people can type them.
+/// The upper bound for seeds, which keeps them easy to type.
 const SEEDS: u64 = 1_000_000;
 
-/// Several runs, one after the other.
+/// A series of runs and their accumulated results.
 pub(super) struct Session {
     began: Instant,
     first_seed: u64,
     seeds: Random,
-    /// What the first run has; the others follow from it.
+    /// The seed of the next run. All later seeds are derived from the first.
     next_seed: u64,
     folder: PathBuf,
     tally: Tally,

@@ -32,7 +32,7 @@ impl SlowDisk {
         command.env("CHAOS_SYNC_DELAY", &self.delay).env("CHAOS_SYNC_COUNT", &self.count);
     }
 
-    /// Also applies to syncs that are waiting.
+    /// Sets the delay, also for syncs that are already waiting.
     pub(super) fn set(&self, delay: Duration) -> anyhow::Result<()> {
         let next = self.delay.with_extension("next");
         fs::write(&next, delay.as_micros().to_string())?;

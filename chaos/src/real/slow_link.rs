@@ -54,7 +54,7 @@ impl SlowLink {
         self.address
     }
 
-    /// Also applies to open connections.
+    /// Sets the delay and bandwidth, also for open connections.
     pub(super) fn set(&self, shape: Shape) {
         lock(&self.state).shape = shape;
     }

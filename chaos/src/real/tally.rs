@@ -1,4 +1,4 @@
-//! What a run, or several, contained.
+//! Counts the faults, operations, attempts and elections of runs.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use super::occurrence::occurrences;
 use crate::checkers::Agreement;
 use crate::history::{Call, Evidence, FaultKind, Mark, What};
 
-/// What a run, or several, contained.
+/// Counts for one run, or totals for several.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     runs: u64,
@@ -20,12 +20,12 @@ pub(super) struct Tally {
     /// Starts in the ledger.
     attempts: u64,
     elections: u64,
-    /// What the two checks of linearizability looked at.
+    /// How many graphs the two linearizability checks covered.
     orders: Agreement,
 }
 
 impl Tally {
-    /// What a history shows.
+    /// Counts the contents of one history.
     pub(super) fn of(evidence: &Evidence, orders: Agreement) -> Self {
         let mut tally = Self { runs: 1, operations: evidence.ops.len() as u64, orders, ..Self::default() };
         for fault in occurrences(evidence) {

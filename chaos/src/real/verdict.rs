@@ -1,4 +1,4 @@
-//! What is to be said of a run: sound, a property violated, coverage missing, or the harness broken.
+//! Classifies a run as sound, property violated, coverage missing or harness broken.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,19 +12,19 @@ use crate::history::{Call, Evidence, Line, Mark, Phase, Step, Tool, What, When};
 /// This many submissions must be acknowledged before the first fault, so that it has something to break.
 pub(super) const LEAST_CALM_SUBMISSIONS: usize = 12;
 
-/// What is to be said of a run.
+/// The result of a run.
 pub(super) enum Verdict {
-    /// Every property held, and everything happened that was to happen.
+    /// Every property held, and every planned fault was confirmed.
     Sound(Tally),
-    /// Properties do not hold.
+    /// At least one property was violated.
     Violated { violations: Vec<Violation>, tally: Tally },
-    /// Everything held, but the run did not show what it was to show.
+    /// Every property held, but the run did not exercise everything that it should have.
     Uncovered { missing: Vec<String>, tally: Tally },
-    /// The run could not be made.
+    /// The run could not be completed, or the two linearizability checks disagree.
     Broken(anyhow::Error),
 }
 
-/// Judges the history in a folder.
+/// Checks the history saved in a directory.
 pub(super) fn judge(folder: &Path) -> Verdict {
     let evidence = match Evidence::load(folder) {
         Ok(evidence) => evidence,
@@ -43,7 +43,7 @@ pub(super) fn judge(folder: &Path) -> Verdict {
     if missing.is_empty() { Verdict::Sound(tally) } else { Verdict::Uncovered { missing, tally } }
 }
 
-/// What a run should have shown and did not.
+/// Lists the gaps in a run's coverage.
 fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
     let mut missing = Vec::new();
     let faults = occurrences(evidence);
@@ -67,7 +67,7 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
     missing
 }
 
-/// What properties are about, and how much of it there is: of nothing, everything holds.
+/// Counts the kinds of evidence that the properties need. With a count of zero, a property holds only vacuously.
 fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
     let mut queens = BTreeMap::<u64, BTreeSet<u16>>::new();
     for record in &evidence.records {
@@ -93,7 +93,7 @@ fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
     ]
 }
 
-/// The same for S30 to S37, in a run with operators.
+/// Like `subjects`, for S30 to S37 in a run with operators.
 fn operators_subjects(evidence: &Evidence) -> Vec<(&'static str, usize)> {
     let schedules = evidence.schedules();
     if schedules.is_empty() {
@@ -128,7 +128,7 @@ fn calm_submissions(evidence: &Evidence) -> usize {
 }
 
 impl Verdict {
-    /// In one word or two.
+    /// A short label for the verdict.
     pub(super) fn word(&self) -> &'static str {
         match self {
             Self::Sound(_) => "sound",
@@ -148,7 +148,7 @@ impl Verdict {
         }
     }
 
-    /// What the run contained, if it could be judged.
+    /// The run's counts, unless the harness broke.
     pub(super) fn tally(&self) -> Option<&Tally> {
         match self {
             Self::Sound(tally) | Self::Violated { tally, .. } | Self::Uncovered { tally, .. } => Some(tally),

@@ -33,7 +33,7 @@ impl WallClock {
         command.env("CHAOS_CLOCK_OFFSET", &self.path);
     }
 
-    /// Takes effect immediately.
+    /// Sets the offset, which takes effect immediately.
     pub(super) fn set(&self, offset_seconds: i64) -> anyhow::Result<()> {
         Ok(self.offset.write_all_at(&offset_seconds.to_ne_bytes(), 0)?)
     }

@@ -1,5 +1,5 @@
-//! Who looks on: readers of events, a poller of each queen, one who looks at memory, one who asks why nodes wait, and at
-//! the end the logs.
+//! The observers of a run. They record events, each queen's status, memory use and why nodes wait, and finally read
+//! the logs.
 
 mod events;
 mod logs;

@@ -1,5 +1,5 @@
-//! The work under which a cluster is broken: clients that submit, submit again, cancel and read, one who decides, one
-//! who sends noise, and the operators of workflows, schedules and limits.
+//! The load during a run: clients that submit, resubmit, cancel and read graphs, one that decides unknown outcomes,
+//! one that sends garbage, and the operators of workflows, schedules and limits.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

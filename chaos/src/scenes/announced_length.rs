@@ -1,4 +1,4 @@
-//! L8: a stranger at the door of a queen announces a frame that is longer than any may be, and nothing is allocated for it.
+//! L8: an unknown peer announces a frame above the size limit, and the queen must not allocate memory for it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,16 +16,16 @@ use super::surroundings::env;
 use crate::checkers::Violation;
 use crate::random::Random;
 
-/// Where she takes connections of her peers.
+/// The queen's Raft address.
 const RAFT: &str = "queen:1";
 
-/// The least that is announced, in bytes.
+/// The smallest announced frame length, in bytes.
 const ANNOUNCED: u32 = 1 << 30;
 
-/// What a refusal may cost, in bytes.
+/// The most memory that refusing the frame may allocate, in bytes.
 const MOST_BYTES: u64 = 16 << 20;
 
-/// A connection that is not closed by then will not be.
+/// How long to wait for the queen to close the connection.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 const PAGE_BYTES: u64 = 4 << 10;
@@ -41,7 +41,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     Ok(())
 }
 
-/// By how much this process has grown when the stranger was answered, or was not.
+/// Sends a frame header with this length, and returns by how many bytes this process's address space grew.
 async fn announce(seed: u64, length: u32) -> u64 {
     let (net, mut stranger) = visited(RAFT);
     let (id, address) = (MemberId(1), RAFT.to_owned());
@@ -53,10 +53,10 @@ async fn announce(seed: u64, length: u32) -> u64 {
     let before = size();
     let header = [length.to_le_bytes(), [0; 4]].concat();
     let answered = async {
-        let _ = stranger.write_all(&header).await; // it may be closed at once
-        let _ = stranger.read_to_end(&mut Vec::new()).await; // whatever it says, it is over
+        let _ = stranger.write_all(&header).await; // the queen may close the connection at once
+        let _ = stranger.read_to_end(&mut Vec::new()).await; // only the end of the stream matters
     };
-    let _ = timeout(PATIENCE, answered).await; // whoever waits for the rest of the frame has made room for it
+    let _ = timeout(PATIENCE, answered).await; // a queen that awaits the body has allocated its buffer by now
     let grown = size().saturating_sub(before);
     replica.shutdown().await;
     grown

@@ -1,5 +1,4 @@
-//! L7: foragers whose queen is away try to come back at moments of their own, so that she is not run over by all of them
-//! when she is there again.
+//! L7: foragers must spread out their attempts to reconnect, so that they do not overload a queen when it returns.
 
 use std::io;
 use std::pin::Pin;
@@ -18,16 +17,16 @@ use crate::checkers::Violation;
 
 const FORAGERS: usize = 200;
 
-/// She is away for this long already, and every forager waits as long as it ever does between two tries.
+/// How long the queen is down before counting starts. By then, every forager has reached its maximum backoff.
 const AWAY: Duration = Duration::from_secs(10);
 
-/// From then on tries are counted, for so long.
+/// How long connection attempts are counted.
 const COUNTED: Duration = Duration::from_secs(10);
 
-/// The least time in which a rate is a rate.
+/// The window over which the rate of attempts is measured.
 const WINDOW: Duration = Duration::from_millis(250);
 
-/// The highest rate may be so many times the usual one.
+/// The peak rate may be at most this multiple of the average.
 const MOST: usize = 2;
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
@@ -50,7 +49,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     Ok(())
 }
 
-/// When foragers tried to reach the queen.
+/// Starts the foragers and returns the times of their connection attempts.
 async fn tries(seed: u64) -> Vec<Duration> {
     let env = env(seed);
     let nobody = Nobody { began: Instant::now(), tries: Arc::default() };
@@ -66,7 +65,7 @@ async fn tries(seed: u64) -> Vec<Duration> {
     nobody.tries.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// A network on which nobody is there.
+/// A network that refuses every connection and records its time.
 #[derive(Clone)]
 struct Nobody {
     began: Instant,

@@ -1,4 +1,4 @@
-//! S18: a byte of a journal is not what was written. Whoever opens it is told so, or gets all that was promised.
+//! S18: after a bit flip, opening a journal must either report damage or return every synced record.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ const JOURNAL: &str = "/data/journal";
 
 const RECORDS: u8 = 8;
 
-/// Each record has at most so many bytes.
+/// The maximum size of a record.
 const MOST_BYTES: u64 = 64;
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
@@ -40,7 +40,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A journal, and the records that were promised.
+/// Writes and syncs a journal, and returns its bytes and its records.
 fn written(random: &mut Random) -> Result<(Vec<u8>, Vec<Vec<u8>>), StorageError> {
     let disk = empty_disk()?;
     let (mut journal, _) = JournalFile::open(Arc::new(disk.clone()), Path::new(JOURNAL))?;

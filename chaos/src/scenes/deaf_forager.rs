@@ -1,4 +1,4 @@
-//! L8: a forager talks on and on and reads nothing of what it is answered. The queen keeps a bounded part of that for it.
+//! L8: a forager keeps sending heartbeats but never reads, and the queen must buffer only a bounded number of replies.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,16 +24,16 @@ use crate::checkers::Violation;
 
 const HTTP: &str = "127.0.0.1:7101";
 
-/// What it says, one heartbeat after the other, in less time than a write to it may take.
+/// The number of heartbeats. Sending them all takes less time than the queen's write timeout.
 const HEARTBEATS: u64 = 4_800;
 const BETWEEN: Duration = Duration::from_millis(1);
 
-/// So many answers may be on their way to it: what queue and connection hold, and half as much again.
+/// The limit on buffered replies: the capacity of the queue and the connection, plus 50 %.
 const MOST_ANSWERS: usize = 3_000;
 
 const FRAME_BYTES: usize = 4 << 20;
 
-/// What was kept comes at once.
+/// The read timeout. Buffered replies arrive immediately, so this much silence means that none are left.
 const SILENT_FOR: Duration = Duration::from_secs(1);
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
@@ -47,14 +47,14 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     Ok(())
 }
 
-/// How many answers were kept for a forager that read none.
+/// Returns how many replies the queen buffered for a forager that read none.
 async fn answers(seed: u64) -> usize {
     let (net, forager) = visited(HTTP);
     let queen = leading_queen(seed, net).await;
     let mut session = session(forager).await;
     for sequence in 0..HEARTBEATS {
         if session.send(heartbeat(sequence)).await.is_err() {
-            break; // it has been given up, as it should be
+            break; // the queen closed the session, as it should
         }
         sleep(BETWEEN).await;
     }

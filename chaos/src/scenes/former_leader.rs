@@ -1,4 +1,4 @@
-//! S4: a leader that was deposed goes on giving orders, to a forager that knows the next one, or whose process before did.
+//! S4: a forager that has seen a newer epoch must ignore a deposed leader's assignment, even after a restart.
 
 use std::io;
 use std::pin::Pin;
@@ -26,14 +26,14 @@ use crate::checkers::{Fact, Violation, check_facts};
 const PIPE_BYTES: usize = 64 << 10;
 const FRAME_BYTES: usize = 4 << 20;
 
-/// Of the leader that the forager knows, and of the one that was deposed.
+/// The epochs of the current leader and of the deposed one.
 const KNOWN: Epoch = Epoch(5);
 const FORMER: Epoch = Epoch(4);
 
-/// A forager that has said nothing of it by then has not run it.
+/// If the forager reports no result within this time, it did not run the attempt.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// In every other seed the forager's process ends in between.
+/// With an odd seed, the forager restarts before the deposed leader contacts it.
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let facts = runtime.expect("a runtime without sockets").block_on(facts(seed, seed % 2 == 1));
@@ -81,7 +81,7 @@ fn name(text: &str) -> Name {
     Name::new(text).expect("a good name")
 }
 
-/// What a leader says until a forager is registered.
+/// The two welcomes that a leader sends, before and after it registers a forager.
 fn leads(epoch: Epoch, incarnation: u64) -> Vec<QueenMessage> {
     let welcome = |incarnation| Welcome {
         member: MemberId(1),
@@ -96,7 +96,7 @@ fn leads(epoch: Epoch, incarnation: u64) -> Vec<QueenMessage> {
     [None, Some(Incarnation(incarnation))].map(|incarnation| welcome(incarnation).into()).into()
 }
 
-/// An order of the former leader: something that takes no time and may be done twice.
+/// The deposed leader's assignment: a pure `noop` attempt.
 fn order(incarnation: u64) -> Assign {
     let work = Work {
         graph_id: name("g"),
@@ -118,7 +118,7 @@ fn order(incarnation: u64) -> Assign {
     }
 }
 
-/// Whether the forager says what came of it.
+/// Whether the forager reports a result within `PATIENCE`.
 async fn is_run(session: &mut WebSocketStream<Stream>) -> bool {
     let heard = async {
         while let Some(Ok(message)) = session.next().await {
@@ -143,7 +143,7 @@ async fn say(session: &mut WebSocketStream<Stream>, messages: Vec<QueenMessage>)
     }
 }
 
-/// The next session that the forager opens.
+/// Accepts the next session that the forager opens.
 async fn session(called: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocketStream<Stream> {
     let stream = called.recv().await.expect("the forager has the network");
     #[expect(clippy::result_large_err, reason = "the library wants it so")]
@@ -155,7 +155,7 @@ async fn session(called: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocketStrea
     accept_hdr_async(stream, subprotocol).await.expect("a forager speaks WebSocket")
 }
 
-/// A network whose only other end is the scene.
+/// A network that hands every outgoing connection to the scene.
 struct Switch(mpsc::UnboundedSender<Stream>);
 
 impl Network for Switch {

@@ -1,4 +1,4 @@
-//! A network on which one visitor comes to one address, and nobody else is there.
+//! An in-memory network with exactly one incoming connection, to one address.
 
 use std::future::pending;
 use std::io;
@@ -10,10 +10,10 @@ use tokio::io::DuplexStream;
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// Bytes on their way between the visitor and who is visited.
+/// The connection's buffer size in each direction.
 const PIPE_BYTES: usize = 64 << 10;
 
-/// The network, and the visitor's end of the connection.
+/// Returns the network, and the client's end of the connection to `address`.
 pub(super) fn visited(address: &'static str) -> (Net, DuplexStream) {
     let (visitor, door) = tokio::io::duplex(PIPE_BYTES);
     (Net::new(OneVisitor { address, visitor: Mutex::new(Some(door)) }), visitor)

@@ -1,4 +1,4 @@
-//! S9: the power fails after a snapshot was promised, behind which the log is purged. It is there, whole.
+//! S9: a saved snapshot must survive a power loss intact, because the log is purged up to it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use crate::random::Random;
 
 const FOLDER: &str = "/queen/snapshots";
 
-/// Snapshots before the power fails.
+/// The number of snapshots saved before the power loss.
 const SNAPSHOTS: u64 = 3;
 
-/// Each has at most so many bytes, some chunks of a file.
+/// The maximum size of a snapshot, which spans several chunks.
 const MOST_BYTES: u64 = 1 << 20;
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {

@@ -1,4 +1,4 @@
-//! What surrounds a process in a scene: the clock of the runtime, random numbers from the seed, nobody to run programs.
+//! The environment of a process in a scene: the runtime's clock, seeded random numbers and a stub keeper.
 
 use std::future::{Future, pending};
 use std::pin::Pin;
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::random::Random;
 
-/// The same numbers for the same seed, and the same moments where time is paused.
+/// An `Env` whose random numbers depend only on the seed. Its clocks are deterministic if the runtime's time is paused.
 pub(super) fn env(seed: u64) -> Env {
     Env::new(Surroundings { began: Instant::now(), random: Mutex::new(Random::new(seed)) })
 }

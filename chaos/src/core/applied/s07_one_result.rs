@@ -1,5 +1,5 @@
-//! S7, in the log as it was applied: the final state of an instance is the last of its run, and no result comes from an
-//! attempt that was closed because its forager was lost, but where somebody would have to decide otherwise.
+//! Checks S7 on the applied log: an instance never leaves a final state within a run, and a lost attempt's result is
+//! accepted only while the instance needs a decision.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::checkers::Violation;
 
 const PROPERTY: &str = "S7 one accepted result";
 
-/// By forager the fences of its open attempts.
+/// The instance and fence of each open attempt, by forager.
 type Open = BTreeMap<ForagerNo, BTreeSet<(InstanceId, u64)>>;
 
 pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
@@ -46,7 +46,7 @@ pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Foragers that an entry loses.
+/// The foragers that an entry declares lost.
 fn losses(seen: &Seen) -> impl Iterator<Item = ForagerNo> {
     let answered = seen.commands.iter().zip(&seen.outcome.answers).filter(|(_, answer)| answer.is_ok());
     answered.filter_map(|(command, _)| if let Command::Lose { forager, .. } = command { Some(*forager) } else { None })

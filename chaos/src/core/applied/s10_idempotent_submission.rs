@@ -1,4 +1,4 @@
-//! S10, in the log as it was applied: while an id is taken, no submission under it makes another graph.
+//! Checks S10 on the applied log: while an id is in use, resubmitting it creates no second graph.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use antfarm_scheduler::{Command, GraphSource, Reply};
 use super::Applied;
 use crate::checkers::Violation;
 
-/// The world never lets an id go free again: its dedupe window is longer than any history.
+/// Assumes that no id is ever released, because the simulation's dedupe window is longer than any run.
 pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     let mut made = BTreeMap::new();
     for (index, seen) in &applied.seen {

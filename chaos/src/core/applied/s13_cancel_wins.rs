@@ -1,4 +1,4 @@
-//! S13, in the log as it was applied: nothing of a graph is assigned behind its cancellation, until it is retried.
+//! Checks S13 on the applied log: no instance of a cancelled graph is assigned until the graph is retried.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What an operator asks of the cluster.
+//! The requests of a simulated operator: submit, cancel, retry, remove, upgrade and decide.
 
 use antfarm_model::{FeatureLevel, GraphNo, NodeNo, Span};
 use antfarm_scheduler::{
@@ -9,11 +9,11 @@ use super::{REPLICAS, TOOLS, World};
 use crate::core::graphs::{plain_graph, workflow};
 use crate::core::limits;
 
-/// For how long the id of a removed graph stays taken: longer than any history.
+/// How long the id of a removed graph stays reserved. It is longer than any run.
 const DEDUPE_WINDOW: Span = Span::from_secs(7 * 24 * 3_600);
 
 impl World {
-    /// A graph appears, or is submitted once more.
+    /// Submits a new graph, or resubmits an earlier one.
     pub(super) fn submit(&mut self) {
         let again = self.random.percent(20) && self.submitted > 0;
         let number = if again { 1 + self.random.below(self.submitted) } else { self.submitted + 1 };
@@ -36,7 +36,7 @@ impl World {
         }
     }
 
-    /// The run may be outdated, like that of a resent request.
+    /// Retries a finished graph. The run number may be outdated, as in a resent request.
     pub(super) fn retry(&mut self) {
         if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
             let (run, from) = (1 + u32::from(self.random.percent(40)), self.random.percent(30).then_some(NodeNo(0)));
@@ -44,7 +44,7 @@ impl World {
         }
     }
 
-    /// Forgets a graph that has ended, as leaders do after the retention.
+    /// Removes a finished graph, as a leader does after the retention period.
     pub(super) fn remove(&mut self) {
         if let Some(graph) = self.any_graph(|graph| graph.finished_at.is_some()) {
             self.propose_anywhere(&[Command::RemoveGraph { graph, dedupe_window: DEDUPE_WINDOW }]);

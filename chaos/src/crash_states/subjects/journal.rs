@@ -1,4 +1,4 @@
-//! The journal of a forager: appends, syncs, a rewrite, and processes that end.
+//! The workload for a forager's journal: appends, syncs, a rewrite and restarts.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
 use crate::crash_states::subjects::payload;
 
-/// The journal file. A forager notices that it is gone by its epoch file.
+/// The journal file. A missing journal is not tested here, because a forager detects that through its epoch file.
 pub(crate) const JOURNAL: Subject = Subject {
     name: "journal",
     work,
@@ -18,13 +18,13 @@ pub(crate) const JOURNAL: Subject = Subject {
     notices: &[DamageClass::BitOfContent, DamageClass::BitOfFrame, DamageClass::CutShort],
 };
 
-/// Sizes of the records: within a sector, over the end of one, over the end of a page, and over several pages.
+/// Record sizes that fit in a sector, cross a sector boundary, cross a page boundary, or span several pages.
 const SIZES: [usize; 12] = [20, 0, 90, 400, 3, 3900, 60, 9000, 17, 600, 5, 300];
 
-/// After so many records the journal is rewritten.
+/// The journal is rewritten after this many records.
 const REWRITTEN_AFTER: usize = 8;
 
-/// After so many records another process goes on.
+/// The journal is reopened after these numbers of records, as in a restart.
 const REOPENED_AFTER: [usize; 2] = [4, 10];
 
 pub(crate) fn path() -> PathBuf {
@@ -41,7 +41,7 @@ fn work(notes: &Notes<'_>) -> Result<Vec<Contents>, StorageError> {
         history.push(contents(&records));
         notes.began(history.len() - 1);
         journal.append(&record)?;
-        // Every third record goes without a sync, as those of pure attempts do.
+        // Every third record is not synced, like the records of pure attempts.
         if number % 3 != 0 {
             journal.sync()?;
             notes.acknowledged(history.len() - 1);

@@ -1,4 +1,4 @@
-//! A workload for log engines: appends, votes, facts, truncations and purges, alone and in groups, and processes that end.
+//! Workloads for log engines: appends, votes, facts, truncations and purges, singly and in groups, with restarts.
 
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -11,29 +11,29 @@ use crate::crash_states::operation::Operation;
 use crate::crash_states::recorder::Recorder;
 use crate::crash_states::subjects::payload;
 
-/// Far longer than any disk takes.
+/// The timeout for an acknowledgement. It is far longer than any disk needs.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// One call of an engine.
+/// One call to an engine.
 #[derive(Debug, Clone)]
 pub(crate) enum Call {
-    /// Records of these sizes.
+    /// Appends records of these sizes.
     Append(Vec<usize>),
-    /// Removes so many of the last records.
+    /// Truncates this many records from the end.
     Cut(u64),
-    /// Purges so many of the first records.
+    /// Purges this many records from the start.
     Purge(u64),
     Vote,
     Fact(Fact),
 }
 
-/// Calls that are made without waiting, then waited for.
+/// Calls that are queued together before any is awaited.
 type Group = Vec<Call>;
 
-/// What a log goes through: each inner list is one process.
+/// A workload. Each inner list is one process lifetime, and the engine is reopened between them.
 pub(crate) type Lives = Vec<Vec<Group>>;
 
-/// Everything that an engine can be asked, with records within a sector, over several pages, and of several pieces.
+/// Uses every engine operation, with records that fit in a sector, span several pages, or are stored in pieces.
 pub(crate) fn varied() -> Lives {
     use Call::{Append, Cut, Fact as Keep, Purge, Vote};
     let single = |sizes: &[usize]| vec![Append(sizes.to_vec())];
@@ -67,7 +67,7 @@ pub(crate) fn varied() -> Lives {
     ]
 }
 
-/// Enough large records, purged again, that files grow full and their places are used again.
+/// Appends and purges enough large records that files fill up and their space is reused.
 pub(crate) fn long() -> Lives {
     const LARGE: usize = 30_000;
     let life = |number: usize| {
@@ -83,9 +83,9 @@ pub(crate) fn long() -> Lives {
     (0..3).map(life).collect()
 }
 
-/// Uses an engine as it is written above, and says what it must hold after each step.
+/// Runs a workload on an engine, and returns the contents expected after each step.
 ///
-/// A step is what a crash may not divide: a vote, a fact, a purge, one record appended, one record cut off.
+/// A step must be atomic in a crash: a vote, a fact, a purge, or appending or truncating one record.
 pub(crate) fn work(
     recorder: &Recorder,
     lives: Lives,
@@ -120,7 +120,7 @@ pub(crate) fn work(
     Ok(history)
 }
 
-/// A change of an engine with all that it takes.
+/// An engine call with concrete arguments.
 enum Change {
     Append(Vec<Record>),
     TruncateAfter(Option<u64>),
@@ -139,7 +139,7 @@ fn make(change: &Change, engine: &dyn LogEngine, done: OnDurable) {
     }
 }
 
-/// A call as the engine under test gets it.
+/// Converts a call to the single change that the engine under test receives.
 fn whole(call: &Call, number: usize, engine: &dyn LogEngine) -> Change {
     let bounds = engine.bounds();
     match call {
@@ -154,7 +154,7 @@ fn whole(call: &Call, number: usize, engine: &dyn LogEngine) -> Change {
     }
 }
 
-/// The same in steps that no crash divides.
+/// Splits a call into its atomic steps, for the reference engine.
 fn steps(call: &Call, number: usize, model: &dyn LogEngine) -> Vec<Change> {
     let bounds = model.bounds();
     match call {
@@ -181,7 +181,7 @@ fn acknowledging(recorder: Recorder, steps: usize) -> (OnDurable, Receiver<Resul
         if answer.is_ok() {
             recorder.mark(Operation::Acknowledged(steps));
         }
-        // The workload may have given up.
+        // The workload may have stopped waiting.
         let _ = sender.send(answer);
     };
     (Box::new(done), receiver)

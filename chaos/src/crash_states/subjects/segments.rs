@@ -1,4 +1,4 @@
-//! The log engine on segments, small enough that many are begun, left and removed.
+//! The segment log engine, with segments so small that the workloads create, fill and remove many of them.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
 use crate::crash_states::subjects::log;
 
-/// Everything that an engine can be asked, over several segments.
+/// Every engine operation, across several segments.
 pub(crate) const SEGMENTS: Subject = Subject { name: "segments", work: work_varied, open, notices: &DamageClass::ALL };
 
-/// Large records, purged again, in many segments.
+/// Appends and purges of large records, across many segments.
 pub(crate) const LONG_SEGMENTS: Subject = Subject { name: "segments, long", work: work_long, ..SEGMENTS };
 
-/// A segment that has grown to this gets no further write.
+/// The engine starts a new segment once the current one reaches this size.
 const SEGMENT_BYTES: u64 = 12 << 10;
 
 fn folder() -> PathBuf {

@@ -1,4 +1,4 @@
-//! A small file that is written whole, as a forager's first epoch and a log's note of what it acknowledged are.
+//! The workload for a small, atomically replaced file, such as a forager's first epoch or a log's acknowledgement mark.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use antfarm_storage::{Disk, StorageError, write_atomically};
 use crate::crash_states::contents::Contents;
 use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
 
-/// How often it is written.
+/// The number of times that the file is replaced.
 const WRITES: usize = 4;
 
-/// A small file. What is in it has a checksum of its owner's.
+/// A small file. It need not detect damage, because its owner adds a checksum to the content.
 pub(crate) const SMALL_FILE: Subject = Subject { name: "small file", work, open, notices: &[] };
 
 fn path() -> PathBuf {

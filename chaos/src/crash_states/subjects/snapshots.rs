@@ -1,4 +1,4 @@
-//! The snapshots of a queen: small ones, one of several chunks, one that is given up, and processes that end.
+//! The workload for a queen's snapshots: small ones, one of several chunks, an abandoned one, and a restart.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
 use crate::crash_states::subjects::payload;
 
-/// The snapshot files. That one is gone is noticed by the log, which is purged up to it.
+/// The snapshot files. A missing snapshot is not tested here, because a queen detects that through its purged log.
 pub(crate) const SNAPSHOTS: Subject = Subject {
     name: "snapshots",
     work,

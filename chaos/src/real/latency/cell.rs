@@ -17,12 +17,12 @@ use crate::real::slow_link::{Shape, SlowLink};
 
 const QUEENS: [u16; 3] = [1, 2, 3];
 
-/// Of the one forager. On slow links, throughput is about this many nodes per two commits.
+/// The slots of the only forager. On slow links, throughput is about this many nodes per two commits.
 const SLOTS: u32 = 1_024;
 
 const NODES: u64 = 1_000_000;
 
-/// The limit of every wait.
+/// The timeout for every wait.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

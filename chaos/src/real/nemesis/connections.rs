@@ -1,4 +1,4 @@
-//! Breaks established TCP connections while the network stays up: silently, or again and again.
+//! Breaks established TCP connections while the network stays up, either silently or with repeated resets.
 
 use std::io::Write;
 use std::net::TcpStream;

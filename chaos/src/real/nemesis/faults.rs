@@ -20,7 +20,7 @@ pub(in crate::real) struct Fault {
     pub(super) inject: fn(&mut Injection<'_>) -> Confirmation,
 }
 
-/// Which faults may be active together: one of the network and one of a process.
+/// Which faults may be active together: one network fault and one process fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Overlap {
     Network,

@@ -18,15 +18,15 @@ const EFFECT_WITHIN: Duration = Duration::from_secs(30);
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The measurement that shows that a fault took effect, or nothing if there is none. An error is a harness failure.
+/// The measurement that shows that a fault took effect, or `None` if there is none. An error is a harness failure.
 pub(super) type Confirmation = anyhow::Result<Option<String>>;
 
-/// What the function of a fault works with.
+/// The context passed to a fault's `inject` function.
 pub(super) struct Injection<'a> {
     pub(super) field: &'a Field<'a>,
     pub(super) cluster: &'a Cluster,
     pub(super) scribe: Scribe<'a>,
-    /// Counts the faults of a run, from 1.
+    /// The fault's sequence number within the run, from 1.
     pub(super) number: u64,
     /// Process names; never empty.
     pub(super) victims: Vec<String>,
@@ -111,7 +111,7 @@ impl<'a> Injection<'a> {
     }
 }
 
-/// Polls until `count` is positive and returns it; nothing if the fault has no effect.
+/// Polls until `count` is positive and returns it, or `None` if the fault has no effect in time.
 pub(super) fn await_effect(mut count: impl FnMut() -> anyhow::Result<u64>) -> anyhow::Result<Option<u64>> {
     let until = Instant::now() + EFFECT_WITHIN;
     loop {

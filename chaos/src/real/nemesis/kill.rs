@@ -1,10 +1,10 @@
-//! SIGKILL, and a new process when the fault is over. Confirmed by a new pid that runs.
+//! Kills processes with SIGKILL and restarts them. Confirmed by a new, running pid.
 
 use antfarm_testkit::is_alive;
 
 use super::injection::{Confirmation, Injection};
 
-/// Of a hundred processes that are killed, so many are started again at once.
+/// The percentage of kills that are followed by an immediate restart.
 const AT_ONCE_PERCENT: u64 = 30;
 
 pub(super) fn kill(injection: &mut Injection<'_>) -> Confirmation {

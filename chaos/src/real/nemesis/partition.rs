@@ -1,7 +1,6 @@
-//! Links between hosts that lose everything, in both directions, in one, or now and then. Confirmed by the packets that
-//! the rules have dropped.
+//! Partitions hosts in both directions, in one direction, or intermittently. Confirmed by the dropped packets.
 //!
-//! Clients reach every host all the time: what a queen says who is cut off is part of the evidence.
+//! Clients can always reach every host, so that an isolated queen's responses are checked too.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -11,10 +10,10 @@ use antfarm_testkit::Hosts;
 use super::between;
 use super::injection::{Confirmation, Injection, await_effect};
 
-/// Directed links that are cut: from whom to whom.
+/// Directed links, as pairs of sender and receiver.
 type Links = Vec<(String, String)>;
 
-/// How long a flapping link stays up or down, at least and at most.
+/// The minimum and maximum time for which a flapping link stays up or down.
 const LEAST_FLAP: Duration = Duration::from_millis(50);
 const MOST_FLAP: Duration = Duration::from_millis(600);
 
@@ -28,21 +27,21 @@ pub(super) fn isolate(injection: &mut Injection<'_>) -> Confirmation {
     hold(injection, &outer_links(injection), injection.hold)
 }
 
-/// What the victims send is lost.
+/// Drops the packets that the victims send.
 pub(super) fn mute(injection: &mut Injection<'_>) -> Confirmation {
     let mut links = outer_links(injection);
     links.retain(|(from, _)| injection.victims.contains(from));
     hold(injection, &links, injection.hold)
 }
 
-/// What is sent to the victims is lost.
+/// Drops the packets sent to the victims.
 pub(super) fn deafen(injection: &mut Injection<'_>) -> Confirmation {
     let mut links = outer_links(injection);
     links.retain(|(_, to)| injection.victims.contains(to));
     hold(injection, &links, injection.hold)
 }
 
-/// The links of the victims come and go.
+/// Repeatedly cuts and restores the victims' links.
 pub(super) fn flap(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, links, until) = (injection.hosts()?, outer_links(injection), Instant::now() + injection.hold);
     while Instant::now() < until {
@@ -74,7 +73,7 @@ fn both_ways(one: &str, other: &str) -> Links {
     vec![(one.to_owned(), other.to_owned()), (other.to_owned(), one.to_owned())]
 }
 
-/// All links between a victim and a queen or forager that is not one.
+/// All links between a victim and any queen or forager that is not a victim.
 fn outer_links(injection: &Injection<'_>) -> Links {
     let others = injection.cluster.names().filter(|name| !injection.victims.contains(name));
     others.flat_map(|other| injection.victims.iter().flat_map(move |victim| both_ways(victim, &other))).collect()

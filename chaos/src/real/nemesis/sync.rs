@@ -10,7 +10,7 @@ use crate::real::slow_disk::SlowDisk;
 /// 250 ms is the supported limit.
 const DELAYS_MS: [u64; 4] = [20, 100, 250, 600];
 
-/// Longer than L6 lets a leader stay with a stalled disk.
+/// Longer than L6 allows a leader with a stalled disk to keep leadership.
 const STALL_DURATION: Duration = Duration::from_secs(6);
 
 pub(super) fn slow(injection: &mut Injection<'_>) -> Confirmation {

@@ -3,7 +3,7 @@
 use crate::random::Random;
 use crate::real::cluster::{Cluster, queen_name};
 
-/// Whom a fault hits. While no queen leads, a random one stands in for the leader.
+/// The processes that a fault hits. While there is no leader, a random queen takes its place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::real) enum Target {
     Leader,

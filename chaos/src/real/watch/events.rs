@@ -1,4 +1,4 @@
-//! A reader of events that goes on at the next queen where it broke off at one.
+//! Follows the event stream, and resumes it at the next queen when a connection breaks.
 
 use std::time::{Duration, Instant};
 
@@ -7,24 +7,24 @@ use antfarm_testkit::{Events, NoEvents};
 use crate::history::{Event, Scribe, What};
 use crate::real::field::Field;
 
-/// A stream that is alive says so every 5 s.
+/// The read timeout. A live stream sends a keep-alive every 5 s.
 const SILENT_FOR: Duration = Duration::from_secs(7);
 
-/// Between two tries.
+/// The interval between connection attempts.
 const TRY_EVERY: Duration = Duration::from_millis(100);
 
-/// Events that no queen has for so long are gone.
+/// If no queen can serve the next events for this long, the reader records a gap and skips them.
 const GONE_AFTER: Duration = Duration::from_secs(4);
 
-/// Where a reader is.
+/// A reader's position in the event stream.
 struct Place {
     queen: u16,
     after: u64,
-    /// Since when nobody opens a stream there, and from where somebody would.
+    /// When queens began to refuse this position, and the lowest index after which one offered to resume.
     refused: Option<(Instant, u64)>,
 }
 
-/// Reads until the run closes, first from the queen with the reader's number.
+/// Reads events until the run closes, starting at the queen whose id is `number`.
 pub(in crate::real) fn read_events(field: &Field<'_>, number: u16) {
     let mut scribe = field.recorder.scribe(format!("watch-{number}"));
     let mut place = Place { queen: number, after: 0, refused: None };
@@ -48,7 +48,7 @@ pub(in crate::real) fn read_events(field: &Field<'_>, number: u16) {
 }
 
 impl Place {
-    /// A queen has no events from here on. When that has been so for a while, the reader goes on where it can.
+    /// Notes that a queen has events only after `oldest`. After `GONE_AFTER`, skips to the lowest such index.
     fn refuse(&mut self, oldest: u64, scribe: &mut Scribe<'_>) {
         let (since, least) = *self.refused.get_or_insert((Instant::now(), oldest));
         let least = least.min(oldest);
@@ -61,7 +61,7 @@ impl Place {
     }
 }
 
-/// Reads a stream to its end, entry by entry. Where it is then: an entry that was not read to its end comes again.
+/// Records a stream's entries until it ends. Returns the index to resume after, so a partial entry is read again.
 fn read_stream(field: &Field<'_>, scribe: &mut Scribe<'_>, mut stream: Events, after: u64) -> u64 {
     let mut entry = Vec::new();
     let mut upto = after;
@@ -82,7 +82,7 @@ fn read_stream(field: &Field<'_>, scribe: &mut Scribe<'_>, mut stream: Events, a
     upto
 }
 
-/// After which index a queen would open a stream, as its refusal says.
+/// The oldest index after which the queen can stream events, parsed from its 410 response.
 fn oldest(refusal: &NoEvents) -> Option<u64> {
     let (_, behind) = refusal.problem.split_once("since=").filter(|_| refusal.status == 410)?;
     behind.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()

@@ -1,23 +1,23 @@
-//! What daemons say in their logs of leaderships and epochs.
+//! Extracts leadership changes and epochs from the logs of queens and foragers.
 
 use std::fs;
 
 use crate::history::{Scribe, What};
 use crate::real::cluster::{Cluster, queen_id};
 
-/// A queen says so when it takes office.
+/// A queen logs this when it becomes leader.
 const LEADS: &str = "became leader epoch=";
 
-/// And so when it is over, in one way or another.
+/// A queen logs this when it loses leadership for any reason.
 const LEAVES: &str = "lost leadership";
 
-/// A forager says so when it learns of an epoch.
+/// A forager logs this when it learns of a new epoch.
 const LEARNT: &str = "new leader epoch=";
 
 /// A leader logs this, followed by the member's id, when a follower has lost entries.
 const REGRESSED: &str = "replicating them again member=";
 
-/// Reads the logs of all lives of all processes.
+/// Reads every log file of every process, and records the matching lines in the history.
 pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
     for process in cluster.processes() {
         for life in 1..=process.life() {

@@ -1,14 +1,14 @@
-//! What processes hold in memory.
+//! Samples the resident memory of every process.
 
 use std::time::Duration;
 
 use crate::history::What;
 use crate::real::field::Field;
 
-/// Between two looks.
+/// The interval between samples.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Looks until the run closes.
+/// Records samples until the run closes.
 pub(in crate::real) fn watch_memory(field: &Field<'_>) {
     let mut scribe = field.recorder.scribe("memory");
     while field.is_open() {

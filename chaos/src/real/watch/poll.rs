@@ -1,4 +1,4 @@
-//! Asks a queen again and again what it says of itself.
+//! Polls each queen's metrics, state digest, members and foragers.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -9,13 +9,13 @@ use serde_json::Value;
 use crate::history::{ForagerSeen, Membership, Progress, QueenStatus, Scribe, What, metric};
 use crate::real::field::Field;
 
-/// Between two looks at the metrics of a queen.
+/// The interval between reads of a queen's metrics.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Every so many looks, the digest and the foragers are asked for, too.
+/// One in this many polls also reads the state digest and the foragers.
 const DIGEST_EVERY: usize = 4;
 
-/// A queen that stands still is not waited for longer.
+/// The request timeout, which limits the wait for a paused queen.
 const PATIENCE: Duration = Duration::from_millis(700);
 
 /// Polls a queen while it is a member, until the run closes.
@@ -44,7 +44,7 @@ pub(in crate::real) fn poll(field: &Field<'_>, queen: u16) {
     }
 }
 
-/// Asks for something; nothing if nobody answers, or if the process was another one afterwards.
+/// Returns the queen's life, the log index and the body of a GET. `None` if it fails or the queen restarts meanwhile.
 fn get(field: &Field<'_>, queen: u16, path: &str) -> Option<(u32, u64, String)> {
     let life = field.cluster.life_of_queen(queen);
     let answer = field.cluster.http(queen).within(PATIENCE).get(path).ok()?;
@@ -59,7 +59,7 @@ fn status(field: &Field<'_>, queen: u16, scribe: &mut Scribe<'_>) {
         scribe.write(What::Status(status));
         let number = |name| metric(&metrics, name);
         if let (Some(applied), Some(committed)) = (number("antfarm_applied_index"), number("antfarm_commit_index")) {
-            let (purged, snapshot, last) = (None, None, None); // metrics do not say
+            let (purged, snapshot, last) = (None, None, None); // the metrics do not include these
             scribe.write(What::Progress(Progress {
                 queen,
                 life,
@@ -74,7 +74,7 @@ fn status(field: &Field<'_>, queen: u16, scribe: &mut Scribe<'_>) {
     }
 }
 
-/// How far a queen is, and its digest there; also returned, with the whole answer.
+/// Records a queen's applied index and state digest, and returns its whole cluster status.
 pub(in crate::real) fn position(field: &Field<'_>, queen: u16, scribe: &mut Scribe<'_>) -> Option<Value> {
     let (life, _, body) = get(field, queen, "/v1/cluster?consistency=stale")?;
     let cluster: Value = serde_json::from_str(&body).ok()?;
@@ -83,7 +83,7 @@ pub(in crate::real) fn position(field: &Field<'_>, queen: u16, scribe: &mut Scri
     Some(cluster)
 }
 
-/// Who votes, if that is not what it was at the last look.
+/// Records the voters if they have changed since the last poll.
 fn members(queen: u16, cluster: &Value, former: &mut BTreeSet<u16>, scribe: &mut Scribe<'_>) {
     let voters = voters(cluster);
     let Some(index) = cluster["applied_index"].as_u64().filter(|_| !voters.is_empty() && voters != *former) else {
@@ -99,7 +99,7 @@ pub(in crate::real) fn voters(cluster: &Value) -> BTreeSet<u16> {
     members.filter_map(|member| member["id"].as_u64()?.try_into().ok()).collect()
 }
 
-/// How many foragers take work, if a queen who knows the leader answers.
+/// The number of ready foragers, or `None` if the queen does not respond or knows no leader.
 pub(super) fn ready_foragers(field: &Field<'_>, queen: u16) -> Option<usize> {
     let (_, _, body) = get(field, queen, "/v1/foragers")?;
     let page: Value = serde_json::from_str(&body).ok()?;

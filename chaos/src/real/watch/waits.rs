@@ -1,4 +1,4 @@
-//! Why nodes wait while there is no forager.
+//! Records the reason that `explain` gives for a ready node while no forager is available (L3).
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use super::poll::ready_foragers;
 use crate::history::What;
 use crate::real::field::{Field, PATIENCE};
 
-/// Between two looks.
+/// The interval between polls.
 const LOOK_EVERY: Duration = Duration::from_millis(300);
 
-/// Looks until the run closes.
+/// Polls until the run closes.
 pub(in crate::real) fn watch_waits(field: &Field<'_>) {
     let mut scribe = field.recorder.scribe("waits");
     while field.is_open() {
@@ -22,7 +22,7 @@ pub(in crate::real) fn watch_waits(field: &Field<'_>) {
     }
 }
 
-/// Why the first ready node of a graph waits, if there is no forager before the question and after it.
+/// Explains the first ready node of a running graph, if no forager is ready both before and after the request.
 fn explained(field: &Field<'_>, queen: u16) -> Option<What> {
     (ready_foragers(field, queen)? == 0).then_some(())?;
     let graphs = get(field, queen, "/v1/graphs?state=running&limit=20")?;

@@ -1,4 +1,4 @@
-//! One client: does one thing after the other, each at some queen, and goes on with the next queen when one does not answer.
+//! A client that sends one request at a time to a random queen, and retries unanswered submissions at the next queen.
 
 use std::time::Duration;
 
@@ -8,20 +8,20 @@ use crate::real::field::Field;
 use crate::real::workload::wall_ms;
 use crate::work::{Came, Moments, graph};
 
-/// Between two operations of a client, at most, in milliseconds.
+/// The longest pause between a client's requests, before any slowdown.
 const MOST_PAUSE_MS: u64 = 100;
 
-/// The pause grows by that much after this many new graphs. Otherwise a long fault would grow the state until a debug
-/// build, which checks all of it after each entry, could not catch up.
+/// The longest pause grows by `MOST_PAUSE_MS` after this many new graphs. Otherwise a long fault would grow the state
+/// until a debug build, which checks all of it after each entry, could not catch up.
 const SLOWDOWN_EVERY: u64 = 50;
 
-/// A submission whose outcome is unknown is repeated at the next queen, at most so often.
+/// The maximum number of tries for a submission whose outcome is unknown, each at the next queen.
 const TRIES: usize = 6;
 
-/// Of a hundred operations, so many submit something new.
+/// The percentage of operations that submit a new graph.
 const NEW_PERCENT: u64 = 48;
 
-/// Works as long as there is work.
+/// Sends requests until the faults have healed.
 pub(in crate::real) fn work(field: &Field<'_>, number: usize, guard: bool, mut random: Random) {
     let mut scribe = field.recorder.scribe(format!("client-{number}"));
     let mut submitted = 0;
@@ -43,7 +43,7 @@ pub(in crate::real) fn work(field: &Field<'_>, number: usize, guard: bool, mut r
     }
 }
 
-/// Submits until somebody says yes or no, as the client library does.
+/// Resends a submission until a queen accepts or refuses it, like the client library, up to `TRIES` times.
 pub(super) fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in std::iter::successors(Some(first), |queen| Some(field.cluster.queen_after(*queen))).take(TRIES) {

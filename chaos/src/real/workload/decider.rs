@@ -1,4 +1,4 @@
-//! Somebody who decides what nobody knows: the fate of irrevocable attempts.
+//! Acts as the operator who decides irrevocable attempts with an unknown outcome.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use crate::random::Random;
 use crate::real::field::{Field, PATIENCE};
 use crate::work::verdict;
 
-/// Between two looks.
+/// The interval between polls.
 const LOOK_EVERY: Duration = Duration::from_millis(400);
 
-/// Decides until the run closes.
+/// Sends random decisions until the run closes.
 pub(in crate::real) fn decide(field: &Field<'_>, mut random: Random) {
     let mut scribe = field.recorder.scribe("decider");
     while field.is_open() {
@@ -24,7 +24,7 @@ pub(in crate::real) fn decide(field: &Field<'_>, mut random: Random) {
     }
 }
 
-/// Decides every instance of a graph that waits for it.
+/// Decides every instance of a graph that needs a decision.
 pub(super) fn decide_all_in(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, graph: &str, random: &mut Random) {
     let page = get(field, queen, &format!("/v1/graphs/{graph}/nodes?state=needs_decision"));
     for node in page.and_then(|page| page["nodes"].as_array().cloned()).unwrap_or_default() {
@@ -47,7 +47,7 @@ fn undecided(field: &Field<'_>, queen: u16) -> Vec<String> {
     waiting.filter_map(|graph| graph["id"].as_str().map(str::to_owned)).collect()
 }
 
-/// The fence of the attempt that somebody must decide about: the last one.
+/// The fence of the node's last attempt, which is the one that needs the decision.
 fn fence_of(field: &Field<'_>, queen: u16, graph: &str, node: &Value) -> Option<u64> {
     let node = node["id"].as_str()?;
     let page = get(field, queen, &format!("/v1/graphs/{graph}/nodes/{node}/attempts"))?;

@@ -1,4 +1,4 @@
-//! Somebody without a right who sends noise, to ports of queens and to what they answer requests with.
+//! A misbehaving client that sends random bytes to the queens' ports and invalid requests to their API.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -8,16 +8,16 @@ use crate::history::{HostileEnd, Scribe, What};
 use crate::random::Random;
 use crate::real::field::{Field, PATIENCE};
 
-/// Between two messages.
+/// The interval between messages.
 const SEND_EVERY: Duration = Duration::from_millis(700);
 
-/// Nobody is waited for longer: whoever does not close the connection by then takes no notice.
+/// The connect and read timeout. If a queen has not closed the connection by then, the bytes count as ignored.
 const CLOSES_WITHIN: Duration = Duration::from_millis(400);
 
-/// Bytes of noise, at most.
+/// The maximum number of random bytes in a message.
 const MOST_NOISE: u64 = 4_096;
 
-/// What is asked for without making sense: method and path, and what is in it.
+/// The invalid requests, as method, path and body.
 const NONSENSE: [(&str, &str, &str); 5] = [
     ("POST", "/v1/graphs", "\u{0}{\"id\": \"hostile\", \"nodes\": {{{{"),
     ("PUT", "/v1/tools/hostile", "{\"effects\": \"harmless\"}"),
@@ -26,7 +26,7 @@ const NONSENSE: [(&str, &str, &str); 5] = [
     ("POST", "/v1/foragers/hostile/drain", ""),
 ];
 
-/// Sends noise until the run closes.
+/// Sends garbage until the run closes.
 pub(in crate::real) fn disturb(field: &Field<'_>, mut random: Random) {
     let mut scribe = field.recorder.scribe("hostile");
     while field.is_open() {
@@ -45,12 +45,12 @@ fn nonsense(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, random: &mut
     let (method, path, body) = NONSENSE[random.pick(NONSENSE.len()).unwrap_or(0)];
     let http = field.cluster.http(queen).within(PATIENCE);
     let answer = if method == "PUT" { http.put(path, body) } else { http.post(path, body) };
-    let Ok(answer) = answer else { return }; // she is dead, or cut off
+    let Ok(answer) = answer else { return }; // the queen is down or unreachable
     let end = if answer.status < 300 { HostileEnd::Accepted } else { HostileEnd::Refused };
     scribe.write(What::Hostile { to: format!("queen-{queen}"), sent: format!("{method} {path}"), end });
 }
 
-/// Bytes that mean nothing, or that begin with an enormous length.
+/// Sends random bytes behind a length prefix, which is enormous in half of the cases.
 fn noise(scribe: &mut Scribe<'_>, queen: u16, (to, sent): (SocketAddr, &str), random: &mut Random) {
     let length = if random.percent(50) { u32::MAX } else { 64 };
     let noise = (0..random.below(MOST_NOISE)).map(|_| random.next().to_le_bytes()[0]);

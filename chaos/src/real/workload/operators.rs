@@ -1,4 +1,4 @@
-//! Runs the operators of workflows and schedules against real queens, and a client who submits graphs with limits.
+//! Runs the operators of workflows and schedules against real queens, and a client that submits graphs with limits.
 
 use std::thread::{self, Scope};
 use std::time::Duration;
@@ -79,7 +79,7 @@ impl RealSite<'_> {
 }
 
 impl Site for RealSite<'_> {
-    /// It includes the spare queens, which may replace others.
+    /// A client for all queens, including the spares, which may replace others.
     fn client(&self) -> Client {
         self.client_of(self.field.cluster.all_queens())
     }

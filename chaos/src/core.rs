@@ -121,17 +121,17 @@ mod tests {
     }
 
     #[test]
-    fn without_fencing_a_violation_is_found() {
+    fn disabling_fencing_violates_s4() {
         is_found(Rules { fencing: false, ..Rules::default() }, "S4");
     }
 
     #[test]
-    fn without_the_lease_a_violation_is_found() {
+    fn disabling_leases_violates_s6() {
         is_found(Rules { lease: false, ..Rules::default() }, "S6");
     }
 
     #[test]
-    fn without_the_journal_a_violation_is_found() {
+    fn disabling_the_journal_violates_s5() {
         is_found(Rules { journal: false, ..Rules::default() }, "S5");
     }
 
@@ -140,7 +140,7 @@ mod tests {
 
         #[test]
         #[ignore = "long: few seeds reach the violation"]
-        fn with_leases_and_work_for_a_forager_that_is_being_lost_a_violation_is_found() {
+        fn dispatching_to_a_forager_whose_loss_is_proposed_violates_s6() {
             is_found(Rules { withholding: false, ..Rules::default() }, "S6");
         }
     }

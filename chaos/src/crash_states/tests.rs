@@ -19,7 +19,7 @@ use crate::crash_states::{QUICK, Scope};
 const SCOPE: Scope = Scope { most_states: 400, most_damaged: 400, ..QUICK };
 
 #[test]
-fn every_store_on_a_disk_survives_its_crash_states() {
+fn every_disk_backed_store_recovers_from_its_crash_states() {
     for subject in subjects::ON_DISK {
         let tally = tally_of(subject, &subject.story().unwrap());
         assert_eq!(tally.violated(), 0, "{}: {tally}{:#?}", subject.name, tally.words().collect::<Vec<_>>());
@@ -28,21 +28,21 @@ fn every_store_on_a_disk_survives_its_crash_states() {
 }
 
 #[test]
-fn a_store_that_does_not_sync_its_file_before_it_promises_is_found() {
+fn a_missing_file_sync_before_acknowledging_is_caught() {
     for subject in subjects::ON_DISK {
         finds(subject, |operation| matches!(operation, Operation::SyncFile { .. }));
     }
 }
 
 #[test]
-fn a_store_that_does_not_sync_the_folder_after_a_rename_is_found() {
+fn a_missing_directory_sync_after_a_rename_is_caught() {
     for subject in [snapshots::SNAPSHOTS, small_file::SMALL_FILE] {
         finds(subject, |operation| matches!(operation, Operation::SyncFolder { .. }));
     }
 }
 
 #[test]
-fn a_journal_that_ends_at_the_first_wrong_checksum_even_in_its_middle_is_found() {
+fn a_journal_that_treats_mid_file_corruption_as_a_torn_tail_is_caught() {
     let careless = Subject { open: open_carelessly, ..journal::JOURNAL };
     let tally = tally_of(careless, &careless.story().unwrap());
     let words: Vec<_> = tally.words().filter(|words| words.contains("promised")).collect();
@@ -51,7 +51,7 @@ fn a_journal_that_ends_at_the_first_wrong_checksum_even_in_its_middle_is_found()
 
 #[test]
 #[ignore = "needs root and /dev/fuse"]
-fn sled_without_the_sync_of_its_file_is_found() {
+fn a_missing_sync_of_the_sled_file_is_caught() {
     let story = sled::story(log::varied()).expect("a FUSE file system can be mounted");
     let files = story.recording.files();
     let synced = files.names[&Path::new(FOLDER).join("log/db")];

@@ -22,17 +22,17 @@ fn breaks(without: &str, first: Property) {
 }
 
 #[test]
-fn without_commit_before_dispatch_something_uncommitted_is_sent() {
+fn without_commit_before_dispatch_an_uncommitted_assignment_is_sent() {
     breaks("commit before dispatch", Property::CommitBeforeDispatch);
 }
 
 #[test]
-fn without_one_life_in_a_term_two_leaders_speak_in_one() {
+fn resuming_a_term_after_a_restart_gives_one_epoch_two_leaders() {
     breaks("one life in a term", Property::OneLeader);
 }
 
 #[test]
-fn without_the_lease_two_attempts_run() {
+fn without_leases_attempts_overlap() {
     breaks("the lease", Property::OneLiveAttempt);
 }
 
@@ -42,27 +42,27 @@ fn without_the_journal_an_attempt_starts_twice() {
 }
 
 #[test]
-fn without_fencing_a_former_leader_is_heard() {
+fn without_fencing_a_forager_obeys_a_deposed_leader() {
     breaks("fencing", Property::Fencing);
 }
 
 #[test]
-fn without_the_incarnation_of_what_is_held_two_attempts_run() {
+fn without_the_incarnation_check_at_start_attempts_overlap() {
     breaks("the incarnation of what is held", Property::OneLiveAttempt);
 }
 
 #[test]
-fn without_a_bound_on_what_is_granted_two_attempts_run() {
+fn without_the_quorum_bound_on_leases_attempts_overlap() {
     breaks("a bound on what is granted", Property::OneLiveAttempt);
 }
 
 #[test]
-fn without_withholding_two_attempts_run() {
+fn serving_a_forager_whose_loss_is_proposed_lets_attempts_overlap() {
     breaks("withholding from whom is being lost", Property::OneLiveAttempt);
 }
 
 #[test]
-fn without_an_allowance_for_two_clocks_two_attempts_run() {
+fn without_the_clock_drift_allowance_attempts_overlap() {
     breaks("an allowance for two clocks", Property::OneLiveAttempt);
 }
 
@@ -71,49 +71,49 @@ mod long_check {
 
     #[test]
     #[ignore = "long: searches the model 14 steps deep"]
-    fn without_waiting_for_the_grace_two_attempts_run() {
+    fn without_waiting_for_the_disconnect_grace_attempts_overlap() {
         breaks("the wait for the grace", Property::OneLiveAttempt);
     }
 
     #[test]
     #[ignore = "long: searches the model 13 steps deep"]
-    fn with_leases_for_a_silent_forager_two_attempts_run() {
+    fn granting_leases_to_a_forager_marked_silent_lets_attempts_overlap() {
         breaks("denying leases to a silent forager", Property::OneLiveAttempt);
     }
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn silence_marks_keep_every_property() {
+    fn all_properties_hold_with_silence_marks() {
         holds(EffectClass::Guarded, Scope::SILENCE);
     }
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn a_disconnect_grace_keeps_every_property() {
+    fn all_properties_hold_with_a_disconnect_grace() {
         holds(EffectClass::Guarded, Scope::GRACE);
     }
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn guarded_attempts_of_two_leaders_keep_every_property() {
+    fn all_properties_hold_for_guarded_tools_with_two_leaders() {
         holds(EffectClass::Guarded, Scope::SUCCESSION);
     }
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn guarded_attempts_of_a_pipeline_keep_every_property() {
+    fn all_properties_hold_for_guarded_tools_with_pipelined_entries() {
         holds(EffectClass::Guarded, Scope::PIPELINE);
     }
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn irrevocable_attempts_of_two_leaders_keep_every_property() {
+    fn all_properties_hold_for_irrevocable_tools_with_two_leaders() {
         holds(EffectClass::Irrevocable, Scope::SUCCESSION);
     }
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn irrevocable_attempts_of_a_pipeline_keep_every_property() {
+    fn all_properties_hold_for_irrevocable_tools_with_pipelined_entries() {
         holds(EffectClass::Irrevocable, Scope::PIPELINE);
     }
 }

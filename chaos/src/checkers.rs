@@ -1,10 +1,9 @@
-//! What must hold in every history: one file for each property, S for safety and L for liveness.
+//! The properties that every history must satisfy, one file each: S for safety and L for liveness.
 //!
-//! Histories come from three sides. The core simulator knows [`Fact`]s and the states of its replicas. A run of real
-//! processes and a run of the simulated cluster leave [`Evidence`], part of which is translated into facts, so that all
-//! sides share a checker where a property is about starts and ends. A checker says nothing where there are no records of
-//! the kind that it looks at: what of a history nobody saw, nobody can be held to. That a simulation writes what it is to
-//! write is tested (`mutants/simulated.rs`).
+//! The core simulator provides [`Fact`]s and the states of its replicas. Real runs and whole-cluster simulations
+//! provide [`Evidence`]. Part of that is translated into facts, so that all three share the checkers of attempt starts
+//! and ends. A checker passes if the history has no records of the kind that it reads, so `mutants/simulated.rs` tests
+//! that the simulator writes the records that it should.
 
 mod disks;
 mod facts;
@@ -74,7 +73,7 @@ pub(crate) use facts::Fact;
 pub(crate) use s12_linearizable::Agreement;
 pub(crate) use s35_concurrency::check_facts as check_concurrency;
 
-/// A property that does not hold, and where.
+/// A violated property, with a description of the violation.
 #[derive(Debug, thiserror::Error)]
 #[error("{property} is violated: {what}")]
 pub(crate) struct Violation {
@@ -99,7 +98,7 @@ type Checker = fn(&Evidence) -> Result<(), Violation>;
 /// A checker of facts.
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
-/// All properties that a history is held to.
+/// The checkers that run on every history.
 const CHECKERS: &[Checker] = &[
     p0_no_crash::check,
     p1_faults_end::check,
@@ -173,16 +172,16 @@ const ACROSS_CLUSTERS: &[Checker] = &[
 const FENCING: Checker = |evidence| both(evidence, s04_fencing::check, facts::fencing);
 const SINGLE_START: Checker = |evidence| both(evidence, s05_single_start::check, facts::runs);
 
-/// What runs on a machine that loses its power has no end inside of a forager.
+/// Uses only the ledger, because a forager records no end for the attempts on a machine that loses power.
 const NO_OVERLAP: Checker = |evidence| facts::in_names(evidence, s06_no_overlap::check(&facts::runs(evidence)));
 
-/// By what the ledger shows, and by what was seen inside of foragers.
+/// Runs `check` on the facts from the ledger, and then on those observed inside foragers.
 fn both(evidence: &Evidence, check: FactChecker, in_the_ledger: fn(&Evidence) -> Vec<Fact>) -> Result<(), Violation> {
     let checked = check(&in_the_ledger(evidence)).and_then(|()| check(&facts::inside(evidence)));
     facts::in_names(evidence, checked)
 }
 
-/// Checks everything that a history of facts can show.
+/// Runs all checkers that read facts.
 pub(crate) fn check_facts(facts: &[Fact]) -> Result<(), Violation> {
     s03_commit_before_dispatch::check(facts)?;
     s04_fencing::check(facts)?;
@@ -190,14 +189,14 @@ pub(crate) fn check_facts(facts: &[Fact]) -> Result<(), Violation> {
     s06_no_overlap::check(facts)
 }
 
-/// Checks everything that replicas can show.
+/// Runs all checkers that read replica states.
 pub(crate) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     s07_one_result::check_replicas(replicas)?;
     s15_equal_replicas::check_replicas(replicas)?;
     s28_a_closer_for_each::check_replicas(replicas)
 }
 
-/// Everything that is wrong with a history, at most one violation of each property in each cluster.
+/// Returns a history's violations, at most one per property and cluster.
 pub(crate) fn check_evidence(evidence: &Evidence) -> Vec<Violation> {
     let check = |checkers: &[Checker], evidence: &Evidence| -> Vec<Violation> {
         checkers.iter().filter_map(|checker| checker(evidence).err()).collect()
@@ -210,8 +209,8 @@ pub(crate) fn check_evidence(evidence: &Evidence) -> Vec<Violation> {
     in_each.chain(check(ACROSS_CLUSTERS, &clusters.together)).collect()
 }
 
-/// Compares the two checks of linearizability, each of which must find what the other one finds: how much both looked at
-/// in the last cluster, or how they disagree, which means that the harness is broken.
+/// Cross-checks the two linearizability checkers. Returns how much both covered in the last cluster, or describes
+/// their disagreement, which means that the harness is broken.
 pub(crate) fn compare_linearizability(evidence: &Evidence) -> Result<Agreement, String> {
     match Clusters::of(evidence) {
         Some(clusters) => clusters.each.iter().try_fold(Agreement::default(), |_, one| s12_linearizable::compare(one)),

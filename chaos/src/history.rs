@@ -1,8 +1,7 @@
-//! What a run did, of real processes or simulated ones: a list of records by one clock, and the ledger of the tools that ran.
+//! The history of a real or simulated run: records ordered by one clock, and the ledger that the tools wrote.
 //!
-//! Everything that a checker looks at stands in two files, `history.jsonl` and `ledger`, so a run can be judged again by
-//! a later checker. The order of the records is the order in which they were written down, under one lock: an answer
-//! that stands before a request was there before the request was sent.
+//! Checkers read only two files, `history.jsonl` and `ledger`, so a saved run can be checked again. Records are
+//! appended under one lock, so a response that precedes a request in the file arrived before that request was sent.
 
 mod answers;
 mod attempt;

@@ -1,8 +1,8 @@
-//! `score`: every mistake of the catalogue is made on purpose, and must be found by the checker of a property.
+//! `score`: mutation testing. Each planted bug is enabled in turn, and a property checker must catch it.
 //!
-//! The mistakes stand in product code, where a build of its own can make them ([`antfarm_planted`]). `score` makes that
-//! build and runs itself in it; there each mistake is made by a process of its own, which looks for violations in one layer
-//! until one is found or its budget is used up. The same layers must find nothing where no mistake is made.
+//! The bugs are in product code, and only a special build can enable them ([`antfarm_planted`]). `score` makes that
+//! build and reruns itself in it. Each bug gets its own process, which runs seeds of one test layer until it finds a
+//! violation or exhausts its budget. As a control, the same layers must find nothing without a bug.
 
 mod build;
 mod catalogue;
@@ -14,7 +14,7 @@ mod trial;
 pub(crate) use choice::ScoreArguments;
 pub(crate) use trial::{TrialArguments, trial};
 
-/// Tells the score; a normal build makes the one first that can make mistakes.
+/// Runs the trials and prints the score. A normal build first compiles the build with planted bugs.
 pub(crate) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     if cfg!(planted_bugs) { table::score(arguments) } else { build::score(arguments) }
 }

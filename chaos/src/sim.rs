@@ -8,7 +8,7 @@
 //!                                                                            verdict <── checkers of each property
 //! ```
 //!
-//! Time is virtual, there is one thread, and every random number comes from the seed: a seed gives the same bytes twice.
+//! Time is virtual, there is one thread, and all randomness comes from the seed, so a seed always gives the same trace.
 
 mod budget;
 mod bursts;
@@ -102,7 +102,7 @@ pub(crate) struct SimArguments {
     threads: Option<usize>,
 }
 
-/// Does what was asked.
+/// Runs the `sim` command.
 pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
     if arguments.only.is_some() || arguments.trace.is_some() {
         return look_at(arguments);
@@ -119,7 +119,7 @@ pub(crate) fn quick() -> anyhow::Result<()> {
     many(&Seeds::new(0..QUICK_SEEDS, false), threads)
 }
 
-/// Runs a seed, and says what is violated.
+/// Runs one seed and returns its violations.
 pub(crate) fn check(seed: u64) -> anyhow::Result<Vec<Violation>> {
     panics::listen(seed);
     Ok(check_evidence(&run::run(&Plan::of(seed))?.evidence))
@@ -163,7 +163,7 @@ pub(crate) fn history_with_snapshot() -> Evidence {
     run::run(&plan).expect("it runs").evidence
 }
 
-/// Runs many seeds, and says what they contained; the first violation ends it.
+/// Runs a series of seeds and prints its coverage. Stops at the first violation unless `keep_going` is set.
 fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(|| seeds.work()))));
     let (report, took, violated) = seeds.end();
@@ -180,7 +180,7 @@ fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs one seed, perhaps without some of its faults, and keeps its trace.
+/// Runs one seed, with only the faults in `--only`, and writes its trace to `--trace`.
 fn look_at(arguments: &SimArguments) -> anyhow::Result<()> {
     let plan = Plan::in_series(arguments.from, arguments.slow);
     let plan = match &arguments.only {
@@ -197,7 +197,7 @@ fn look_at(arguments: &SimArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Says what is violated, by which faults, and how to see it again. The trace is kept.
+/// Saves the trace, and returns an error that lists the violations, the faults and the command to replay them.
 fn say(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
     let verdict::Violated { plan, what, trace } = violated;
     let path = std::env::temp_dir().join(format!("antfarm-sim-{}.trace", plan.seed));

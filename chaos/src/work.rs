@@ -1,4 +1,4 @@
-//! What clients submit and what its programs are, on real machines and simulated ones.
+//! The workload that real and simulated runs share: graphs, programs and operators.
 
 mod graphs;
 mod known;

@@ -1,10 +1,10 @@
-//! What stands durably on the disk of each queen, replayed from what happened to it.
+//! Reconstructs each queen's durable state by replaying its disk records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Ballot, Claim, DiskStep, EntryId, Evidence, Span, What};
 
-/// The durable part of one queen.
+/// The durable state of one queen.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Disk {
     pub(super) ballot: Option<Ballot>,
@@ -12,37 +12,37 @@ pub(super) struct Disk {
     pub(super) log: BTreeMap<u64, u64>,
     pub(super) purged: u64,
     pub(super) snapshot: u64,
-    /// Every ballot that ever was durable.
+    /// Every ballot that was ever durable.
     pub(super) ballots: BTreeSet<Ballot>,
-    /// Every entry that ever was durable.
+    /// Every entry that was ever durable.
     pub(super) entries: BTreeSet<EntryId>,
 }
 
-/// The disks of all queens about whom anything is known.
+/// The disks of all queens that have disk records, by queen id.
 pub(super) type Disks = BTreeMap<u16, Disk>;
 
 /// Sets of voters.
 pub(super) type Configurations = BTreeSet<BTreeSet<u16>>;
 
-/// Takes notice of a record, if it is about a disk.
+/// Applies a record to `disks`, if it is a disk record.
 pub(super) fn note(disks: &mut Disks, what: &What) {
     if let What::Disk { queen, step, .. } = what {
         disks.entry(*queen).or_default().take(step);
     }
 }
 
-/// A queen's claim, with her disk as it is in that moment; nothing for another record, or where nobody saw her disk.
+/// A claim, with its queen and that queen's disk. `None` for other records, or if the queen has no disk records.
 pub(super) fn claim<'a>(disks: &'a Disks, what: &'a What) -> Option<(u16, &'a Claim, &'a Disk)> {
     let What::Claim { queen, claim, .. } = what else { return None };
     Some((*queen, claim, disks.get(queen)?))
 }
 
-/// Entries one by one.
+/// Expands spans into single entries.
 pub(super) fn one_by_one(spans: &[Span]) -> impl Iterator<Item = EntryId> {
     spans.iter().flat_map(|span| (span.first..=span.last).map(|index| EntryId { index, term: span.term }))
 }
 
-/// Every set of voters that somebody saw, and the one that the run began with.
+/// The initial set of voters and every set that was recorded.
 pub(super) fn all_configurations(evidence: &Evidence) -> Configurations {
     let first = evidence.plan().map(|plan| (1..=plan.queens).collect());
     let seen = evidence.records.iter().filter_map(|record| {
@@ -51,8 +51,8 @@ pub(super) fn all_configurations(evidence: &Evidence) -> Configurations {
     first.into_iter().chain(seen.flatten()).collect()
 }
 
-/// Whether a quorum holds an entry: of any configuration that ever was, since a leader goes by the one that she has
-/// appended, which others see later.
+/// Whether a quorum of any configuration holds an entry. A leader uses a configuration as soon as it appends it, which
+/// is before it is recorded, so the one in effect is not known.
 pub(super) fn is_on_a_quorum(disks: &Disks, voters: &Configurations, entry: EntryId) -> bool {
     let holds = |voter: &&u16| disks.get(voter).is_some_and(|disk| disk.holds(entry));
     voters.is_empty() || voters.iter().any(|set| set.iter().filter(holds).count() > set.len() / 2)
@@ -94,7 +94,7 @@ impl Disk {
         }
     }
 
-    /// Up to where entries are in the snapshot, or were.
+    /// The last index that is covered by the snapshot or was purged.
     pub(super) fn compacted(&self) -> u64 {
         self.snapshot.max(self.purged)
     }

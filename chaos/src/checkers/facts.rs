@@ -1,4 +1,4 @@
-//! Starts and ends as both sides know them, and how a history of real processes is translated into them.
+//! Facts: the starts and ends of attempts in a form that all tiers share, and their extraction from `Evidence`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,24 @@ use antfarm_scheduler::{AttemptId, InstanceId};
 use super::Violation;
 use crate::history::{AttemptName, AttemptStep, DecidedVerdict, Evidence, Line, Mark, Record, What, WorkflowHistory};
 
-/// What happened, in order, by the history's own clock in milliseconds.
+/// One event in an ordered history. Times are in milliseconds on the history's clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fact {
-    /// A leader sent an assignment; whether its entry was committed then.
+    /// A leader sent an assignment. `committed` is whether its entry was committed by then.
     Dispatched { epoch: Epoch, attempt: AttemptId, committed: bool },
     /// A forager learnt of an epoch.
     EpochSeen { forager: ForagerNo, epoch: Epoch },
-    /// A forager started an attempt, on the word of a leader of that epoch; whether it may overlap with others.
+    /// A forager started an attempt for a leader of `epoch`. `may_overlap` allows other attempts of its instance.
     Started { forager: ForagerNo, epoch: Epoch, attempt: AttemptId, may_overlap: bool, at: u64 },
-    /// A started attempt runs no more.
+    /// A started attempt stopped running.
     Ended { attempt: AttemptId, at: u64 },
 }
 
-/// A tool's first line may come so much later than the forager's decision to start it, on a machine that has other things
-/// to do: so long after its own first line in an epoch a forager counts as one that has seen it, in milliseconds.
+/// On a loaded machine, a tool's first ledger line may lag the forager's decision to start it by this long. A forager
+/// therefore counts as having seen an epoch only this long after its first line in that epoch.
 const START_SLACK_MS: u64 = 2_000;
 
-/// Numbers for names, in the order in which they appear.
+/// Assigns numbers to names in order of first appearance.
 #[derive(Default)]
 struct Numbers<'a>(BTreeMap<&'a str, u32>);
 
@@ -36,7 +36,7 @@ impl<'a> Numbers<'a> {
     }
 }
 
-/// What a checker of facts says, in the names that stand in the ledger.
+/// Replaces the numeric attempt ids in a violation's message with graph and node names.
 pub(super) fn in_names(evidence: &Evidence, checked: Result<(), Violation>) -> Result<(), Violation> {
     checked.map_err(|mut violation| {
         let mut names = Names::of(evidence);
@@ -45,7 +45,7 @@ pub(super) fn in_names(evidence: &Evidence, checked: Result<(), Violation>) -> R
             let words = format!("{}/{}[{}] with fence {}", name.graph, name.node, name.instance, name.fence);
             legend.insert(names.attempt(name).to_string(), words);
         }
-        // From the last to the first: of two numbers, one of which begins with the other, the longer comes first.
+        // Go in reverse order, so that an id is replaced before any id that is a prefix of it.
         for (number, name) in legend.iter().rev() {
             violation.what = violation.what.replace(number, name);
         }
@@ -53,7 +53,7 @@ pub(super) fn in_names(evidence: &Evidence, checked: Result<(), Violation>) -> R
     })
 }
 
-/// How documents name an attempt.
+/// An attempt, identified by graph and node names.
 #[derive(Clone, Copy)]
 struct Name<'a> {
     graph: &'a str,
@@ -72,7 +72,7 @@ impl<'a> From<&'a AttemptName> for Name<'a> {
     }
 }
 
-/// All attempts that the ledger shows, or somebody saw who could look inside of foragers.
+/// All attempts in the ledger or in `Attempt` records.
 fn all_names(evidence: &Evidence) -> impl Iterator<Item = Name<'_>> {
     let inside = evidence.records.iter().filter_map(|record| {
         if let What::Attempt { attempt, .. } = &record.what { Some(Name::from(attempt)) } else { None }
@@ -80,7 +80,7 @@ fn all_names(evidence: &Evidence) -> impl Iterator<Item = Name<'_>> {
     evidence.ledger.iter().map(name_of).chain(inside)
 }
 
-/// Names as numbers, the same for all facts of a history.
+/// Maps names to numbers. Attempts get the same numbers in all facts of a history.
 #[derive(Default)]
 struct Names<'a> {
     graphs: Numbers<'a>,
@@ -113,8 +113,8 @@ impl<'a> Names<'a> {
     }
 }
 
-/// Everything that happened inside of foragers, in the order in which it happened. A forager works in turns, each of which is
-/// one moment: what it decided to begin before it heard of another leader in the same turn begins at the end of that.
+/// The facts observed inside foragers, in order. Within one instant, starts come before new epochs: a forager starts
+/// attempts at the end of an event loop turn, even those that it accepted before it saw a new epoch in that turn.
 pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let is_seen = |record: &&Record| matches!(record.what, What::Learnt { .. });
@@ -138,8 +138,8 @@ pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// Attempts whose instances somebody had begin again, who vouched for the end of what was unknown: graph, node, index,
-/// fence. A confirmed retry of the graph vouches for the attempts that were decided before it.
+/// The attempts that an operator declared ended by allowing a new one, as graph, node, index and fence. That is a
+/// decision to retry, or any decision that is followed by a confirmed retry of the graph.
 fn vouched_for(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
     let vouching = evidence.decisions().filter(|one| {
         let is_confirmed = |workflow: &WorkflowHistory| {
@@ -150,8 +150,8 @@ fn vouched_for(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
     vouching.map(|one| (one.graph, one.node, one.index, one.fence)).collect()
 }
 
-/// Starts and ends in the order of the ledger. An attempt that left no end was over after its last sign of life, or, if
-/// somebody has vouched for its end, when the next one started.
+/// Starts and ends in ledger order. An attempt ends at its last line or, if an operator declared it ended, at the
+/// latest when the next one starts.
 pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let vouched_for = vouched_for(evidence);
@@ -175,7 +175,7 @@ pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// Starts, each with whether the log holds an assignment with its fence at the index that the fence names.
+/// One fact per start whose fence the event log covers. It is committed if the entry at that index assigned it.
 pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     let assigned: BTreeSet<_> = evidence
         .log
@@ -193,7 +193,7 @@ pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// Starts with their epochs. A forager has seen an epoch a while after it has started something in it.
+/// Starts with their epochs. Each also implies that its forager has seen the epoch `START_SLACK_MS` later.
 pub(super) fn fencing(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let mut facts = Vec::new();

@@ -4,13 +4,13 @@ use super::Violation;
 use super::l1_leader::reached;
 use crate::history::{Evidence, Goal};
 
-/// For all steps of `sim/slow.rs` together.
+/// The limit for all steps of `sim/slow.rs` together.
 const STEPS_WITHIN_MS: u64 = 180_000;
 
 /// From the failure to an acknowledged write. It allows for two split votes.
 const FAILOVER_WITHIN_MS: u64 = 15_000;
 
-/// For a restart and up to two snapshots of about 1.3 MB.
+/// Allows for a restart and up to two snapshots of about 1.3 MB.
 const CATCH_UP_WITHIN_MS: u64 = 30_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

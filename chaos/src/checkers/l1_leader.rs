@@ -1,17 +1,17 @@
-//! L1: soon after all faults are over there is a leader whom a quorum acknowledges.
+//! L1: soon after all faults have ended, a quorum acknowledges a leader.
 
 use super::Violation;
 use crate::history::{Evidence, Goal, What};
 
-/// From the end of all faults to a read that a quorum acknowledged: five times the greatest election time-out of the
-/// runs (300 ms), and as much again for the processes that have just been started on a machine with two cores.
+/// The limit from the end of all faults to a linearizable read: five times the runs' longest election timeout (300 ms),
+/// doubled for processes that are still starting on a machine with two cores.
 pub(super) const WITHIN_MS: u64 = 3_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     reached(evidence, Goal::Leader, WITHIN_MS, "L1 a leader after healing")
 }
 
-/// Whether a goal was reached in time; of a run that never came so far, nothing is said here.
+/// Checks that every recorded wait for a goal succeeded in time. Passes if the run never waited for it.
 pub(super) fn reached(
     evidence: &Evidence,
     wanted: Goal,

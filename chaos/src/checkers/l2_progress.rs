@@ -1,14 +1,14 @@
-//! L2: soon after there is a leader a fresh submission is acknowledged, and every acknowledged graph comes to its end.
+//! L2: soon after there is a leader, a new submission is acknowledged and every acknowledged graph finishes.
 
 use super::Violation;
 use super::l1_leader::reached;
 use crate::history::{Evidence, Goal};
 
-/// From the leader to the acknowledgement of a fresh submission: a few round trips and syncs of a busy disk.
+/// The limit from finding a leader to an acknowledged submission: a few round trips and syncs of a busy disk.
 const SUBMIT_WITHIN_MS: u64 = 2_000;
 
-/// From the leader to the end of the last graph: a forager that is not heard is lost after a lease (3 s), its work starts
-/// again, and the longest tool runs 5 s; a node may be lost more than once, and all that waits shares a few slots.
+/// The limit from finding a leader to the end of the last graph. A silent forager is lost after a lease (3 s), and its
+/// work restarts and runs for several seconds. This can happen repeatedly, and all waiting work shares a few slots.
 const END_WITHIN_MS: u64 = 45_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

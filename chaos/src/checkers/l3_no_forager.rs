@@ -1,4 +1,4 @@
-//! L3: without foragers graphs wait, say so, and go on soon after the first one has come.
+//! L3: without foragers, nodes wait with a valid explanation, and continue soon after the first forager is ready.
 
 use super::Violation;
 use super::l1_leader::reached;
@@ -6,11 +6,11 @@ use crate::history::{Evidence, Goal, What};
 
 const PROPERTY: &str = "L3 nothing waits unseen";
 
-/// From the first forager that is ready to the end of something that waited for it: a few round trips and syncs, and as
-/// much again for the processes that have just been started.
+/// The limit from the first ready forager to the end of the waiting work: a few round trips and syncs, doubled for
+/// processes that are still starting.
 const RESUMES_WITHIN_MS: u64 = 5_000;
 
-/// Why a node may wait while there is no forager: for one, or for something of its own.
+/// The valid reasons to wait while no forager is ready: the lack of a forager, or a condition of the node itself.
 const MAY_WAIT: [&str; 8] = [
     "no_forager_with_tool",
     "no_forager_available",

@@ -4,8 +4,8 @@ use super::Violation;
 use super::l1_leader::reached;
 use crate::history::{Evidence, Goal};
 
-/// From the end of the last graph: an attempt that was cancelled is closed at the latest with a lease (3 s) and its
-/// allowance, a forager that was lost registers again, and a queen that was away catches up.
+/// The limit from the end of the last graph. It allows for a cancelled attempt to close (a lease of 3 s plus the drift
+/// allowance), a lost forager to register again, and a lagging queen to catch up.
 const WITHIN_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

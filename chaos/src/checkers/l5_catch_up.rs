@@ -1,4 +1,4 @@
-//! L5: a queen that was away has soon everything that the others had when all was whole again, with few snapshots.
+//! L5: soon after healing, every queen reaches the highest index applied before it, and needs few snapshots to do so.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +7,11 @@ use crate::history::{Evidence, Phase, What};
 
 const PROPERTY: &str = "L5 catch-up";
 
-/// From the end of all faults: an election, and a snapshot or a few thousand entries to a queen that has to sync them,
-/// while the work goes on.
+/// The limit from the end of all faults. It allows for an election, and for syncing a snapshot or a few thousand
+/// entries under load.
 const WITHIN_MS: u64 = 10_000;
 
-/// Snapshots that a life of hers may be sent from then on.
+/// The maximum number of snapshots that one queen process may install after healing.
 const MOST_SNAPSHOTS: usize = 2;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

@@ -1,4 +1,4 @@
-//! L6: a leader who cannot write is soon none any more, and the cluster serves again.
+//! L6: a leader that cannot write soon steps down, and the cluster serves requests again.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use crate::history::{Claim, DiskStep, Evidence, Goal, QueenStatus, What};
 
 const PROPERTY: &str = "L6 a leader without a disk";
 
-/// How long a disk may hang before its queen has to give up office: longer than the slowest sync of a busy disk, which
-/// must not cost a leader her office. With the default time-outs she takes 3 s for a standstill, and looks every 500 ms.
+/// How long a disk may stall before its leader must step down. It exceeds the slowest sync of a busy disk, which
+/// must not cause a failover. By default, a leader checks every 500 ms and treats 3 s without progress as a stall.
 const HANGS_FOR_MS: u64 = 5_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -20,7 +20,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                 DiskStep::Failed { .. } => {
                     broken.entry((*queen, *life)).or_insert(record.at_us);
                 }
-                // Once more, if she has stood still herself.
+                // A repeated record restarts the timer, because the queen itself was paused meanwhile.
                 DiskStep::Stalled => drop(broken.insert((*queen, *life), record.at_us)),
                 DiskStep::Resumed => drop(broken.remove(&(*queen, *life))),
                 DiskStep::Found { .. }
@@ -45,7 +45,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     reached(evidence, Goal::ServesAgain, l1_leader::WITHIN_MS + HANGS_FOR_MS, PROPERTY)
 }
 
-/// Who does what only a leader does, or says that she leads.
+/// The queen and life, if the record shows a queen that acts as leader or reports that it leads.
 fn leader(what: &What) -> Option<(u16, u32)> {
     if let What::Status(QueenStatus { queen, life, leads: true, .. }) = what {
         Some((*queen, *life))

@@ -1,14 +1,14 @@
-//! L7: whatever happens to queens, a forager to whom nothing happens is neither lost nor registered again.
+//! L7: whatever happens to queens, a healthy forager is never declared lost and never registers again.
 
 use std::collections::BTreeMap;
 
 use super::Violation;
 use crate::history::{Evidence, What};
 
-/// A forager counts as healthy again so long after the last fault that named it, or after the last leader that came before
-/// it was healthy: its lease, the allowance for clocks, and the time in which an election, the loss and its event come about.
-/// Each leader judges silence anew; and where the power took a registration or its answer, the name is free only when one
-/// of them has come to an end with that.
+/// A forager is healthy again this long after the last fault that named it. This covers its lease, clock drift,
+/// an election, and committing and reading the loss. An election within this time restarts it, because each leader
+/// measures silence anew. Also, if a power loss interrupted a registration, the name is free only after a leader has
+/// declared that incarnation lost.
 const RECOVERS_WITHIN_US: u64 = 10_000_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -16,11 +16,11 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let is_healthy = |forager: &str, at_us| {
         !faults.iter().any(|fault| fault.on.contains(forager) && fault.from <= at_us && at_us <= fault.upto)
     };
-    // In the order of the log: a reader that missed some is ahead of those that did not.
+    // Sort by log index, because a reader that skipped entries records later ones before the other readers do.
     let mut entries = BTreeMap::new();
     for record in &evidence.records {
         if let What::Entry { index, events } = &record.what {
-            entries.entry(*index).or_insert((record.at_us, events)); // as soon as anybody saw it
+            entries.entry(*index).or_insert((record.at_us, events)); // keep the time of the first read
         }
     }
     let mut states: BTreeMap<&str, &str> = BTreeMap::new();
@@ -42,7 +42,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A fault, from its beginning to when nobody suffers from it any more.
+/// A fault, from its start until its victims must have recovered.
 struct Fault<'a> {
     on: &'a str,
     from: u64,
@@ -51,7 +51,7 @@ struct Fault<'a> {
 
 fn faults(evidence: &Evidence) -> Vec<Fault<'_>> {
     let mut faults: BTreeMap<u64, Fault<'_>> = BTreeMap::new();
-    // When a queen was last seen in office: nobody recovers while none is.
+    // When a leader was last seen. Foragers cannot recover while there is none.
     let mut led_at_us = 0;
     for record in &evidence.records {
         if let What::FaultOn { fault, on, .. } = &record.what {

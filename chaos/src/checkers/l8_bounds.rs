@@ -5,8 +5,8 @@ use crate::history::{Evidence, What};
 
 const PROPERTY: &str = "L8 bounds";
 
-/// The most memory of a process, in KiB. Runs hold a few thousand small graphs; a queen that keeps what she must is far
-/// below, and one that keeps messages for somebody who is gone is soon above.
+/// The memory limit of a process, in KiB. With the few thousand small graphs of a run, a correct queen stays far below
+/// it, and one that buffers messages for a dead peer soon exceeds it.
 const MOST_KIB: u64 = 256 << 10;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

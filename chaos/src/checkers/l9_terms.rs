@@ -1,21 +1,21 @@
-//! L9: terms do not rise without need: at most one that nobody leads in for each fault.
+//! L9: terms do not rise needlessly. Each fault may cause about one term without a leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
 use crate::history::{Evidence, FaultKind, QueenStatus, What};
 
-/// Terms that nobody leads in, for each fault: two queens who miss their leader at the same moment may split the vote.
+/// The leaderless terms allowed per fault. Two queens that time out together may split the vote.
 const TERMS_PER_FAULT: u64 = 1;
 
-/// A link that flaps is so many faults: it breaks and heals in every second or two.
+/// A flapping link counts as this many faults, because it breaks and heals every second or two.
 const FLAPS: u64 = 5;
 
-/// A network that loses messages is a fault in each of these: what is sent again arrives when the election that it was for
-/// is over, and the next one may lose its own.
+/// Message loss counts as one more fault per this interval. A retransmitted vote arrives after its election has timed
+/// out, and the next election may lose messages too.
 const LOSS_US: u64 = 500_000;
 
-/// At the beginning there is no leader either, and nothing has broken.
+/// The leaderless terms allowed for the first election, which needs no fault.
 const FIRST_TERMS: u64 = 1;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

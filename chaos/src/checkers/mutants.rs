@@ -1,4 +1,4 @@
-//! Proof that checkers can fail: random sound histories, one thing in each made wrong, and who must find that.
+//! Tests that the checkers can fail: each mutant corrupts a valid history, and a given checker must catch it.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
@@ -21,19 +21,19 @@ use super::{Violation, check_evidence, compare_linearizability};
 use crate::history::{Line, Record, What};
 use crate::random::Random;
 
-/// Histories that are made wrong; each of the mutants has its turn many times.
+/// The number of property test cases, enough to run each mutant many times.
 const CASES: u32 = 2_500;
 
-/// A history is drawn again when there is nothing in it that could be made wrong in this way.
+/// How many histories to draw in search of one that a mutant applies to.
 const TRIES: u64 = 200;
 
-/// A way to make a history wrong.
+/// A mutation that makes a history violate a property.
 struct Mutant {
-    /// What is done to it.
+    /// A description of the mutation.
     what: &'static str,
-    /// The property whose checker must find it.
+    /// The property whose checker must catch it.
     property: &'static str,
-    /// False if there is nothing to do it to.
+    /// Applies the mutation. Returns false if the history has nothing that it applies to.
     act: fn(&mut History, &mut Random) -> bool,
 }
 
@@ -46,20 +46,20 @@ fn all() -> Vec<&'static Mutant> {
 }
 
 impl History {
-    /// The place of a random record of some kind.
+    /// The position of a random record that matches `wanted`.
     fn any(&self, random: &mut Random, wanted: impl Fn(&What) -> bool) -> Option<usize> {
         let places: Vec<usize> = (0..self.records.len()).filter(|place| wanted(&self.records[*place].what)).collect();
         random.pick(places.len()).map(|place| places[place])
     }
 
-    /// Changes a random record of some kind.
+    /// Applies `change` to a random record for which it returns true. Returns whether there was one.
     fn change(&mut self, random: &mut Random, change: impl Fn(&mut What) -> bool) -> bool {
         let would = |what: &What| change(&mut what.clone());
         let Some(place) = self.any(random, would) else { return false };
         change(&mut self.records[place].what)
     }
 
-    /// Adds a record after another one; what comes behind keeps its time.
+    /// Inserts a record after position `place`, with the same timestamp. Later records keep theirs.
     fn insert(&mut self, place: usize, what: What) {
         let former = &self.records[place];
         let record = Record { at_us: former.at_us, by: "mutant".into(), seq: 0, what };
@@ -70,14 +70,14 @@ impl History {
         self.insert(self.records.len() - 1, what);
     }
 
-    /// The place of a random line of the ledger.
+    /// The position of a random ledger line that matches `wanted`.
     fn any_line(&self, random: &mut Random, wanted: impl Fn(&Line) -> bool) -> Option<usize> {
         let places: Vec<usize> = (0..self.ledger.len()).filter(|place| wanted(&self.ledger[*place])).collect();
         random.pick(places.len()).map(|place| places[place])
     }
 }
 
-/// A sound history that a mutant can do something to, made wrong.
+/// Draws valid histories until the mutant applies to one, and returns the mutated history.
 fn wrong_history(mutant: &Mutant, seed: u64) -> Option<History> {
     (0..TRIES).find_map(|again| {
         let mut history = History::of(seed.wrapping_add(again));
@@ -85,7 +85,7 @@ fn wrong_history(mutant: &Mutant, seed: u64) -> Option<History> {
     })
 }
 
-/// Whether the checker of a property finds something; what others find, if it does not.
+/// Succeeds if `property` is violated. Otherwise returns the other violations.
 fn violates(history: History, property: &str) -> Result<(), Vec<Violation>> {
     let violations = check_evidence(&history.evidence());
     let found = violations.iter().any(|violation| violation.property.split(' ').next() == Some(property));
@@ -105,7 +105,7 @@ proptest! {
         }
     }
 
-    /// Whatever is answered, the log never explains what the search finds no order for.
+    /// For any responses, if the log-based check accepts them, the search must find an order too.
     #[test]
     fn both_checks_of_linearizability_agree_on_wrong_answers(seed: u64, changes in 1_usize..4) {
         let (mut history, mut random) = (History::of(seed), Random::new(seed));

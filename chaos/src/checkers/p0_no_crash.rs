@@ -1,4 +1,4 @@
-//! P0: no process ends that nobody has ended.
+//! P0: no process exits unexpectedly.
 
 use super::Violation;
 use crate::history::{Evidence, What};

@@ -1,4 +1,4 @@
-//! P1: every fault that began is over before all is said to be healed; what is measured afterwards is worth nothing else.
+//! P1: every fault ends before the `Healed` phase begins. Otherwise the liveness measurements would be meaningless.
 
 use std::collections::BTreeMap;
 

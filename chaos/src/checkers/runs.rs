@@ -7,7 +7,7 @@ use crate::history::{Evidence, Items, Line, Mark, RunEnd, Step, Workflow};
 
 pub(super) struct Run<'a> {
     pub(super) spec: &'a Workflow,
-    /// Counted by the operator, from 1.
+    /// The run's number as the operator counted it, from 1.
     pub(super) number: u32,
     pub(super) from: Option<&'a str>,
     pub(super) previous: Option<&'a RunEnd>,
@@ -54,7 +54,7 @@ impl<'a> Run<'a> {
         starts.filter(move |line| line.node == node)
     }
 
-    /// The arguments of a node's attempts in this run and of its results, which may be older. With the instance's index.
+    /// The instance index and arguments of each of a node's starts in this run, and of its results, which may be older.
     pub(super) fn arguments(&self, node: &str) -> impl Iterator<Item = (u32, &Value)> {
         let started = self.starts(node).filter_map(|line| Some((line.index, &line.invocation.as_ref()?.args)));
         let kept = self.end.instances_of(node).filter_map(|instance| {

@@ -1,12 +1,11 @@
-//! S1: in one epoch one queen leads, in one life of its process.
+//! S1: each epoch has at most one leader, and a restarted queen counts as a different one.
 
 use std::collections::BTreeMap;
 
 use super::Violation;
 use crate::history::{Claim, Evidence, QueenStatus, What};
 
-/// By what queens say of themselves while they run, by what their logs say of when they took office, and by what they
-/// send to foragers.
+/// Identifies leaders from polled metrics, log messages and dispatched assignments.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut leaders = BTreeMap::new();
     for record in &evidence.records {

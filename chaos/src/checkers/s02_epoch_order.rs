@@ -1,5 +1,5 @@
-//! S2: the epoch that a queen is in, and the highest that a forager has seen, never become lower, across restarts too; and
-//! neither do terms along the log.
+//! S2: a queen's epoch and a forager's highest seen epoch never decrease, even across restarts. Terms never decrease
+//! along the log.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,7 @@ fn nobody_goes_back(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Of entries that were applied. What differs between queens is S14's.
+/// Checks applied entries only. S14 checks that queens agree on them.
 fn terms_rise_along_the_log(evidence: &Evidence) -> Result<(), Violation> {
     let applied = evidence.records.iter().filter_map(|record| {
         if let What::Applied { index, term, .. } = &record.what { Some((*index, *term)) } else { None }

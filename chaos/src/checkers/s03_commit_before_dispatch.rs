@@ -1,4 +1,4 @@
-//! S3: what a leader sends is committed before.
+//! S3: a leader dispatches only committed assignments.
 
 use std::collections::BTreeSet;
 
@@ -6,17 +6,17 @@ use super::disks::{self, Disks};
 use super::{Fact, Violation};
 use crate::history::{Claim, EntryId, Evidence};
 
-/// The generation stands above these bits of a fence; below them is the index of the assignment.
+/// The low bits of a fence, which hold the assignment's log index. The generation is above them.
 const INDEX_BITS: u32 = 48;
 
-/// Where somebody looked inside: the entry of an assignment that is sent stands on the disks of a quorum.
+/// Checks that each dispatched assignment's entry is on a quorum of disks. Needs the simulator's disk records.
 pub(super) fn check_claims(evidence: &Evidence) -> Result<(), Violation> {
     let (mut disks, voters) = (Disks::new(), disks::all_configurations(evidence));
     for record in &evidence.records {
         disks::note(&mut disks, &record.what);
         let Some((queen, Claim::Dispatched { epoch, fence }, _)) = disks::claim(&disks, &record.what) else { continue };
         let index = fence & ((1 << INDEX_BITS) - 1);
-        // Whatever its term; term 0 stands for an entry that only snapshots hold any more.
+        // Accept any term. Term 0 covers an entry that is left only in snapshots.
         let terms: BTreeSet<u64> = disks.values().filter_map(|disk| disk.log.get(&index).copied()).chain([0]).collect();
         if !terms.into_iter().any(|term| disks::is_on_a_quorum(&disks, &voters, EntryId { index, term })) {
             let what =

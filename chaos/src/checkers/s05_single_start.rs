@@ -1,4 +1,4 @@
-//! S5: an attempt starts once.
+//! S5: an attempt starts at most once.
 
 use std::collections::BTreeSet;
 

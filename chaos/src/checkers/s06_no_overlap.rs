@@ -9,7 +9,7 @@ pub(super) fn check(facts: &[Fact]) -> Result<(), Violation> {
     for fact in facts {
         match fact {
             Fact::Started { attempt, may_overlap: false, at, .. } => {
-                // A second start of the same attempt is what S5 looks for.
+                // S5 reports a second start of the same attempt.
                 if let Some(other) = running.insert(attempt.instance, attempt).filter(|other| *other != attempt) {
                     let what = format!("{attempt} started at {at} ms while {other} ran");
                     return Err(Violation::new("S6 no concurrent attempts", what));

@@ -10,10 +10,10 @@ use crate::history::Evidence;
 
 const PROPERTY: &str = "S7 one accepted result";
 
-/// States after which there is none.
+/// The final states of an instance.
 const FINAL: [&str; 5] = ["succeeded", "failed", "expired", "cancelled", "skipped"];
 
-/// In the log as events show it, the final state of an instance is its last in that run.
+/// Checks that no event follows an instance's final state within a run.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut ended = BTreeMap::new();
     for change in evidence.log.changes() {
@@ -33,7 +33,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// In every replica, an instance that does not overlap has at most one result per run.
+/// Checks in every replica that a guarded or irrevocable instance has at most one result per run.
 pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     for graph in replicas.iter().flat_map(|state| state.graphs_from(GraphNo(0))) {
         for (node, spec) in graph.shape().nodes() {

@@ -1,5 +1,5 @@
-//! S8: a node is assigned, and starts, only when everything that it depends on has succeeded, or has expired where its
-//! graph goes on without it.
+//! S8: a node is assigned and starts only after each of its dependencies has succeeded, or has expired in a graph with
+//! `on_deadline: continue`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +16,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     through_all_ancestors(evidence)
 }
 
-/// In one run, nothing before a node is assigned or succeeds once that node was assigned. After a restore, this does not
-/// follow from the order of direct dependencies: a node in between can be settled without an attempt.
+/// Within a run, no ancestor of a node is assigned or succeeds after that node was assigned. After a restore, checking
+/// direct dependencies is not enough, because a node in between can be settled without an attempt.
 fn through_all_ancestors(evidence: &Evidence) -> Result<(), Violation> {
     let starts = evidence.ledger.iter().filter(|line| line.event == Mark::Start);
     let starts = starts.map(|line| (line.fence, true, line.instance()));
@@ -63,20 +63,20 @@ fn prerequisites<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Vec<&'a
     needed.map(|before| before.id.as_str()).collect()
 }
 
-/// What a node runs after, with all instances; nothing for a node of another graph, which S11 looks for.
+/// A node's direct dependencies. Empty for a workflow or an unknown graph; S11 reports the latter.
 fn dependencies<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Vec<&'a NodeSpec> {
     let Some(graph) = evidence.graphs.get(graph) else { return Vec::new() };
     let after = graph.node(node).map_or(&[][..], |node| &node.after);
     after.iter().filter_map(|before| graph.node(before)).collect()
 }
 
-/// Whether the successors of a node run although it has expired.
+/// Whether a node can expire without blocking its successors.
 fn may_expire(evidence: &Evidence, graph: &str, node: &NodeSpec) -> bool {
     let continues = |graph: &GraphSpec| graph.on_deadline == OnDeadline::Continue;
     node.deadline_ms.is_some() && evidence.graphs.get(graph).is_some_and(continues)
 }
 
-/// By the order of lines, so no clock is involved.
+/// Checks the order of ledger lines, which needs no clock.
 fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
     let mut ended = BTreeSet::new();
     for line in &evidence.ledger {
@@ -99,7 +99,7 @@ fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Where events show everything from the beginning of a graph on.
+/// Checks the order of events, for each assignment that the event log covers from its graph's start.
 fn in_the_log(evidence: &Evidence) -> Result<(), Violation> {
     let begun = evidence.log.beginnings();
     let mut settled = BTreeSet::new();

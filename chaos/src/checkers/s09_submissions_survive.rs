@@ -1,4 +1,4 @@
-//! S9: a submission that was acknowledged is there for ever after.
+//! S9: an acknowledged submission is never lost.
 
 use super::Violation;
 use crate::history::{Call, Evidence, Outcome};
@@ -15,7 +15,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let known = since.entry(id).or_insert(success.returned);
         *known = success.returned.min(*known);
         let same = finals.get(id).zip(success.graph).map(|((last, _), first)| last.digest == first.digest);
-        // Where nobody answered any more, nothing is said of the end: L1 is.
+        // A history without final reads is left to L1.
         if same != Some(true) && !finals.is_empty() {
             let how = if same.is_some() { "another graph stands under its id" } else { "it is not there" };
             let what = format!("graph {id} was acknowledged by queen-{}, and at the end {how}", success.op.queen);

@@ -1,4 +1,4 @@
-//! S10: however often a graph is submitted, it is one graph, and everybody is told the same; another one is a conflict.
+//! S10: resubmitting a graph returns the same graph, and a different graph with the same id is a conflict.
 
 use std::collections::BTreeMap;
 

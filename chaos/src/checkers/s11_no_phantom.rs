@@ -1,4 +1,4 @@
-//! S11: everything that is observed was asked for.
+//! S11: every graph and instance that is observed was submitted.
 
 use super::Violation;
 use crate::history::{Evidence, Line, What};

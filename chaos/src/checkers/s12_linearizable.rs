@@ -1,9 +1,8 @@
-//! S12: the API is linearizable, and stale reads never go back in a session.
+//! S12: the API is linearizable, and stale reads are monotonic within a session.
 //!
-//! Two checks look at the same operations. The witness takes the committed log, as events show it, for the order in
-//! which everything happened, and asks whether every answer fits into it; it takes time in proportion to the history. The
-//! black box knows nothing of a log, which might lie, and searches for any order that explains the answers. Whatever the
-//! witness finds sound has an order, so the black box must find one, too: if it does not, one of both is wrong.
+//! Two checks read the same operations. `witness` takes the committed log, as events show it, as the order, and checks
+//! in linear time that every response fits it. `black_box` does not trust the log, and searches for any order that
+//! explains the responses. If `witness` accepts a history and `black_box` finds no order, one of them has a bug.
 
 mod black_box;
 mod calls;
@@ -16,7 +15,7 @@ use crate::history::{Call, Evidence, Success};
 
 const PROPERTY: &str = "S12 linearizable API";
 
-/// Where both checks disagree, so many operations are told at most.
+/// The maximum number of operations that are listed when the checks disagree.
 const MOST_CALLS_TOLD: usize = 60;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -32,7 +31,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Compares both checks; where they disagree, or the search is too long, the harness is broken.
+/// Compares both checks. An error means that the harness is broken: they disagree, or the search hit its limit.
 pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
     let calls = calls::of(evidence);
     let rises = witness::answers_rise(&calls).is_ok();
@@ -60,12 +59,12 @@ pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
     Ok(agreement)
 }
 
-/// How much both checks have looked at.
+/// How many graphs each check covered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Agreement {
-    /// Graphs for which an order was searched.
+    /// The graphs that `black_box` searched.
     pub(crate) graphs: usize,
-    /// Those whose order the log has confirmed, too.
+    /// Those that `witness` could check completely too.
     pub(crate) witnessed: usize,
 }
 
@@ -73,7 +72,7 @@ fn violation(what: String) -> Violation {
     Violation::new(PROPERTY, what)
 }
 
-/// A session is one client with one queen in one life of her process.
+/// Checks that the indexes of stale reads never decrease in a session: one client with one queen process.
 fn sessions_never_go_back(evidence: &Evidence) -> Result<(), Violation> {
     let mut stale: Vec<Success<'_>> =
         evidence.succeeded().filter(|success| matches!(success.op.call, Call::Read { stale: true, .. })).collect();
@@ -140,7 +139,7 @@ mod tests {
             "S12",
             &with(|sample| {
                 let problem = "graph-ended".to_owned();
-                sample.read_only_to(16); // nobody sees the end of the log
+                sample.read_only_to(16); // the events end before `g3` is submitted
                 let call = Call::Cancel { graph: "g3".into() };
                 sample.op(call, |op| What::Fail { op, status: 409, index: 30, problem });
                 let (graph, call) = (Some(shown("g3", "running")), Call::Read { graph: "g3".into(), stale: false });

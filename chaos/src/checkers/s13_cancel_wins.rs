@@ -7,7 +7,7 @@ use crate::history::{Call, Evidence, Mark};
 
 const PROPERTY: &str = "S13 cancel wins";
 
-/// A fence is the index of its assignment, and an acknowledgement names an index at or after the cancellation's.
+/// A fence is the log index of its assignment, and the index in a cancel's response is not below that of the cancel.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut cancelled: BTreeMap<(&str, usize), u64> = BTreeMap::new();
     for success in evidence.succeeded() {

@@ -1,4 +1,4 @@
-//! S14: what Raft promises: one vote in a term, one log, committed on a quorum, and every leader has what is committed.
+//! S14: Raft's safety properties: one vote per term, matching logs, commits on a quorum, and leader completeness.
 
 mod committed;
 mod logs;
@@ -10,7 +10,7 @@ use crate::history::Evidence;
 
 const PROPERTY: &str = "S14 Raft safety";
 
-/// One part after the other; each says nothing where nobody looked inside.
+/// Runs each part in turn. A part passes if the history lacks the internal records that it needs.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     votes::one_in_a_term(evidence)?;
     positions::in_order(evidence)?;

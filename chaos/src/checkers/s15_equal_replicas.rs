@@ -9,7 +9,7 @@ use crate::history::{Evidence, What};
 
 const PROPERTY: &str = "S15 deterministic apply";
 
-/// Whatever queens said of their digests, at equal indexes they said the same.
+/// Checks that queens report the same digest at the same applied index.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut digests = BTreeMap::new();
     for record in &evidence.records {

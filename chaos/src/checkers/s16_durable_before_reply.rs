@@ -4,8 +4,8 @@ use super::Violation;
 use super::disks::{self, Disk, Disks};
 use crate::history::{Claim, Evidence};
 
-/// Whatever a queen claims to hold was durable on her disk at some time before: what she held and was told to remove
-/// may still be spoken of by a leader who is told late.
+/// Checks that everything a queen acknowledges was durable on its disk at some point. It need not still be there,
+/// because a leader may report an acknowledgement after the entries were truncated.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     for record in &evidence.records {

@@ -1,4 +1,4 @@
-//! S17: a process whose disk failed once says nothing more that others rely on.
+//! S17: after a failed write, a queen acknowledges, dispatches and stores nothing more, and exits.
 
 use std::collections::BTreeSet;
 

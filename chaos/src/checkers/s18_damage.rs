@@ -1,4 +1,4 @@
-//! S18: what a queen finds on her disk is what was durable there, or she refuses to begin. Only damage makes her refuse.
+//! S18: a starting queen finds everything that was durable, or refuses to start. It refuses only after damage.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ const REFUSES_WITHIN_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
-    let mut excused = BTreeSet::new(); // queens whose disks were damaged, or failed, since they last began
+    let mut excused = BTreeSet::new(); // queens whose disk was damaged or failed since their last start
     for record in &evidence.records {
         if let What::Disk { queen, step, .. } = &record.what {
             match step {
@@ -47,7 +47,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     reached(evidence, Goal::DamageRefused, REFUSES_WITHIN_MS, PROPERTY)
 }
 
-/// What was durable and is not found. A disk on which there is nothing at all is another one, which S19 looks at.
+/// Describes durable data that is missing at a start. A completely empty disk counts as a new one, which S19 checks.
 fn lost(former: &Disk, ballot: Option<Ballot>, log: &[Span], compacted: u64) -> Option<String> {
     if ballot.is_none() && log.is_empty() && compacted == 0 {
         return None;

@@ -1,8 +1,8 @@
-//! S19: members change one at a time, or through a joint configuration, and nobody who has forgotten all votes again.
+//! S19: voters change one at a time or through a joint configuration, and a queen that lost its disk never votes again.
 //!
-//! Configurations are held to what any change must keep: everybody sees the same one at an index, it has voters, and every
-//! two that follow each other have a common quorum. What a change may ask for is not looked at: whether those who can be
-//! reached would still be a quorum is the product's own question when it is asked.
+//! All queens must see the same configuration at an index, each must have voters, and the quorums of successive ones
+//! must intersect. This does not check that the reachable members still form a quorum after a change; the product
+//! checks that when it gets the request.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +46,7 @@ fn configurations_follow(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A disk on which nothing is left belongs to a new member, which needs a new id.
+/// Checks that a queen that restarts with an empty disk neither votes nor acknowledges entries under its old id.
 fn nobody_votes_without_a_memory(evidence: &Evidence) -> Result<(), Violation> {
     let (mut disks, mut amnesiac) = (Disks::new(), BTreeSet::new());
     for record in &evidence.records {

@@ -1,8 +1,7 @@
-//! S20: who has no right changes nothing.
+//! S20: hostile input changes nothing.
 //!
-//! Identities are not built yet: whoever reaches a port is taken for what it says it is. What can be held to today is
-//! that no message outside of the protocols is taken for good, and that nobody becomes a forager whom nobody started.
-//! That a peer, a forager or a client without the right certificate or token is turned away cannot be looked at yet.
+//! This checks that no message outside the protocols is accepted, and that every forager is one that the harness
+//! started. It does not check that a peer, forager or client without a valid certificate or token is refused.
 
 use super::Violation;
 use crate::history::{Evidence, HostileEnd, What};

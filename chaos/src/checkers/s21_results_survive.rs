@@ -1,4 +1,4 @@
-//! S21: a result that was committed is there for ever after, and it is the one that was reported.
+//! S21: a committed result is never lost, and it is the one that its attempt reported.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     foragers_keep_what_is_not_confirmed(evidence)
 }
 
-/// Where somebody looked inside of foragers.
+/// Checks that a forager forgets an attempt only after the leader confirmed its result. Needs `Attempt` records.
 fn foragers_keep_what_is_not_confirmed(evidence: &Evidence) -> Result<(), Violation> {
     let mut kept = BTreeSet::new();
     for record in &evidence.records {
@@ -65,7 +65,7 @@ fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Whether a result is that of this tool, and of the attempt that it was taken from. A person who decides may give any.
+/// Whether a result matches this tool and the accepted attempt. An operator's decision may give a payment a null one.
 fn is_its_own(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
     match tool {
         Tool::Echo { word } => result == word,

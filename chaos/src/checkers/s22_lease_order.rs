@@ -1,4 +1,4 @@
-//! S22: every lease that was granted to an incarnation is over when its loss is committed, and so is all guarded work.
+//! S22: an incarnation's leases have expired and its guarded programs have ended before its loss is committed.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::work::GRACE_MS;
 
 const PROPERTY: &str = "S22 lease order";
 
-/// Between the moment that a program writes down and the one at which it has it from the clock.
+/// The tolerance between a ledger line's timestamp and the time at which the program actually wrote it.
 const CLOCK_SLACK_MS: u64 = 50;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -16,7 +16,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     programs_are_dead_when_a_loss_is_read(evidence)
 }
 
-/// Whichever leader granted it, before the loss or behind it.
+/// Checks the leases from all leaders, whether they were granted before or after the loss.
 fn leases_end_before_losses(evidence: &Evidence) -> Result<(), Violation> {
     let mut leases = BTreeMap::new();
     for record in &evidence.records {
@@ -38,8 +38,8 @@ fn leases_end_before_losses(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Guarded programs are killed by a keeper, which goes on where its forager stands still. A loss is committed before
-/// anybody reads of it; what was assigned before it belongs to the incarnation that was lost.
+/// Checks that no guarded program assigned before a loss writes to the ledger after the committed loss was read.
+/// The keeper must kill such programs even if their forager is paused.
 fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Violation> {
     for (read_at_ms, index, forager) in losses(evidence) {
         let alive = evidence.ledger.iter().find(|line| {
@@ -76,7 +76,7 @@ fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u
         })
 }
 
-/// When a loss was first read, in wall time; its index; who was lost.
+/// Each loss as the wall time at which it was first read, its log index and the forager.
 fn losses(evidence: &Evidence) -> Vec<(u64, u64, &str)> {
     let mut read = BTreeMap::new();
     for record in &evidence.records {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Violation;
 use crate::history::{DecidedVerdict, Evidence, Mark, Tool};
 
-/// «Failed, and worth a retry».
+/// The exit status with which a program reports a failure that is safe to retry.
 const EX_TEMPFAIL: i32 = 75;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

@@ -7,7 +7,7 @@ use crate::history::{Evidence, Mark, What};
 
 const PROPERTY: &str = "S24 fences rise";
 
-/// By the order of lines in the ledger. The same fence twice is a second start of one attempt, which S5 looks for.
+/// Checks starts in ledger order. An equal fence is a second start of one attempt, which S5 reports.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut last = BTreeMap::new();
     for line in evidence.ledger.iter().filter(|line| line.event == Mark::Start) {
@@ -21,7 +21,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A rebuilt cluster counts from above the epochs and fences of all earlier ones.
+/// Checks that a rebuilt cluster's base is above all earlier epochs and fences in the ledger.
 pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let (What::Restored(restored), Some(at)) = (&record.what, evidence.wall_ms(record.at_us)) else { continue };

@@ -1,5 +1,4 @@
-//! S26: nothing expires before its deadline, nothing starts after it, and nothing starts before the moment that it waits
-//! for.
+//! S26: no node expires before its deadline, starts after it, or starts before its `not_before`.
 
 use std::collections::BTreeSet;
 
@@ -8,16 +7,16 @@ use crate::history::{AttemptStep, Evidence, FaultKind, Mark, NodeSpec, What};
 
 const PROPERTY: &str = "S26 deadlines";
 
-/// Queens measure how far their clocks are apart over links that may be slow.
+/// The error with which queens measure their clock offsets over slow links.
 const MEASURING_ERROR_MS: u64 = 250;
 
-/// Between a forager's look at the deadline and the first line of what it starts, on a machine that has other things to
-/// do; the way of an assignment, in which a deadline passes unseen, is a part of it.
+/// How long after its deadline a program may write its first line. This covers the delivery of the assignment and the
+/// delay between the forager's deadline check and the start on a loaded machine.
 const START_SLACK_MS: u64 = 2_000;
 
-/// A leader's wall clock starts from the lower median of the voters', and runs as its monotonic clock does. One clock that
-/// somebody has set makes nothing early; with two nothing is promised. It may make everything late, as whoever is silent
-/// counts as lowest.
+/// Skips the checks that stepped clocks invalidate. Cluster time starts from the lower median of the voters' clocks and
+/// advances with the leader's monotonic clock. One stepped clock cannot make it early, but can make it late, because a
+/// silent voter counts as the lowest. With two stepped clocks, nothing is guaranteed.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let set = clocks_that_were_set(evidence);
     if set <= 1 {
@@ -27,7 +26,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     if set == 0 { nothing_starts_late(evidence).and_then(|()| relative_deadlines_hold(evidence)) } else { Ok(()) }
 }
 
-/// How many queens have a wall clock that somebody has set.
+/// The number of queens whose wall clock a fault has stepped.
 fn clocks_that_were_set(evidence: &Evidence) -> usize {
     let jumps = evidence.records.iter().filter_map(|record| {
         if let What::FaultOn { kind: FaultKind::ClockJump, on, .. } = &record.what { Some(on.as_str()) } else { None }
@@ -40,7 +39,7 @@ fn node<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Option<&'a NodeS
     evidence.graphs.get(graph)?.node(node)
 }
 
-/// Whoever reads of it reads of it afterwards.
+/// An expiry happens before its event is read, so the time of the read must not precede the deadline.
 fn nothing_expires_early(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let (What::Entry { index, events }, Some(now)) = (&record.what, evidence.wall_ms(record.at_us)) else {
@@ -65,7 +64,7 @@ fn nothing_expires_early(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A start, seen in the ledger or inside of a forager.
+/// A start of an attempt, from the ledger or an `Attempt` record.
 struct Start<'a> {
     graph: &'a str,
     node: &'a str,

@@ -1,4 +1,4 @@
-//! S27: every reader gets the same events, all of them, in the order of the log, or is told that some are gone.
+//! S27: every reader receives the same events in log order, with no gaps except those that the API reports.
 
 use super::Violation;
 use crate::history::Evidence;

@@ -1,4 +1,4 @@
-//! S28: every open attempt has something that will close it, and no graph ends over an instance that has not.
+//! S28: every open attempt has something that will close it, and no graph finishes with an open attempt.
 
 use std::collections::BTreeMap;
 
@@ -28,8 +28,8 @@ fn nothing_open_without_a_closer(evidence: &Evidence) -> Result<(), Violation> {
 /// States of an instance that has an open attempt.
 const OPEN: [&str; 2] = ["assigned", "running"];
 
-/// Where events show a graph from its beginning to its end. What had not begun when a graph was stopped ends with it,
-/// without an event of its own.
+/// Checks the graphs whose events are complete. Only assigned and running instances count, because one that has not
+/// started ends with its stopped graph and has no event of its own.
 fn nothing_runs_in_a_finished_graph(evidence: &Evidence) -> Result<(), Violation> {
     let begun = evidence.log.beginnings();
     let mut open: BTreeMap<(&str, &str, u32), &str> = BTreeMap::new();
@@ -57,7 +57,7 @@ fn nothing_runs_in_a_finished_graph(evidence: &Evidence) -> Result<(), Violation
     Ok(())
 }
 
-/// In every replica, what is open belongs to an incarnation that can still be lost: its lease is the last way out.
+/// Checks in every replica that no lost forager has an open attempt, so that a lease expiry can still close each one.
 pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     for forager in replicas.iter().flat_map(State::foragers) {
         if let Some((attempt, _)) = forager.attempts().next().filter(|_| forager.lost) {

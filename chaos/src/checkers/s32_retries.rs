@@ -22,7 +22,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     })
 }
 
-/// An operator resends a request only until it retries the next run.
+/// Checks that a retry of run `n` leads to run `n + 1`, and that a resent one is not new. An operator stops resending
+/// when it retries the next run.
 fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     let mut acknowledged = BTreeSet::new();
     for record in &evidence.records {
@@ -64,7 +65,7 @@ fn keyed<'a>(lines: impl Iterator<Item = &'a Line>) -> impl Iterator<Item = (&'a
     lines.filter_map(|line| Some((line, line.invocation.as_ref()?.idempotency_key.as_str())))
 }
 
-/// The item of a start, or null, and the number of equal items before it. `None` if nobody read its list.
+/// A start's item (null without `for_each`) and the number of equal items before it. `None` if its list was not read.
 fn item(workflow: &WorkflowHistory, line: &Line) -> Option<(String, usize)> {
     let items = match &workflow.spec.step(&line.node)?.for_each {
         None => return Some((Value::Null.to_string(), 0)),

@@ -21,7 +21,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A graph that nobody retried finishes only once, so this needs no complete log.
+/// Checks that each graph starts after the previous one finished, unless that was retried. Gaps in the log do no harm.
 fn check_submissions(evidence: &Evidence, schedule: &ScheduleHistory<'_>) -> anyhow::Result<()> {
     let beginnings = evidence.log.beginnings();
     let is_retried = |id| evidence.ops.iter().any(|op| matches!(&op.call, Call::Retry { graph, .. } if graph == id));

@@ -43,7 +43,7 @@ fn at_most<'a>(most: usize, limit: &str, lines: impl Iterator<Item = &'a Line> +
     Ok(())
 }
 
-/// For the core simulation, in whose runs with limits all attempts that may not overlap belong to one limited tool.
+/// The check for the core simulation. In its runs with limits, all attempts that may not overlap use one limited tool.
 /// That tool is irrevocable in some runs, so its programs outlive their forager's lease.
 pub(crate) fn check_facts(facts: &[Fact], max_parallel: &BTreeMap<GraphNo, u32>) -> Result<(), Violation> {
     let mut running = BTreeSet::new();

@@ -50,7 +50,7 @@ impl<'a> Causes<'a> {
     }
 }
 
-/// The cause precedes the event and belongs to the same run.
+/// Checks that each success event has an earlier cause in the same run.
 fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
     for change in evidence.log.changes().filter(|change| change.state == "succeeded") {
         let (graph, node, instance, index) = (change.graph, change.node, change.instance, change.index);
@@ -68,7 +68,7 @@ fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Resu
     Ok(())
 }
 
-/// Also covers the successes whose events nobody read.
+/// Checks the successes in the final reads, which include those whose events no reader received.
 fn check_final_reads<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
     for (id, (shown, results)) in evidence.finals() {
         let nodes = evidence.graphs.get(id).into_iter().flat_map(|graph| &graph.nodes);

@@ -1,4 +1,4 @@
-//! A small history in which everything holds, for tests that break one thing in it.
+//! A small valid history, for tests that break one property in it.
 
 mod inside;
 
@@ -13,54 +13,54 @@ use crate::history::{
 };
 pub(super) use inside::{BALLOT, attempt, claim, disk, position, progress};
 
-/// A fence beyond everything that readers of events have covered.
+/// A fence beyond the indexes that the event readers cover.
 pub(super) const UNSEEN: u64 = 130;
 
-/// The last index of the log, which everybody reads to.
+/// The last log index. All readers read up to it.
 const LAST_INDEX: u64 = 30;
 
 /// The deadline of `g1`'s last node.
 pub(super) const DEADLINE_MS: u64 = 10_000;
 
-/// The moment that it waits for.
+/// The `not_before` time of `g1`'s last node.
 pub(super) const NOT_BEFORE_MS: u64 = 1_100;
 
-/// A history that is being made.
+/// A builder for the sample history.
 pub(super) struct Sample {
     records: Vec<(String, What)>,
     pub(super) ledger: Vec<Line>,
     /// What each reader of events saw.
     pub(super) readers: [BTreeMap<u64, Vec<Event>>; 2],
-    /// What comes after everything else, and how long after, in milliseconds.
+    /// The records that follow the readers' records, each with its time in milliseconds and its author.
     late: Vec<(u64, String, What)>,
     clock_ms: u64,
-    /// How far readers have come.
+    /// The index up to which the readers have read.
     read_upto: u64,
     ops: u64,
 }
 
-/// The sample, with something changed.
+/// The sample history after `change`.
 pub(super) fn with(change: impl FnOnce(&mut Sample)) -> Evidence {
     let mut sample = Sample::sound();
     change(&mut sample);
     sample.evidence()
 }
 
-/// Asserts that exactly one checker finds something, and which.
+/// Asserts that `property` is violated, and no other.
 pub(super) fn finds(property: &str, evidence: &Evidence) {
     let violations: Vec<String> = check_evidence(evidence).iter().map(ToString::to_string).collect();
     assert!(violations.len() == 1 && violations[0].starts_with(property), "for {property}: {violations:?}");
 }
 
-/// Asserts that these two checkers find something, and no other: what an answer says against a property of its own can
-/// stand in no order of all answers either.
+/// Asserts that exactly these two properties are violated. A response that violates another property usually breaks
+/// linearizability too.
 pub(super) fn finds_both(one: &str, other: &str, evidence: &Evidence) {
     let violations: Vec<String> = check_evidence(evidence).iter().map(ToString::to_string).collect();
     let expected = violations.len() == 2 && violations[0].starts_with(one) && violations[1].starts_with(other);
     assert!(expected, "for {one} and {other}: {violations:?}");
 }
 
-/// A change of a node, as an event.
+/// The event for a node's change of state.
 pub(super) fn change(graph: &str, node: &str, state: &str, fence: Option<u64>) -> Event {
     Event {
         r#type: "node".into(),
@@ -82,17 +82,17 @@ fn of_forager(forager: &str, state: &str) -> Event {
     Event { r#type: "forager".into(), forager, state, ..Event::default() }
 }
 
-/// A forager is lost, as an event.
+/// The event for a forager's loss.
 pub(super) fn lost(forager: &str) -> Event {
     of_forager(forager, "lost")
 }
 
-/// A forager has registered, as an event.
+/// The event for a forager's registration.
 pub(super) fn registered(forager: &str) -> Event {
     of_forager(forager, "ready")
 }
 
-/// How a graph is shown in that state.
+/// The API's view of a graph in `state`.
 pub(super) fn shown(id: &str, state: &str) -> GraphShown {
     let number = id.bytes().map(u64::from).sum();
     GraphShown {
@@ -104,12 +104,12 @@ pub(super) fn shown(id: &str, state: &str) -> GraphShown {
     }
 }
 
-/// A forager with 8 slots and so many open attempts.
+/// A forager with 8 slots and the given numbers of open attempts.
 pub(super) fn forager(open: u32, open_model: u32) -> ForagerSeen {
     ForagerSeen { name: "forager-1".into(), state: "ready".into(), slots: 8, prefetch: 0, open, open_model }
 }
 
-/// The graphs of the sample: `g1` runs, `g2` is cancelled, `g3` says something.
+/// The sample's graphs: `g1` has four nodes, `g2` is cancelled, and `g3` has one `echo` node.
 pub(super) fn graph(id: &str) -> GraphSpec {
     let say = || NodeSpec::new("say", Tool::Echo { word: "a word".into() }, &[]);
     let write = || NodeSpec::new("write", Tool::Append { ms: 1, guard: false }, &[]);
@@ -179,7 +179,7 @@ impl Sample {
         sample
     }
 
-    /// What processes and their logs say.
+    /// Adds the plan, the polled status, the records from logs and the reached goals.
     fn begin(&mut self) {
         let plan = Plan {
             scenario: "sample".into(),
@@ -227,28 +227,28 @@ impl Sample {
         self.add("client-1", answer(self.ops));
     }
 
-    /// Adds something after everything else.
+    /// Appends a record at the end of the history.
     pub(super) fn add(&mut self, by: &str, what: What) {
         self.late.push((self.clock_ms, by.to_owned(), what));
     }
 
-    /// Adds something before anybody reads an event.
+    /// Adds a record before all records of event readers.
     pub(super) fn add_early(&mut self, by: &str, what: What) {
         self.records.push((by.to_owned(), what));
     }
 
-    /// Time goes by before what is added next.
+    /// Advances the time of the records that are added next.
     pub(super) fn wait_ms(&mut self, ms: u64) {
         self.clock_ms += ms;
     }
 
-    /// Nobody reads further.
+    /// Makes all readers stop at index `last`.
     pub(super) fn read_only_to(&mut self, last: u64) {
         self.readers.iter_mut().for_each(|reader| reader.retain(|index, _| *index <= last));
         self.read_upto = last;
     }
 
-    /// Leaves out what is not to be kept.
+    /// Removes the initial records for which `keep` is false.
     pub(super) fn retain(&mut self, keep: impl Fn(&What) -> bool) {
         self.records.retain(|(_, what)| keep(what));
     }
@@ -262,17 +262,17 @@ impl Sample {
         change(results.expect("the graph has an end"));
     }
 
-    /// All readers see an event.
+    /// Adds an event at `index` for all readers.
     pub(super) fn everyone_reads(&mut self, index: u64, event: &Event) {
         self.readers.iter_mut().for_each(|reader| reader.entry(index).or_default().push(event.clone()));
     }
 
-    /// Where a node's line stands in the ledger.
+    /// The ledger position of a node's first line of this kind.
     pub(super) fn line(&self, node: &str, mark: Mark) -> usize {
         self.ledger.iter().position(|line| line.node == node && line.event == mark).expect("it stands there")
     }
 
-    /// A node of `g1` runs once more.
+    /// Adds another attempt of a node of `g1` to the ledger.
     pub(super) fn run_again(&mut self, node: &str, fence: u64) {
         self.run("g1", node, fence);
     }

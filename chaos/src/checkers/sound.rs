@@ -1,7 +1,7 @@
-//! Random histories in which everything holds, as a cluster without faults of its own would leave them.
+//! Generates random valid histories, as a correct cluster would produce them.
 //!
-//! One seed decides everything. Clients overlap and lose answers, leaders come and go, one queen lags behind, attempts
-//! fail and are tried again; and whatever happens is written down as both sides do, `real` and `sim`.
+//! One seed decides everything. Requests overlap, responses are lost, leaders change, a queen lags, and attempts fail
+//! and are retried. The histories contain the records of both `real` and `sim`.
 
 mod graphs;
 mod requests;
@@ -21,16 +21,16 @@ const FORAGERS: u16 = 2;
 const CLIENTS: usize = 3;
 const SLOTS: u32 = 64;
 
-/// How many things happen in a history.
+/// The number of random steps in a history.
 const STEPS: usize = 220;
 
-/// Wall time when it begins.
+/// The wall time at the start of a history.
 const BEGAN_MS: u64 = 1_000_000;
 
-/// The incarnation of the second forager that is lost in between; what it was granted is over long before.
+/// An incarnation of forager-2 that is declared lost during the history, long after its lease has expired.
 const LOST_INCARNATION: u64 = 7;
 
-/// A history as it is written.
+/// Records and ledger in a form that mutants can change.
 #[derive(Debug, Clone, Default)]
 pub(super) struct History {
     pub(super) records: Vec<Record>,
@@ -38,7 +38,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// The history of a seed.
+    /// Generates the history of a seed.
     pub(super) fn of(seed: u64) -> Self {
         let mut world = World::new(seed);
         world.begin();
@@ -62,10 +62,10 @@ struct World {
     leader: u16,
     /// Terms and events of all entries, from index 1 on; all are committed.
     log: Vec<(u64, Vec<Event>)>,
-    /// How far each queen has kept and applied the log.
+    /// Each queen's last durable index. `applied` has its last applied one.
     kept: [u64; QUEENS as usize],
     applied: [u64; QUEENS as usize],
-    /// How far each of two readers has read it.
+    /// The index that each of the two readers has reached.
     read: [u64; 2],
     faults: u64,
     work: Work,
@@ -92,7 +92,7 @@ impl World {
         }
     }
 
-    /// Writes something down, a moment after what was written before.
+    /// Appends a record, up to 2 ms after the previous one.
     fn write(&mut self, by: &str, what: What) {
         self.at_us += 1 + self.random.below(2_000);
         let seq = self.history.records.len() as u64;
@@ -170,7 +170,7 @@ impl World {
         usize::from(queen) - 1
     }
 
-    /// A fault, and another leader.
+    /// Elects a leader in the next term. Records a fault first, unless this is the first election.
     fn elect(&mut self) {
         if self.term > 0 {
             self.faults += 1;
@@ -195,7 +195,7 @@ impl World {
         }
     }
 
-    /// An entry is kept by the leader and one other, and applied by the leader. Its index.
+    /// Appends an entry, stores it on the leader and one follower, applies it on the leader, and returns its index.
     fn commit(&mut self, events: Vec<Event>) -> u64 {
         self.log.push((self.term, events));
         let index = self.index();
@@ -208,7 +208,7 @@ impl World {
         index
     }
 
-    /// A queen keeps everything that there is.
+    /// Makes the whole log durable on a queen.
     fn keep(&mut self, queen: u16) {
         let from = self.kept[Self::place(queen)] + 1;
         let mut entries: Vec<Span> = Vec::new();
@@ -225,7 +225,7 @@ impl World {
         self.kept[Self::place(queen)] = self.index();
     }
 
-    /// A queen applies everything that she has kept, and says so.
+    /// Applies and records all of a queen's durable entries.
     fn apply(&mut self, queen: u16) {
         let place = Self::place(queen);
         for index in self.applied[place] + 1..=self.kept[place] {
@@ -235,7 +235,7 @@ impl World {
         self.applied[place] = self.kept[place];
     }
 
-    /// A queen catches up, and is looked at.
+    /// Lets a random queen catch up, and records its progress.
     fn follow(&mut self) {
         let queen = self.any_queen();
         self.keep(queen);

@@ -1,11 +1,11 @@
-//! What queens say of themselves, read from their answers: real ones and simulated ones say it in the same words.
+//! Parses API responses and metrics into the types of the history, for both real and simulated queens.
 
 use serde_json::Value;
 
 use super::record::{ForagerSeen, GraphShown, QueenStatus};
 
 impl GraphShown {
-    /// How a graph stands in an answer that shows one.
+    /// Parses a response body that describes one graph.
     pub(crate) fn read(body: &Value) -> Option<Self> {
         Some(Self {
             id: body["id"].as_str()?.to_owned(),
@@ -18,7 +18,7 @@ impl GraphShown {
 }
 
 impl ForagerSeen {
-    /// All foragers of a page.
+    /// Parses one page of the forager list.
     pub(crate) fn read_all(page: &Value) -> Vec<Self> {
         let number = |value: &Value| u32::try_from(value.as_u64().unwrap_or(0)).unwrap_or(u32::MAX);
         let read = |one: &Value| {
@@ -37,14 +37,14 @@ impl ForagerSeen {
 }
 
 impl QueenStatus {
-    /// What a queen's metrics say of its office.
+    /// Parses a queen's epoch and leadership from its metrics.
     pub(crate) fn read(queen: u16, life: u32, metrics: &str) -> Option<Self> {
         let (epoch, leads) = (metric(metrics, "antfarm_epoch")?, metric(metrics, "antfarm_is_leader")? > 0);
         Some(Self { queen, life, epoch, leads })
     }
 }
 
-/// A metric without labels, if it is a whole number.
+/// The value of a metric without labels, if it is an integer.
 pub(crate) fn metric(metrics: &str, name: &str) -> Option<u64> {
     let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     value.and_then(|value| value.parse().ok())

@@ -1,20 +1,20 @@
-//! What becomes of attempts, leases and foragers, as somebody sees it who can look into them.
+//! Records of the lifecycle of attempts, and of the outcomes of hostile messages.
 
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// An attempt, by the names that stand in documents.
+/// Identifies an attempt by graph, node, instance and fence.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct AttemptName {
     pub(crate) graph: String,
     pub(crate) node: String,
-    /// The instance.
+    /// The index of the instance within its node.
     pub(crate) instance: u32,
     pub(crate) fence: u64,
 }
 
-/// As processes write it in their logs, with numbers for names: `g1/n2[0]#3`.
+/// Parses the format of log lines, which have numbers in place of names: `g1/n2[0]#3`.
 impl FromStr for AttemptName {
     type Err = ();
 
@@ -30,27 +30,27 @@ impl FromStr for AttemptName {
     }
 }
 
-/// What a forager does with an attempt.
+/// A step in the lifecycle of an attempt on a forager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum AttemptStep {
-    /// It starts, on the word of a leader of this epoch.
+    /// The forager starts it for a leader of this epoch.
     Starts { epoch: u64 },
-    /// It runs no more.
+    /// It stops running.
     Ends,
-    /// A queen has said that its end is committed, or discarded.
+    /// The leader has confirmed that its result is committed or discarded.
     Confirmed,
-    /// The forager keeps nothing of it any more.
+    /// The forager has dropped all its state for the attempt.
     Forgotten,
 }
 
-/// An attempt that the state shows as open, and who will close it.
+/// An attempt that is open in the replicated state, and what will close it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OpenAttempt {
     #[serde(flatten)]
     pub(crate) attempt: AttemptName,
     pub(crate) forager: String,
-    /// Nothing if nobody will.
+    /// `None` if nothing will ever close it.
     pub(crate) closer: Option<Closer>,
 }
 
@@ -58,22 +58,22 @@ pub(crate) struct OpenAttempt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Closer {
-    /// The process of its forager, which runs it or holds its end.
+    /// The forager's process, which is running it or holds its result.
     Process,
-    /// A timer of the leader: it will be sent again, or cancelled.
+    /// A timer on the leader, which resends or cancels it.
     Timer,
-    /// The end of its forager's lease.
+    /// The expiry of its forager's lease.
     Lease,
 }
 
-/// What came of a message that nobody with a right would send.
+/// How a process handled a hostile message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum HostileEnd {
-    /// An answer that says no.
+    /// It responded with an error.
     Refused,
-    /// The connection was closed, or nobody took notice.
+    /// It closed the connection or ignored the message.
     Ignored,
-    /// It was taken for good.
+    /// It accepted the message as valid.
     Accepted,
 }

@@ -1,10 +1,10 @@
-//! What a queen does that consensus depends on: what her disk holds, what she tells others, how far she is.
+//! Records for the Raft safety checks: a queen's durable state, its claims to others, and its progress.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// An entry of the log, by its place and its term.
+/// Identifies a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct EntryId {
     pub(crate) index: u64,
@@ -19,18 +19,18 @@ pub(crate) struct Span {
     pub(crate) last: u64,
 }
 
-/// For whom a queen votes in a term, herself included.
+/// A queen's vote in a term, possibly for itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Ballot {
     pub(crate) term: u64,
     pub(crate) candidate: u16,
 }
 
-/// What happens to the disk of a queen. Nothing is written down here before it is durable.
+/// An event on a queen's disk. A change is recorded only once it is durable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DiskStep {
-    /// A life begins: what the process read from its disk. The log begins behind `purged`.
+    /// What a starting process read from its disk. The log starts after the index `purged`.
     Found {
         ballot: Option<Ballot>,
         log: Vec<Span>,
@@ -38,65 +38,65 @@ pub(crate) enum DiskStep {
         /// The last index in the snapshot, 0 without one.
         snapshot: u64,
     },
-    /// A life ends before it begins: the process does not take its disk for whole, and says so.
+    /// The process refused to start because it found its data damaged.
     Refused { why: String },
     /// A vote is durable.
     Voted(Ballot),
     /// Entries are durable.
     Kept { entries: Vec<Span> },
-    /// All entries behind this one are removed.
+    /// All entries after this index were removed.
     Truncated { after: u64 },
-    /// All entries up to this one are removed.
+    /// All entries up to and including this index were removed.
     Purged { upto: u64 },
-    /// A snapshot is durable, her own or one that was sent.
+    /// A snapshot is durable, whether built locally or received from a leader.
     Snapshot { last: EntryId },
-    /// A write or a sync failed: nothing behind it is durable any more.
+    /// A write or a sync failed. No later write becomes durable.
     Failed { what: String },
-    /// The disk does not answer from here on.
+    /// The disk stopped responding.
     Stalled,
-    /// It answers again.
+    /// The disk responds again.
     Resumed,
-    /// Somebody damaged a file between two lives.
+    /// The harness damaged a file while the queen was stopped.
     Damaged { file: String, how: String },
     /// An old copy with the same vote replaced the log and the snapshots.
     RolledBack,
 }
 
-/// What a queen tells somebody who relies on it, written down when it leaves her.
+/// A statement by a queen that its recipient relies on, recorded when it is sent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Claim {
-    /// To a candidate: it has her vote.
+    /// To a candidate: the queen granted this vote.
     Voted(Ballot),
-    /// To a leader of this term: her log is the leader's up to this index. Seen on the wire, or later in what the leader
-    /// publishes of her.
+    /// To the leader of this term: the queen's log matches the leader's up to this index. Observed in the message,
+    /// or later in the leader's replication status.
     Matched { term: u64, upto: u64 },
     /// As a leader: everything up to this entry is committed.
     Committed { upto: EntryId },
-    /// To a forager: this attempt is to be run. The fence without the generation is the index of its assignment.
+    /// To a forager: run this attempt. The fence, without its generation, is the log index of the assignment.
     Dispatched { epoch: u64, fence: u64 },
 }
 
-/// How far a queen is, all by one look.
+/// A queen's term and log indexes, all from one sample.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) queen: u16,
     pub(crate) life: u32,
     pub(crate) term: u64,
-    /// Nothing where nobody can see it.
+    /// `None` if the harness cannot observe it.
     pub(crate) purged: Option<u64>,
-    /// Nothing where nobody can see it.
+    /// `None` if the harness cannot observe it.
     pub(crate) snapshot: Option<u64>,
     pub(crate) applied: u64,
     pub(crate) committed: u64,
-    /// Nothing where nobody can see it.
+    /// The last log index; `None` if the harness cannot observe it.
     pub(crate) last: Option<u64>,
 }
 
-/// Who votes: one set, or two while a change is under way.
+/// The voters: one set, or two during a membership change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Membership {
-    /// The index of its entry; of what is seen from outside, the index by which it was seen.
+    /// The index of the membership entry or, if observed from outside, the index at which it was observed.
     pub(crate) index: u64,
     pub(crate) voters: Vec<BTreeSet<u16>>,
 }

@@ -1,11 +1,11 @@
-//! Which indexes of the log a reader of events has covered.
+//! The log indexes that an event stream reader has covered.
 
-/// Ranges of indexes, each without its first and with its last; disjoint and rising.
+/// Sorted, disjoint ranges of indexes. Each excludes its start and includes its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Coverage(Vec<(u64, u64)>);
 
 impl Coverage {
-    /// Adds what comes after one index up to another.
+    /// Adds the indexes in `after + 1..=upto`.
     pub(super) fn add(&mut self, after: u64, upto: u64) {
         if upto <= after {
             return;
@@ -22,7 +22,7 @@ impl Coverage {
         self.0 = joined;
     }
 
-    /// Adds what another covers.
+    /// Adds all ranges of `other`.
     pub(super) fn join(&mut self, other: &Self) {
         other.0.iter().for_each(|(after, upto)| self.add(*after, *upto));
     }
@@ -32,7 +32,7 @@ impl Coverage {
         self.0.iter().any(|(after, upto)| *after < index && index <= *upto)
     }
 
-    /// Whether everything from one index to another is covered, both included.
+    /// Whether every index in `first..=last` is covered.
     pub(crate) fn has_all(&self, first: u64, last: u64) -> bool {
         self.0.iter().any(|(after, upto)| *after < first && last <= *upto)
     }

@@ -1,4 +1,4 @@
-//! The log as event streams showed it: what all readers together saw, and what each of them covered.
+//! Reconstructs the log from event streams: the entries that all readers saw, and the indexes that each covered.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::coverage::Coverage;
 use super::record::{Record, What};
 
-/// An event, as its document says it.
+/// An event of the API's event stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Event {
@@ -16,7 +16,7 @@ pub(crate) struct Event {
     pub(crate) graph: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<String>,
-    /// Of an array node: the first instance, and how many.
+    /// For an array node, the first of `count` affected instances.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) first: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -34,37 +34,37 @@ pub(crate) struct Event {
 }
 
 impl Event {
-    /// The instances that it is about; of a node that is no array, the only one.
+    /// The affected instances. A node that is not an array has only instance 0.
     pub(crate) fn instances(&self) -> std::ops::Range<u32> {
         let first = self.first.unwrap_or(0);
         first..first.saturating_add(self.count.unwrap_or(1))
     }
 }
 
-/// What readers of events saw.
+/// The events that all stream readers received.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
-    /// By index, as whoever saw it first.
+    /// The events at each log index, as the first reader received them.
     pub(crate) entries: BTreeMap<u64, Vec<Event>>,
-    /// What all readers together covered.
+    /// The union of all readers' coverage.
     pub(crate) coverage: Coverage,
-    /// What each of them did.
+    /// Each reader's own view, by name.
     pub(crate) readers: BTreeMap<String, Reader>,
-    /// Where each graph as a whole has changed: indexes, and places in their entries.
+    /// The graph-level events of each graph, as log index and position within the entry.
     graphs: BTreeMap<String, Vec<(u64, usize)>>,
 }
 
-/// What one reader saw.
+/// The events that one reader received.
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
     pub(crate) entries: BTreeMap<u64, Vec<Event>>,
     pub(crate) coverage: Coverage,
-    /// Where it broke the rules of a stream: an index that did not rise, a stream that did not begin where it was asked to.
+    /// Violations of stream order: an index that did not increase, or a stream that resumed at the wrong index.
     pub(crate) faults: Vec<String>,
     position: u64,
 }
 
-/// One change of one instance, as an event says it.
+/// One state change of one instance, taken from an event.
 pub(crate) struct Change<'a> {
     pub(crate) index: u64,
     pub(crate) graph: &'a str,
@@ -105,13 +105,13 @@ impl EventLog {
         self.readers.entry(name.to_owned()).or_default()
     }
 
-    /// The changes of a graph as a whole, in the order of the log.
+    /// The graph-level events of a graph, in log order.
     pub(crate) fn of_graph(&self, graph: &str) -> impl Iterator<Item = (u64, &Event)> {
         let places = self.graphs.get(graph).into_iter().flatten();
         places.filter_map(|(index, place)| Some((*index, self.entries.get(index)?.get(*place)?)))
     }
 
-    /// At which index the beginning of each graph was seen. What is not here may have begun where nobody read.
+    /// The log index at which each graph started. A graph that is absent may have started in a gap of the coverage.
     pub(crate) fn beginnings(&self) -> BTreeMap<&str, u64> {
         let events = self.entries.iter().flat_map(|(index, events)| events.iter().map(move |event| (*index, event)));
         let begun = events.filter(|(_, event)| event.r#type == "graph" && event.state.as_deref() == Some("running"));
@@ -122,7 +122,7 @@ impl EventLog {
         beginnings
     }
 
-    /// All changes of instances in the order of the log.
+    /// All state changes of instances, in log order.
     pub(crate) fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         self.entries.iter().flat_map(|(index, events)| {
             events.iter().flat_map(move |event| {

@@ -1,4 +1,4 @@
-//! A whole history with what follows from it at once: operations, graphs, the log as events showed it.
+//! A complete history and the views derived from it: client operations, graphs and the event log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,16 +13,16 @@ use super::record::{Call, GraphShown, Plan, Record, Verdict, What};
 use super::restores::Restored;
 use super::workflow::{Step, WorkflowHistory};
 
-/// What the checkers look at.
+/// The input of every checker.
 #[derive(Debug)]
 pub(crate) struct Evidence {
     pub(crate) records: Vec<Record>,
     pub(crate) ledger: Vec<Line>,
     /// The lines of attempts whose assignment a restore has lost.
     pub(crate) lost: Vec<Line>,
-    /// In the order in which they were invoked.
+    /// The client operations, in invocation order.
     pub(crate) ops: Vec<Op>,
-    /// All graphs that anybody ever tried to submit, and those that schedules submitted.
+    /// All graphs that a client tried to submit or a schedule submitted.
     pub(crate) graphs: BTreeMap<String, GraphSpec>,
     /// The graphs that can be retried, which are not in `graphs`.
     pub(crate) workflows: BTreeMap<String, WorkflowHistory>,
@@ -32,7 +32,7 @@ pub(crate) struct Evidence {
     clock: Option<Clock>,
 }
 
-/// A moment by the clock of records, the wall time then, and by how much wall clocks may be wrong.
+/// Maps a record timestamp to wall time, with the maximum error of wall clocks.
 #[derive(Debug, Clone, Copy)]
 struct Clock {
     at_us: u64,
@@ -46,13 +46,13 @@ pub(crate) struct Op {
     pub(crate) client: String,
     pub(crate) queen: u16,
     pub(crate) call: Call,
-    /// The place of its invocation in the history.
+    /// The position of its invocation in the history.
     pub(crate) invoked: usize,
-    /// What came of it, and the place of that.
+    /// The position of its completion in the history, and its outcome.
     pub(crate) returned: Option<(usize, Outcome)>,
 }
 
-/// What came of an operation.
+/// The outcome of a client operation.
 #[derive(Debug, Clone)]
 pub(crate) enum Outcome {
     Ok { status: u16, index: u64, life: Option<u32>, graph: Option<GraphShown> },
@@ -74,7 +74,7 @@ impl Evidence {
         Ok(Self::new(records.collect::<anyhow::Result<_>>()?, ledger::read(&read("ledger")?)?))
     }
 
-    /// Derives what follows from records and ledger.
+    /// Builds the derived views from the records and the ledger.
     pub(crate) fn new(records: Vec<Record>, ledger: Vec<Line>) -> Self {
         let ops = operations(&records);
         let submitted = ops.iter().filter_map(|op| {
@@ -125,23 +125,23 @@ impl Evidence {
         self.records.iter().filter_map(|record| if let What::Restored(it) = &record.what { Some(it) } else { None })
     }
 
-    /// What the run was to be.
+    /// The run's plan, if it was recorded.
     pub(crate) fn plan(&self) -> Option<&Plan> {
         self.records.iter().find_map(|record| if let What::Plan(plan) = &record.what { Some(plan) } else { None })
     }
 
-    /// The wall time of a moment, if anybody has written down what time it was.
+    /// Converts a record timestamp to wall time; `None` if the history has no `Clock` record.
     pub(crate) fn wall_ms(&self, at_us: u64) -> Option<u64> {
         let clock = self.clock?;
         (clock.wall_ms + at_us / 1_000).checked_sub(clock.at_us / 1_000)
     }
 
-    /// By how much a wall clock that nobody has set may be wrong.
+    /// The maximum error of a wall clock that no fault has stepped.
     pub(crate) fn clock_error_ms(&self) -> u64 {
         self.clock.map_or(0, |clock| clock.error_ms)
     }
 
-    /// How graphs stood at the end.
+    /// The final state and the results of each graph, by id.
     pub(crate) fn finals(&self) -> BTreeMap<&str, (&GraphShown, &BTreeMap<String, serde_json::Value>)> {
         let finals = self.records.iter().filter_map(|record| {
             let What::Final { graph, results } = &record.what else { return None };
@@ -150,7 +150,7 @@ impl Evidence {
         finals.collect()
     }
 
-    /// Operations that were answered with a success: the operation, the place of the answer, and the answer.
+    /// The operations that got a successful response.
     pub(crate) fn succeeded(&self) -> impl Iterator<Item = Success<'_>> {
         self.ops.iter().filter_map(|op| match &op.returned {
             Some((returned, Outcome::Ok { status, index, life, graph })) => Some(Success {
@@ -166,7 +166,7 @@ impl Evidence {
     }
 }
 
-/// An operation that was answered with a success.
+/// An operation and its successful response.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Success<'a> {
     pub(crate) op: &'a Op,

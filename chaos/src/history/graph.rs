@@ -1,4 +1,4 @@
-//! Task graphs as the workload makes them: enough to write their documents, and to judge what became of them.
+//! The workload's model of a graph, used to write its document and to check its execution.
 
 use antfarm_model::{OnDeadline, WallTime};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GraphSpec {
     pub(crate) id: String,
-    /// What a node does to the rest when its deadline passes.
+    /// How a missed deadline affects the other nodes.
     #[serde(default)]
     pub(crate) on_deadline: OnDeadline,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -16,14 +16,14 @@ pub(crate) struct GraphSpec {
     pub(crate) nodes: Vec<NodeSpec>,
 }
 
-/// A node of it.
+/// A node of a `GraphSpec`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeSpec {
     pub(crate) id: String,
     pub(crate) tool: Tool,
-    /// Instances, if it is an array.
+    /// The number of instances, if it is an array.
     pub(crate) count: Option<u32>,
-    /// The nodes that must have succeeded before.
+    /// The nodes that must succeed first.
     pub(crate) after: Vec<String>,
     /// In milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -36,21 +36,21 @@ pub(crate) struct NodeSpec {
     pub(crate) zone: Option<String>,
 }
 
-/// What a node runs.
+/// The tool that a node runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Tool {
-    /// Built in, guarded: a line in the ledger at the start and at the end.
+    /// Built in and guarded. Writes a ledger line at its start and at its end.
     Append { ms: u64, guard: bool },
-    /// Built in, pure: its result is its word.
+    /// Built in and pure. Returns `word`.
     Echo { word: String },
     /// Built in, pure.
     Sleep { ms: u64 },
-    /// A guarded program that leaves marks in the ledger while it runs.
+    /// A guarded program that writes ledger lines while it runs.
     Work,
-    /// The same, longer than a lease.
+    /// Like `Work`, but runs for longer than a lease.
     Labour,
-    /// The same with a disconnect grace, if the cluster starts at feature level 2.
+    /// Like `Labour`, with a disconnect grace unless some queens start on an old build.
     Graced,
     /// A guarded program with `max_concurrent`.
     Capped,
@@ -58,7 +58,7 @@ pub(crate) enum Tool {
     Paced,
     /// An irrevocable program.
     Pay,
-    /// An irrevocable program whose first attempt exits with 75: failed, and worth a retry.
+    /// An irrevocable program whose first attempt exits with status 75, which allows a retry.
     PayTwice,
 }
 
@@ -100,12 +100,12 @@ impl Tool {
 }
 
 impl GraphSpec {
-    /// A graph of these nodes.
+    /// A graph with these nodes and default settings.
     pub(crate) fn new(id: String, nodes: Vec<NodeSpec>) -> Self {
         Self { id, on_deadline: OnDeadline::default(), max_parallel: None, nodes }
     }
 
-    /// The document that is submitted, with the path of the ledger.
+    /// The JSON document to submit. `ledger` is the path that `append` nodes write to.
     pub(crate) fn document(&self, ledger: &str) -> Value {
         let nodes = self.nodes.iter().map(|node| {
             let mut document = json!({"tool": node.tool.name(), "args": node.tool.args(ledger)});
@@ -135,14 +135,13 @@ impl GraphSpec {
         document
     }
 
-    /// The node with that id.
     pub(crate) fn node(&self, id: &str) -> Option<&NodeSpec> {
         self.nodes.iter().find(|node| node.id == id)
     }
 }
 
 impl NodeSpec {
-    /// A node that is no array and may run at any time.
+    /// A node with one instance and no time constraints.
     pub(crate) fn new(id: &str, tool: Tool, after: &[&str]) -> Self {
         let after = after.iter().map(ToString::to_string).collect();
         Self { id: id.to_owned(), tool, count: None, after, deadline_ms: None, not_before_ms: None, zone: None }
@@ -153,7 +152,7 @@ impl NodeSpec {
         self.count.unwrap_or(1)
     }
 
-    /// How an instance is named in documents: `fan[3]`, or `fetch`.
+    /// The API's name for an instance: `fan[3]` in an array, otherwise `fetch`.
     pub(crate) fn instance_name(&self, index: u32) -> String {
         if self.count.is_some() { format!("{}[{index}]", self.id) } else { self.id.clone() }
     }

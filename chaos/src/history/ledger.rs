@@ -1,4 +1,4 @@
-//! The ledger: what tools did, as they wrote it down themselves in a file that no fault touches.
+//! The ledger: a file in which tools record their own execution. No fault affects it.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub(crate) struct Line {
     pub(crate) forager: String,
     /// Milliseconds since 1970.
     pub(crate) at: u64,
-    /// With what a program exits, at its end.
+    /// The program's exit status, on its `End` line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) exit: Option<i32>,
     /// Only at the start of a workflow's program.
@@ -22,31 +22,31 @@ pub(crate) struct Line {
     pub(crate) invocation: Option<Invocation>,
 }
 
-/// What a program was started with.
+/// The inputs that a program was started with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Invocation {
     pub(crate) args: serde_json::Value,
     pub(crate) idempotency_key: String,
 }
 
-/// What a line marks.
+/// The kind of a ledger line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Mark {
     Start,
-    /// It runs.
+    /// The attempt is still running.
     Tick,
     End,
 }
 
 impl Line {
-    /// The instance.
+    /// The graph, node and instance index.
     pub(crate) fn instance(&self) -> (&str, &str, u32) {
         (&self.graph, &self.node, self.index)
     }
 }
 
-/// The lines of a ledger; one that is being written is left out.
+/// Parses a ledger, ignoring an incomplete last line.
 pub(super) fn read(text: &str) -> anyhow::Result<Vec<Line>> {
     let complete = text.rsplit_once('\n').map_or("", |(complete, _)| complete);
     let lines = complete.lines().enumerate().map(|(number, line)| {

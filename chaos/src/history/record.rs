@@ -1,8 +1,9 @@
-//! One line of a history: who saw what, and when.
+//! The records that make up a history, one per line.
 //!
-//! Two sides write histories: runs of real processes (`real`) and the simulated cluster (`sim`), which can look into
-//! everything. Each kind says who writes it where that is not both. What nobody wrote down, no checker misses: a checker
-//! that finds no record of its kind says nothing.
+//! Both `real` and `sim` write histories; only `sim` can see inside processes. A variant names its tier unless both
+//! write it. A checker passes if the history has no records of the kind that it reads.
+//!
+//! A `life` field counts the starts of a process, so it distinguishes a restarted process from its predecessor.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,101 +19,100 @@ use super::restores::Restored;
 use super::schedule::ScheduleEvent;
 use super::workflow::{Workflow, WorkflowEvent};
 
-/// Something that happened.
+/// One observation, with its time and author.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Record {
     /// Microseconds since the run began, by the harness's monotonic clock.
     pub(crate) at_us: u64,
-    /// Who wrote it down: `client-1`, `watch-2`, `nemesis`.
+    /// The author: `client-1`, `watch-2`, `nemesis`.
     pub(crate) by: String,
-    /// Counts the records of that one, from 0.
+    /// The sequence number among this author's records, from 0.
     pub(crate) seq: u64,
-    /// What it was.
     #[serde(flatten)]
     pub(crate) what: What,
 }
 
-/// What happened.
+/// The content of a record.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "snake_case")]
 pub(crate) enum What {
-    /// What this run was to be.
+    /// The run's configuration.
     Plan(Plan),
-    /// A part of the run begins.
+    /// A phase of the run begins.
     Phase { phase: Phase },
     /// A process was started.
     Started { process: String, life: u32, pid: i32 },
-    /// A process ended that nobody had killed.
+    /// A process exited although the harness had not killed it.
     Died { process: String, life: u32, status: String },
-    /// A client asks a queen.
+    /// A client sends a request to a queen.
     Invoke { op: u64, queen: u16, call: Call },
-    /// It is done. `life` is that of the queen, if it was one and the same from before to after.
+    /// The request succeeded. `life` is the queen's, or `None` if the queen restarted during the request.
     Ok { op: u64, status: u16, index: u64, life: Option<u32>, graph: Option<GraphShown> },
-    /// It was refused, and nothing has happened.
+    /// The request was refused and had no effect.
     Fail { op: u64, status: u16, index: u64, problem: String },
-    /// Nobody knows whether it has taken effect or will.
+    /// The outcome is unknown: the request may have taken effect, or may do so later.
     Info { op: u64, why: String },
-    /// A fault begins; `confirmed_by` is a measured value.
+    /// A fault begins. `confirmed_by` is a measurement that shows that it took effect.
     FaultOn { fault: u64, kind: FaultKind, on: String, confirmed_by: Option<String> },
-    /// A fault is over; some can be confirmed only then.
+    /// A fault ends. Some faults can be confirmed only at this point.
     FaultOff { fault: u64, confirmed_by: Option<String> },
-    /// What a queen says of itself.
+    /// A queen's epoch and leadership, from its metrics.
     Status(QueenStatus),
-    /// How far a queen is, and the digest of its state there.
+    /// A queen's applied index, and the digest of its state at that index.
     Position { queen: u16, life: u32, applied: u64, digest: String },
-    /// What the leader says of all foragers, in one answer.
+    /// The forager list from one response of the leader.
     Foragers { index: u64, foragers: Vec<ForagerSeen> },
-    /// A reader of events begins at what comes after an index.
+    /// A reader opens an event stream that starts after an index.
     Stream { queen: u16, after: u64 },
     /// All events of an entry.
     Entry { index: u64, events: Vec<Event> },
-    /// A reader has read everything up to here.
+    /// A reader has received all events up to this index.
     Read { upto: u64 },
-    /// A reader was told that what comes next is gone, and goes on behind it.
+    /// The events after `after` were unavailable, so the reader skipped ahead.
     Gap { after: u64, resumed_after: u64 },
-    /// A queen's log says that it took office.
+    /// A queen logged that it became leader.
     Leads { queen: u16, life: u32, epoch: u64 },
-    /// A forager's log says that it learnt of an epoch.
+    /// A forager logged that it persisted a new epoch.
     Learnt { forager: String, life: u32, epoch: u64 },
-    /// A goal of liveness, and how long after the end of all faults it was reached; nothing if it was not.
+    /// How long a liveness goal took, or `None` if it was missed. `last_look` then describes the last check.
     Reached { goal: Goal, after_ms: Option<u64>, last_look: String },
-    /// How a graph stands at the end, with all its results.
+    /// A graph's state and results at the end of the run.
     Final { graph: GraphShown, results: BTreeMap<String, Value> },
-    /// What time it truly is, in milliseconds since 1970, and by how much a clock that nobody has set may be wrong; once is
-    /// enough.
+    /// The true time in milliseconds since 1970, and the maximum error of a clock that no fault has stepped.
+    /// A history needs only one such record.
     Clock { wall_ms: u64, error_ms: u64 },
-    /// How far a queen is by her own account.
+    /// The term and log indexes that a queen reports.
     Progress(Progress),
-    /// Who votes, as a queen shows it or as she applies it.
+    /// The voters that a queen reports or applies.
     Members { queen: u16, membership: Membership },
-    /// Something happens to a queen's disk. `real` records only faults.
+    /// An event on a queen's disk. `real` records only faults.
     Disk { queen: u16, life: u32, step: DiskStep },
-    /// `sim`: a queen tells somebody something who relies on it.
+    /// `sim`: a queen makes a statement that its recipient relies on.
     Claim { queen: u16, life: u32, claim: Claim },
     /// `sim`: a queen applies an entry; the digest is that of its bytes.
     Applied { queen: u16, life: u32, index: u64, term: u64, digest: String },
-    /// A queen leaves office, in whatever way. `real` reads it from logs at the end, without its moment.
+    /// `real`: a queen loses leadership for any reason. Read from logs after the run, so it has no exact time.
     Leaves { queen: u16, life: u32, epoch: u64 },
-    /// `sim`: a queen has put a snapshot in the place of her state that another one has sent.
+    /// `sim`: a queen replaces its state with a snapshot from a leader.
     Installed { queen: u16, life: u32, last: u64 },
-    /// `sim`: a leader grants a forager's incarnation a lease; its end by the clock of records, as the forager will count
-    /// it in the worst case.
+    /// `sim`: a leader grants a lease to a forager's incarnation. `until_us` is the latest record time at which the
+    /// forager could consider the lease valid.
     Granted { queen: u16, epoch: u64, forager: String, incarnation: u64, until_us: u64 },
-    /// `sim`: the loss of an incarnation is committed, or the registration that takes its place without its journal. At
-    /// its first apply at the latest.
+    /// `sim`: a committed entry marks an incarnation as lost, or replaces it with one that lacks its journal.
+    /// Recorded when the entry is first seen applied.
     Lost { forager: String, incarnation: u64 },
-    /// `sim`: a forager does something with an attempt, or a queen has confirmed its end; `may_overlap` where its tool is
-    /// pure or idempotent.
+    /// `sim`: an attempt takes a step on a forager, or the leader confirms its result. `may_overlap` is set for pure
+    /// and idempotent tools.
     Attempt { forager: String, life: u32, attempt: AttemptName, may_overlap: bool, step: AttemptStep },
-    /// `sim`: all attempts that a state shows as open.
+    /// `sim`: all open attempts in a queen's state.
     Open { queen: u16, applied: u64, attempts: Vec<OpenAttempt> },
-    /// Why a node waits while so many foragers are ready, as a queen explains it.
+    /// `real`: a queen's explanation of why a node waits, and the number of ready foragers at that time.
     Waits { graph: String, node: String, reason: String, ready_foragers: u32 },
-    /// The memory of a process, in KiB. `real`: resident; `sim`: what its state says of itself.
+    /// `real`: a process's resident memory in KiB.
     Memory { process: String, life: u32, kib: u64 },
-    /// How much waits in a queue that has a bound. `sim`, and `real` where metrics show it.
+    /// The length of a bounded queue. `real` records it only if metrics expose it.
     Queue { process: String, queue: String, length: u64, limit: u64 },
-    /// Somebody without a right sent something to a process, and what came of it.
+    /// The harness sent a hostile message to a process, with this outcome.
     Hostile { to: String, sent: String, end: HostileEnd },
     /// A leader reported that this queen lost acknowledged entries.
     Regressed { queen: u16 },
@@ -130,12 +130,12 @@ pub(crate) enum What {
     Restored(Restored),
 }
 
-/// What a run was to be.
+/// The configuration of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Plan {
     pub(crate) scenario: String,
     pub(crate) seed: u64,
-    /// Whether processes ran on hosts of their own.
+    /// Whether each process had its own network namespace or simulated host.
     pub(crate) hosts: bool,
     pub(crate) queens: u16,
     pub(crate) foragers: u16,
@@ -145,11 +145,11 @@ pub(crate) struct Plan {
     /// Whether foragers size their own prefetch.
     #[serde(default)]
     pub(crate) auto_prefetch: bool,
-    /// The kinds of fault that it asks for.
+    /// The kinds of fault that the run is meant to inject.
     pub(crate) faults: Vec<FaultKind>,
 }
 
-/// A part of a run.
+/// A phase of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Phase {
@@ -157,9 +157,9 @@ pub(crate) enum Phase {
     Calm,
     /// Work under faults.
     Faults,
-    /// No fault any more; what was submitted comes to its end.
+    /// All faults have ended, and the submitted work finishes.
     Healed,
-    /// Nothing is asked of the cluster any more but how it stands.
+    /// The harness only reads the final state.
     Closing,
 }
 
@@ -167,7 +167,7 @@ pub(crate) enum Phase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FaultKind {
-    /// SIGKILL, and a new process later.
+    /// SIGKILL, followed by a restart.
     Kill,
     /// SIGSTOP, SIGCONT.
     Stop,
@@ -175,34 +175,34 @@ pub(crate) enum FaultKind {
     Partition,
     /// Packets of one direction are dropped.
     OneWay,
-    /// A link comes and goes.
+    /// A link goes down and up repeatedly.
     Flapping,
-    /// Messages are lost, late, doubled, or come in another order.
+    /// Messages are lost. The next three delay, duplicate and reorder them.
     Loss,
     Delay,
     Duplication,
     Reordering,
-    /// A disk does not answer, answers with an error, or is full.
+    /// A disk stops responding. The next two make it return errors or run out of space.
     DiskStall,
     DiskError,
     DiskFull,
-    /// With the process, everything ends that its disk had not synced.
+    /// The process is killed and its unsynced writes are lost.
     PowerLoss,
-    /// The same, and the last write is there in part.
+    /// A power loss that leaves the last write incomplete.
     TornWrite,
-    /// A file is damaged between two lives.
+    /// A file is damaged while its process is stopped.
     Damage,
     /// A clock of one process jumps.
     ClockJump,
-    /// A member comes or goes.
+    /// A member joins or leaves.
     Membership,
     /// Leadership is handed over.
     Transfer,
-    /// A snapshot is taken, and the log purged, out of turn.
+    /// A snapshot and a log purge are forced.
     Snapshot,
     /// A second forager of the same name.
     Impostor,
-    /// Messages that nobody with a right would send, or that are long out of date.
+    /// Unauthorized, malformed or long outdated messages.
     Hostile,
     /// A link carries fewer bytes per second than its users send.
     Bandwidth,
@@ -255,11 +255,11 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// What a client asks for.
+/// A client request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Call {
-    /// A graph, perhaps once more.
+    /// Submits or resubmits a graph.
     Submit {
         graph: GraphSpec,
     },
@@ -273,7 +273,7 @@ pub(crate) enum Call {
         from: Option<String>,
         confirmed: bool,
     },
-    /// Another graph under an id that was taken.
+    /// Submits a different graph under an id that is already in use.
     Conflict {
         graph: String,
     },
@@ -326,7 +326,7 @@ impl fmt::Display for Call {
     }
 }
 
-/// What is decided about an instance whose fate is unknown.
+/// An operator's decision about an instance with an unknown outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Verdict {
@@ -345,19 +345,19 @@ impl Verdict {
     }
 }
 
-/// How a graph stood in an answer.
+/// A graph as an API response describes it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GraphShown {
     pub(crate) id: String,
-    /// Its place among all submissions.
+    /// Its position in submission order.
     pub(crate) number: u64,
-    /// Of its canonical form.
+    /// The digest of its canonical form.
     pub(crate) digest: String,
     pub(crate) state: String,
     pub(crate) finished: bool,
 }
 
-/// What a queen's metrics say.
+/// A queen's epoch and leadership, from its metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct QueenStatus {
     pub(crate) queen: u16,
@@ -366,7 +366,7 @@ pub(crate) struct QueenStatus {
     pub(crate) leads: bool,
 }
 
-/// What a leader says of a forager.
+/// A forager as the leader lists it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ForagerSeen {
     pub(crate) name: String,
@@ -380,21 +380,21 @@ pub(crate) struct ForagerSeen {
     pub(crate) open_model: u32,
 }
 
-/// What must come about after all faults are over.
+/// A liveness goal: a condition that must hold within a time limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Goal {
-    /// A leader whom a quorum acknowledges.
+    /// A quorum acknowledges a leader.
     Leader,
-    /// A fresh submission is acknowledged, counted from the leader.
+    /// A new submission is acknowledged, timed from `Leader`.
     FreshSubmission,
-    /// Every acknowledged graph has come to its end, counted from the leader.
+    /// Every acknowledged graph has finished, timed from `Leader`.
     AllFinal,
-    /// All queens are equal, all foragers ready, no attempt is open, counted from the end of the last graph.
+    /// All queens are equal, all foragers are ready and no attempt is open, timed from `AllFinal`.
     Settled,
-    /// What waited for foragers goes on, counted from the first that came.
+    /// Work that waited for foragers continues, timed from the arrival of the first forager.
     Resumed,
-    /// A submission is acknowledged after a leader's disk failed or stalled, counted from then, with a healthy majority.
+    /// A healthy majority acknowledges a submission, timed from the failure or stall of the leader's disk.
     ServesAgain,
     /// On slow links and disks, the leader stays, every request succeeds, and a large graph is replicated once.
     SlowStable,

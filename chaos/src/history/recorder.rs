@@ -1,4 +1,4 @@
-//! Writes a history down while it happens.
+//! Appends records to `history.jsonl` during a run.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -10,14 +10,14 @@ use anyhow::Context;
 
 use super::record::{Record, What};
 
-/// The file that all who see something write into.
+/// The history file, shared by all observers.
 #[derive(Debug)]
 pub(crate) struct Recorder {
     began: Instant,
     file: Mutex<(BufWriter<File>, Option<std::io::Error>)>,
 }
 
-/// The pen of one who sees something.
+/// One observer's handle for writing records.
 #[derive(Debug)]
 pub(crate) struct Scribe<'a> {
     recorder: &'a Recorder,
@@ -26,19 +26,19 @@ pub(crate) struct Scribe<'a> {
 }
 
 impl Recorder {
-    /// Begins a history in a folder.
+    /// Creates the history file in `folder`.
     pub(crate) fn create(folder: &Path) -> anyhow::Result<Self> {
         let path = folder.join("history.jsonl");
         let file = File::create(&path).with_context(|| format!("{} cannot be written", path.display()))?;
         Ok(Self { began: Instant::now(), file: Mutex::new((BufWriter::new(file), None)) })
     }
 
-    /// A pen for somebody.
+    /// A writer whose records have the author `by`.
     pub(crate) fn scribe(&self, by: impl Into<String>) -> Scribe<'_> {
         Scribe { recorder: self, by: by.into(), seq: 0 }
     }
 
-    /// Ends the history; an error if something could not be written, which makes it worthless.
+    /// Flushes the history. Fails if any write failed, because an incomplete history cannot be checked.
     pub(crate) fn finish(self) -> anyhow::Result<()> {
         let (mut file, error) = self.file.into_inner().unwrap_or_else(PoisonError::into_inner);
         file.flush()?;
@@ -47,7 +47,7 @@ impl Recorder {
 }
 
 impl Scribe<'_> {
-    /// Writes something down. The clock is read under the lock, so times rise from line to line.
+    /// Appends a record. The clock is read under the lock, so timestamps never decrease.
     pub(crate) fn write(&mut self, what: What) {
         let mut file = self.recorder.file.lock().unwrap_or_else(PoisonError::into_inner);
         let at_us = u64::try_from(self.recorder.began.elapsed().as_micros()).unwrap_or(u64::MAX);

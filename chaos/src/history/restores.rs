@@ -40,7 +40,7 @@ pub(crate) struct Restored {
 pub(crate) struct Clusters {
     /// The first cluster's complete history, and then that of each rebuilt one, without records about consensus and disks.
     pub(crate) each: Vec<Evidence>,
-    /// What clients asked for and foragers did, including what the restores have lost.
+    /// The client requests and forager activity of all clusters, including what the restores lost.
     pub(crate) together: Evidence,
 }
 
@@ -145,7 +145,7 @@ impl Lineage {
     }
 }
 
-/// The other records come from inside processes, which may belong to the previous cluster or be empty.
+/// False for records from inside processes, which may still belong to the previous cluster or have no state yet.
 fn is_about_work(what: &What) -> bool {
     !matches!(
         what,
@@ -211,7 +211,7 @@ fn resumptions<'a>(era: &'a [Record], restored: &Restored) -> BTreeMap<&'a str, 
     first
 }
 
-/// The records of a reader who sees the restore as one entry between the two logs.
+/// Synthetic reader records that show the restore as one entry between the old log and the new one.
 fn bridge(era: &[Record], cluster: usize, restored: &Restored) -> impl Iterator<Item = Record> {
     let steps = [
         What::Gap { after: 0, resumed_after: restored.kept },

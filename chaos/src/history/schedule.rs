@@ -14,7 +14,7 @@ pub(crate) enum ScheduleEvent {
     Applying { every_ms: u64, overlap: String },
     /// It is about to send a new trigger request, perhaps several times.
     Triggering,
-    /// It has paused the schedule for good, and read it.
+    /// It has paused the schedule for the last time and read its final state.
     Closed(ScheduleEnd),
 }
 
@@ -53,7 +53,7 @@ pub(crate) struct ScheduleHistory<'a> {
 }
 
 impl Evidence {
-    /// All schedules that anybody tried to apply.
+    /// All schedules that an operator tried to apply.
     pub(crate) fn schedules(&self) -> Vec<ScheduleHistory<'_>> {
         let mut all: Vec<ScheduleHistory<'_>> = Vec::new();
         for record in &self.records {

@@ -53,9 +53,9 @@ pub(crate) enum Items {
 /// What the operator of a workflow did or saw.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WorkflowEvent {
-    /// Precedes the first request.
+    /// Recorded before the first submission request.
     Submitting(Workflow),
-    /// Precedes the first request with these options. It retries the run that finished last.
+    /// Recorded before the first retry request with these options. It retries the run that finished last.
     Retrying {
         from: Option<String>,
         confirmed: bool,
@@ -107,7 +107,7 @@ pub(crate) struct Run {
     pub(crate) from: Option<String>,
     /// Whether a request allowed repeating irrevocable nodes.
     pub(crate) confirmed: bool,
-    /// With the time at which it was seen.
+    /// The finished run, and the record time at which the operator read it.
     pub(crate) end: Option<(u64, RunEnd)>,
 }
 

@@ -1,4 +1,4 @@
-//! The build that can make mistakes, in a target folder of its own.
+//! Compiles and runs the build with planted bugs, in a separate target directory.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,13 +7,13 @@ use anyhow::{Context, bail};
 
 use super::ScoreArguments;
 
-/// What it is built with: what every build has, and the mistakes.
+/// `RUSTFLAGS` for that build: the workspace's usual flag, plus the planted bugs.
 const FLAGS: &str = "--cfg tokio_unstable --cfg planted_bugs";
 
 /// Optimised, with assertions.
 const PROFILE: &str = "planted";
 
-/// Builds this program with mistakes in it, and has that tell the score.
+/// Builds `chaos` with planted bugs and runs its `score` command.
 pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().context("the package stands in the workspace")?;
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
@@ -35,7 +35,7 @@ pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Below the folder of normal builds, so that neither build undoes the other.
+/// A subdirectory of the normal target directory, so that neither build invalidates the other.
 fn target_folder(root: &Path) -> PathBuf {
     let normal = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
     root.join(normal).join("planted")

@@ -1,4 +1,4 @@
-//! Which layer has to find which mistake, and within how many seeds.
+//! Which test layer must catch each planted bug, and within how many seeds.
 
 use antfarm_planted::Bug;
 
@@ -6,12 +6,12 @@ use super::layer::Layer;
 use crate::crash_states::Examined;
 use crate::scenes::Scene;
 
-/// A mistake and who has to find it.
+/// A planted bug and the layer that must catch it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Case {
     pub(super) bug: Bug,
     pub(super) layer: Layer,
-    /// Within how many seeds, from 0.
+    /// The budget: the bug must be caught in seeds `0..seeds`.
     pub(super) seeds: u64,
 }
 
@@ -27,7 +27,7 @@ const fn sim(bug: Bug, seeds: u64) -> Case {
     Case { bug, layer: Layer::Sim, seeds }
 }
 
-/// All mistakes.
+/// One case per planted bug, in the order of `Bug::ALL`.
 pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::AckBeforeSync, 100),
     sim(Bug::VoteBeforeSync, 100),
@@ -85,7 +85,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::KeyFollowsIndex, 100),
 ];
 
-/// Some of them have to be found by another layer, too.
+/// Bugs that a second layer must catch too.
 pub(super) const ALSO: [Case; 4] = [
     Case { bug: Bug::DamageTakenForTail, layer: Layer::Crash(Examined::Journal), seeds: 2 },
     Case { bug: Bug::FolderNotSynced, layer: Layer::Crash(Examined::Snapshots), seeds: 2 },
@@ -97,7 +97,7 @@ pub(super) const ALSO: [Case; 4] = [
 mod tests {
     use super::*;
 
-    /// The page that shows the catalogue to people.
+    /// The documentation of this catalogue.
     const PAGE: &str = include_str!("../../PLANTED.md");
 
     #[test]

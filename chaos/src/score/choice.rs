@@ -1,4 +1,4 @@
-//! Which mistakes a score is about.
+//! Selects the planted bugs that `score` runs.
 
 use antfarm_planted::Bug;
 
@@ -13,13 +13,13 @@ pub(crate) struct ScoreArguments {
     pub(super) rotate: Option<usize>,
 }
 
-/// Reads a number such as `M3`.
+/// Parses a bug number such as `M3`.
 pub(super) fn bug(text: &str) -> Result<Bug, String> {
     let number = text.trim_start_matches(['M', 'm']).parse().ok();
     number.and_then(Bug::of_number).ok_or_else(|| format!("{text} is not the number of a planted bug: M1, M2, …"))
 }
 
-/// So many of a list, beginning elsewhere every day and going on at its start.
+/// A window of `number` items that advances by its own length each day and wraps around.
 pub(super) fn rotated<T: Copy>(all: &[T], number: usize, day: u64) -> Vec<T> {
     let number = number.min(all.len());
     let first = usize::try_from(day % (all.len() as u64).max(1)).unwrap_or(0) * number;

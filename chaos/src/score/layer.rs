@@ -1,4 +1,4 @@
-//! Where mistakes are looked for: the layers, each of which runs the history of a seed and says what is violated.
+//! The test layers that look for planted bugs. Each runs one seed and returns the violations.
 
 use crate::checkers::Violation;
 use crate::core;
@@ -7,20 +7,20 @@ use crate::model;
 use crate::scenes::Scene;
 use crate::sim;
 
-/// A way to find violations.
+/// A test layer that can find violations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Layer {
     /// The pure scheduler over an abstract log.
     Core,
     /// The whole cluster in one process.
     Sim,
-    /// The same on slow links and disks.
+    /// `Sim` on slow links and disks.
     SlowSim,
-    /// Every interleaving within the bounds of the model, whatever the seed.
+    /// The model checker, which visits every interleaving within its bounds and ignores the seed.
     Model,
-    /// What a crash may leave of a store.
+    /// Recovery of a store from its crash states.
     Crash(Examined),
-    /// A directed scene.
+    /// A scripted scenario.
     Scene(Scene),
 }
 
@@ -37,7 +37,7 @@ impl Layer {
         }
     }
 
-    /// The layer with that name.
+    /// Parses the name of a layer.
     pub(super) fn named(name: &str) -> Result<Self, String> {
         let crash = [Examined::Snapshots, Examined::Journal].map(Self::Crash);
         let all = [Self::Core, Self::Sim, Self::SlowSim, Self::Model]
@@ -47,7 +47,7 @@ impl Layer {
         all.into_iter().find(|layer| layer.name() == name).ok_or_else(|| format!("there is no layer {name}"))
     }
 
-    /// Runs the history of a seed, and says what is violated.
+    /// Runs one seed and returns the violations.
     pub(super) fn run(self, seed: u64) -> anyhow::Result<Vec<Violation>> {
         let first = |checked: Result<(), Violation>| Ok(checked.err().into_iter().collect());
         match self {

@@ -1,4 +1,4 @@
-//! Runs the trials, as many at a time as there are processors, and prints what each mistake was caught by.
+//! Runs the trials in parallel, one per processor, and prints the property that caught each bug.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -16,15 +16,15 @@ use super::choice::rotated;
 use super::layer::Layer;
 use super::trial::{Found, Verdict};
 
-/// Ends a trial that hangs. The longest, the control of `sim`, needs about ten minutes of a core that it may have to share.
+/// The timeout of a trial. The longest, the control of `sim`, needs about ten minutes of a possibly shared core.
 const PATIENCE: Duration = Duration::from_hours(1);
 
-/// How often it is looked whether a trial has ended.
+/// The interval between checks of whether a trial has exited.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 const SECONDS_OF_A_DAY: u64 = 24 * 3_600;
 
-/// Tells the score, and fails if a mistake escapes, or if something is found where none is made.
+/// Prints the score. Fails if a bug escapes, or if a control run finds a violation.
 pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     let chosen = chosen(arguments)?;
     let also = ALSO.into_iter().filter(|also| chosen.iter().any(|case| case.bug == also.bug));
@@ -71,7 +71,7 @@ fn chosen(arguments: &ScoreArguments) -> anyhow::Result<Vec<Case>> {
     arguments.bugs.iter().map(|bug| case(*bug)).collect()
 }
 
-/// Without a mistake, the same layers find nothing in as many seeds as any mistake among these may take.
+/// Checks that each layer finds nothing without a bug, in as many seeds as its largest budget among `cases`.
 fn control(cases: &[Case]) -> anyhow::Result<()> {
     let mut budgets: BTreeMap<Layer, u64> = BTreeMap::new();
     for case in cases {
@@ -90,7 +90,7 @@ fn control(cases: &[Case]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Does something with all of a list, a few at a time, and tells of each as soon as those before it are told of.
+/// Maps `work` over `list` in parallel. Calls `tell` with each result as early as list order allows.
 fn all<T: Sync, V: Send>(list: &[T], work: impl Fn(&T) -> V + Sync, mut tell: impl FnMut(&T, &V)) -> Vec<V> {
     let (next, workers) = (AtomicUsize::new(0), thread::available_parallelism().map_or(1, usize::from));
     let (done, results) = std::sync::mpsc::channel();
@@ -102,7 +102,7 @@ fn all<T: Sync, V: Send>(list: &[T], work: impl Fn(&T) -> V + Sync, mut tell: im
                     let place = next.fetch_add(1, Ordering::Relaxed);
                     list.get(place).map(|item| (place, item))
                 } {
-                    let _ = done.send((place, work(item))); // it is received until all are done
+                    let _ = done.send((place, work(item))); // the receiver outlives all workers
                 }
             });
         }
@@ -120,7 +120,7 @@ fn all<T: Sync, V: Send>(list: &[T], work: impl Fn(&T) -> V + Sync, mut tell: im
     })
 }
 
-/// Runs a trial as a process of its own, which ends with its budget.
+/// Runs a trial of at most `seeds` seeds in a child process. `case` is `None` for a control run.
 fn trial(case: Option<Case>, layer: Layer, seeds: u64) -> anyhow::Result<Verdict> {
     let mut command = Command::new(std::env::current_exe()?);
     command.args(["trial", "--layer", layer.name(), "--seeds", &seeds.to_string()]);
@@ -137,7 +137,7 @@ fn trial(case: Option<Case>, layer: Layer, seeds: u64) -> anyhow::Result<Verdict
     serde_json::from_str(&text).with_context(|| format!("the trial ended without a verdict; run it: {command:?}"))
 }
 
-/// Waits for a process, and kills it when its time is over; says whether it ended by itself.
+/// Waits for a process and kills it on timeout. Returns whether it exited by itself.
 fn end(child: &mut Child) -> anyhow::Result<bool> {
     let began = Instant::now();
     while child.try_wait()?.is_none() {

@@ -1,4 +1,4 @@
-//! One mistake, or none, in one layer: what a process of its own does, because a process chooses once.
+//! Runs one layer with at most one planted bug. Each trial is a process, because a process can plant only one bug.
 
 use std::panic::catch_unwind;
 use std::time::Instant;
@@ -25,14 +25,14 @@ pub(crate) struct TrialArguments {
     pub(super) seeds: u64,
 }
 
-/// What a trial says at its end, as its only line on standard output.
+/// A trial's result, printed as its only line on standard output.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Verdict {
     /// How many seeds were run.
     pub(super) seeds: u64,
-    /// How long that took.
+    /// The trial's duration in milliseconds.
     pub(super) ms: u64,
-    /// What was violated, if anything was.
+    /// The violation, if one was found.
     pub(super) found: Option<Found>,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Found {
     pub(super) what: String,
 }
 
-/// Runs seeds until something is violated, and says what.
+/// Runs seeds until one has a violation, and prints the verdict as JSON.
 pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     if let Some(bug) = arguments.bug {
         ensure!(plant(bug), "this build has no planted bugs; run `score`, which builds them");
@@ -62,8 +62,8 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the history of a seed violates. A mistake counts as found by the checker of a property, safety or liveness; that a
-/// process panics, or a run cannot be made, is not enough, but where no mistake is made it is too much.
+/// Runs one seed. Only a violated safety or liveness property counts as catching a bug. A panic or a harness error
+/// does not, but either fails a control run.
 fn look(arguments: &TrialArguments, seed: u64) -> Option<Found> {
     let (layer, is_control) = (arguments.layer, arguments.bug.is_none());
     let crashed = |what| Found { property: "P0 no crash".to_owned(), what: format!("seed {seed}: {what}") };

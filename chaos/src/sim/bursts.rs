@@ -1,4 +1,4 @@
-//! A client who submits enough short work to make foragers prefetch.
+//! A client that submits enough short work to make foragers prefetch.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::random::Random;
 
 #[derive(Clone, Copy)]
 struct Bursts {
-    /// The instances of each node.
+    /// The number of instances in each of the three nodes.
     counts: [u32; 3],
     max_pause_ms: u64,
 }

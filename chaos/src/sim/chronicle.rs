@@ -1,4 +1,4 @@
-//! Writes a history down while it is simulated, and what daemons say in their logs.
+//! Collects the records and the daemons' log lines of a simulated run.
 
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,7 @@ use super::features::{Feature, Features};
 use super::life::Life;
 use crate::history::{Record, What};
 
-/// What happened. Clones are the same.
+/// The history of a run. Clones share it.
 #[derive(Debug, Clone)]
 pub(super) struct Chronicle {
     time: Time,
@@ -18,9 +18,9 @@ pub(super) struct Chronicle {
 #[derive(Debug, Default)]
 struct Book {
     records: Vec<Record>,
-    /// Everything in the order in which it happened, records by their places.
+    /// Log lines and records in chronological order. A record is stored as its position in `records`.
     lines: Vec<Line>,
-    /// How many records the logs of daemons have led to.
+    /// The number of records derived from log lines.
     from_logs: u64,
     /// The features that took effect and leave no record of it.
     used: Features,
@@ -32,7 +32,7 @@ enum Line {
     Text(String),
 }
 
-/// The pen of one who sees something.
+/// One observer's handle for writing records.
 #[derive(Debug)]
 pub(super) struct Pen {
     chronicle: Chronicle,
@@ -45,24 +45,24 @@ impl Chronicle {
         Self { time, book: Arc::default() }
     }
 
-    /// A pen for somebody.
+    /// A writer whose records have the author `by`.
     pub(super) fn pen(&self, by: impl Into<String>) -> Pen {
         Pen { chronicle: self.clone(), by: by.into(), seq: 0 }
     }
 
-    /// What the clock of records shows.
+    /// The current record timestamp, in microseconds since the run began.
     pub(super) fn now_us(&self) -> u64 {
         u64::try_from(self.time.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// A process says something.
+    /// Adds a process's log line to the trace.
     pub(super) fn say(&self, life: &Life, text: &str) {
         let at_ms = self.time.elapsed().as_millis();
         let line = format!("{at_ms:>7} {}.{} {text}", life.process(), life.number());
         self.book().lines.push(Line::Text(line));
     }
 
-    /// What follows from something that a process said.
+    /// Appends a record that was derived from a log line.
     pub(super) fn note(&self, what: What) {
         let mut book = self.book();
         let seq = book.from_logs;
@@ -84,7 +84,7 @@ impl Chronicle {
         self.book().records.clone()
     }
 
-    /// Everything in the order in which it happened, one line each.
+    /// The trace: all records and log lines in chronological order.
     pub(super) fn text(&self) -> String {
         let book = self.book();
         let mut text = String::new();
@@ -94,7 +94,7 @@ impl Chronicle {
                     writeln!(text, "{}", serde_json::to_string(&book.records[*place]).expect("a record is plain JSON"))
                 }
                 Line::Text(line) => writeln!(text, "{line}"),
-            }; // a String takes all
+            }; // writing to a `String` cannot fail
         }
         text
     }
@@ -113,7 +113,7 @@ impl Chronicle {
 }
 
 impl Pen {
-    /// Writes something down.
+    /// Appends a record.
     pub(super) fn write(&mut self, what: What) {
         self.chronicle.write(&self.by, self.seq, what);
         self.seq += 1;

@@ -1,4 +1,4 @@
-//! One client: does one thing after the other, each at some queen, and goes on with the next queen when one does not answer.
+//! A sequential client that sends each request to a random queen, and a client that decides unknown outcomes.
 
 use std::time::Duration;
 
@@ -11,25 +11,25 @@ use crate::history::{Call, GraphSpec};
 use crate::random::Random;
 use crate::work::{Came, Moments, graph, verdict};
 
-/// A submission whose outcome is unknown is repeated at the next queen, at most so often.
+/// The maximum number of tries of a submission whose outcome is unknown, each at the next queen.
 const TRIES: usize = 6;
 
-/// Of a hundred operations, so many submit something new.
+/// The percentage of operations that submit a new graph.
 const NEW_PERCENT: u64 = 40;
 
-/// Between two looks of who decides.
+/// The interval between polls for instances that need a decision.
 const LOOK_EVERY: Duration = Duration::from_millis(900);
 
-/// How clients work.
+/// The settings of a client.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Habits {
-    /// Between two operations they pause for at most so long.
+    /// The maximum pause between two operations.
     pub(super) most_pause_ms: u64,
-    /// Whether their nodes may wait for a moment.
+    /// Whether its nodes may have `not_before`.
     pub(super) may_wait: bool,
 }
 
-/// Works as long as there is work.
+/// Sends random requests until the run stops new work.
 pub(super) async fn work(field: Field, number: usize, habits: Habits, mut random: Random) {
     let mut pen = field.chronicle.pen(format!("client-{number}"));
     let mut submitted = field.first_number();
@@ -52,7 +52,7 @@ pub(super) async fn work(field: Field, number: usize, habits: Habits, mut random
     }
 }
 
-/// Submits until somebody says yes or no.
+/// Submits a graph to one queen after another, until one accepts or refuses it or `TRIES` is reached.
 pub(super) async fn submit(field: &Field, pen: &mut Pen, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in field.queens_from(first).cycle().take(TRIES) {
@@ -62,7 +62,7 @@ pub(super) async fn submit(field: &Field, pen: &mut Pen, first: u16, graph: &Gra
     }
 }
 
-/// Decides what nobody knows, the fate of irrevocable attempts, until the run closes.
+/// Decides irrevocable attempts with unknown outcomes until the run closes.
 pub(super) async fn decide(field: Field, mut random: Random) {
     let mut pen = field.chronicle.pen("decider");
     while field.is_open() {
@@ -99,7 +99,7 @@ async fn undecided(field: &Field, queen: u16) -> Vec<String> {
     waiting.filter_map(|graph| graph["id"].as_str().map(str::to_owned)).collect()
 }
 
-/// The fence of the attempt that somebody must decide about: the last one.
+/// The fence of the instance's latest attempt, which a decision must name.
 async fn fence_of(field: &Field, queen: u16, graph: &str, node: &str) -> Option<u64> {
     let page = get(field, queen, format!("/v1/graphs/{graph}/nodes/{node}/attempts")).await?;
     page["attempts"].as_array()?.iter().filter_map(|attempt| attempt["fence"].as_u64()).max()

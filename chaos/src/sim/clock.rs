@@ -1,4 +1,4 @@
-//! What surrounds one life of one process: the clocks of its machine, random numbers from the seed, its own tasks.
+//! The `Env` of a simulated process: its machine's clocks, seeded random numbers and task spawning.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -20,7 +20,7 @@ const UP: Duration = Duration::from_hours(1);
 pub(super) struct Time(Instant);
 
 impl Time {
-    /// It begins now.
+    /// Sets the origin to the current instant.
     pub(super) fn begin() -> Self {
         Self(Instant::now())
     }
@@ -43,33 +43,33 @@ pub(super) struct Clocks {
 
 #[derive(Debug, Default)]
 struct Offsets {
-    /// By how much the wall clock is ahead of the true time, in milliseconds.
+    /// How far the wall clock is ahead of the true time, in milliseconds.
     wall: AtomicI64,
-    /// For how long the machine was suspended, in milliseconds.
+    /// The total time spent suspended since the last boot, in milliseconds.
     suspended: AtomicU64,
-    /// When it was started last, in milliseconds.
+    /// The time of the last boot, in milliseconds.
     booted: AtomicU64,
 }
 
 impl Clocks {
-    /// A machine whose wall clock is wrong by so much.
+    /// Clocks whose wall time is off by `wall_ms`.
     pub(super) fn new(time: Time, wall_ms: i64) -> Self {
         let clocks = Self { time, offsets: Arc::default() };
         clocks.jump(wall_ms);
         clocks
     }
 
-    /// The wall clock is set.
+    /// Steps the wall clock.
     pub(super) fn jump(&self, by_ms: i64) {
         self.offsets.wall.fetch_add(by_ms, Ordering::Relaxed);
     }
 
-    /// The machine was suspended until now, for so long.
+    /// Records a suspension that has just ended. The monotonic clock does not count it.
     pub(super) fn suspended(&self, length: Duration) {
         self.offsets.suspended.fetch_add(millis(length), Ordering::Relaxed);
     }
 
-    /// The machine was started again.
+    /// Resets the boot-time and monotonic clocks, as a reboot does.
     pub(super) fn boot(&self) {
         self.offsets.booted.store(millis(self.time.elapsed() + UP), Ordering::Relaxed);
         self.offsets.suspended.store(0, Ordering::Relaxed);
@@ -89,7 +89,7 @@ impl Clocks {
     }
 }
 
-/// The environment of a life on a machine with these clocks.
+/// The `Env` of a process on a machine with these clocks.
 pub(super) fn env(life: &Life, clocks: &Clocks) -> Env {
     Env::new(Surroundings { life: life.clone(), clocks: clocks.clone() })
 }

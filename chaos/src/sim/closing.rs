@@ -1,4 +1,4 @@
-//! How soon all is well without faults, and how everything stands then.
+//! Times the liveness goals after the faults have ended, and reads the final state.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,16 +14,16 @@ use super::watch::position;
 use crate::history::{Call, Goal, GraphShown, GraphSpec, NodeSpec, Tool, What};
 use crate::work::Came;
 
-/// Between two looks.
+/// The interval between checks of a goal.
 const LOOK_EVERY: Duration = Duration::from_millis(80);
 
-/// After which time it is no use to wait any longer; each goal has its own, shorter bound, which its checker knows.
+/// How long to wait for any goal. Each goal's checker applies its own, shorter bound.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
 
-/// A page of a list.
+/// The page size of list requests.
 const PAGE: usize = 1_000;
 
-/// Waits until some queens have a leader and take a fresh submission; whether they have one.
+/// Waits until `queens` have a leader and accept a new graph with the id `fresh`. Returns whether they have a leader.
 pub(super) async fn serves(field: &Field, pen: &mut Pen, queens: &[u16], fresh: &str) -> bool {
     let client = field.client(queens, PATIENCE);
     let leader = goal(pen, Goal::Leader, async || linearizable(&client, "/v1/graphs?limit=1").await.map(drop)).await;
@@ -43,7 +43,7 @@ pub(super) async fn serves(field: &Field, pen: &mut Pen, queens: &[u16], fresh: 
     true
 }
 
-/// Waits until every graph has ended, and then until everything is at rest.
+/// Waits until every graph has finished, and then until the cluster is idle and all queens are equal.
 pub(super) async fn settle(field: &Field, pen: &mut Pen) {
     let client = field.client(&field.queen_ids(), PATIENCE);
     if goal(pen, Goal::AllFinal, async || all_final(&client).await).await {
@@ -52,7 +52,7 @@ pub(super) async fn settle(field: &Field, pen: &mut Pen) {
     }
 }
 
-/// Writes down how all graphs stand, and what their results are.
+/// Records the final state and results of every graph.
 pub(super) async fn final_reads(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
     let client = field.client(&field.queen_ids(), GIVE_UP_AFTER);
     let mut after = String::new();
@@ -70,7 +70,7 @@ pub(super) async fn final_reads(field: &Field, pen: &mut Pen) -> anyhow::Result<
     }
 }
 
-/// Looks again and again, and writes down how long it took until it was as wanted; whether it ever was.
+/// Polls `look` until it succeeds or times out, and records how long that took. Returns whether it succeeded.
 pub(super) async fn goal(pen: &mut Pen, goal: Goal, mut look: impl AsyncFnMut() -> anyhow::Result<()>) -> bool {
     let began = Instant::now();
     let (after, last_look) = loop {
@@ -85,7 +85,7 @@ pub(super) async fn goal(pen: &mut Pen, goal: Goal, mut look: impl AsyncFnMut() 
     after.is_some()
 }
 
-/// What only a leader with a quorum may say.
+/// A linearizable read, which succeeds only if a leader has a quorum.
 async fn linearizable(client: &Client, path: &str) -> anyhow::Result<Value> {
     Ok(client.ask(&Ask::read(path)).await?.json()?)
 }
@@ -95,7 +95,7 @@ pub(super) fn fresh_graph(id: &str) -> GraphSpec {
     GraphSpec::new(id.into(), vec![NodeSpec::new("only", tool, &[])])
 }
 
-/// Every graph that is there has ended: more than was acknowledged, as a submission may have been taken unheard.
+/// Checks that every graph has finished, including those whose submission was committed but never acknowledged.
 async fn all_final(client: &Client) -> anyhow::Result<()> {
     let page = linearizable(client, &format!("/v1/graphs?state=running&limit={PAGE}")).await?;
     let running = page["graphs"].as_array().context("a page has graphs")?;

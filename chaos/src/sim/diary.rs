@@ -1,4 +1,4 @@
-//! Writes down what becomes durable on the disk of a queen.
+//! Records what becomes durable on a queen's disk.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -8,7 +8,7 @@ use antfarm_storage::{LogEngine, MemoryEngine, OnDurable, Record, StorageError};
 use super::chronicle::{Chronicle, Pen};
 use crate::history::{Ballot, DiskStep, EntryId, Span, What};
 
-/// The diary of one queen through all her lives. Clones are the same.
+/// Records one queen's disk events across restarts. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Diary(Arc<Mutex<Book>>);
 
@@ -16,13 +16,13 @@ struct Book {
     pen: Pen,
     queen: u16,
     life: u32,
-    /// The last vote that was cast and is durable.
+    /// The latest durable vote that the queen cast.
     cast: Option<Ballot>,
     /// The last index in the newest snapshot, 0 without one.
     snapshot: u64,
 }
 
-/// More records than one read brings are read in parts; this is the most of one.
+/// The maximum size of one read of the log.
 const READ_BYTES: usize = 1 << 20;
 
 impl Diary {
@@ -31,23 +31,23 @@ impl Diary {
         Self(Arc::new(Mutex::new(Book { pen, queen, life: 0, cast: None, snapshot: 0 })))
     }
 
-    /// The next life begins, with this snapshot.
+    /// Notes the start of a new process, and the last index of the snapshot that it has.
     pub(super) fn begins(&self, life: u32, snapshot: u64) {
         let mut book = self.book();
         (book.life, book.snapshot) = (life, snapshot);
     }
 
-    /// The newest snapshot that is durable ends with this index.
+    /// Records a durable snapshot that ends at `index`, unless there is already one as new.
     pub(super) fn has_snapshot(&self, index: u64) {
         let mut book = self.book();
         if index > book.snapshot {
             book.snapshot = index;
-            // Its term stands inside, where nobody looks.
+            // The term is stored inside the file, and no checker needs it.
             book.write(DiskStep::Snapshot { last: EntryId { index, term: 0 } });
         }
     }
 
-    /// What that life finds on its disk.
+    /// Records the vote, log and snapshot that a starting process finds.
     pub(super) fn finds(&self, engine: &MemoryEngine) {
         let bounds = engine.bounds();
         let (mut log, mut next) = (Vec::new(), bounds.first);
@@ -76,7 +76,7 @@ impl Diary {
         self.when_durable(on_durable, move |book| book.write(DiskStep::Purged { upto }))
     }
 
-    /// A vote is cast, unless it only says who leads.
+    /// Records a vote once it is durable. A stored vote that only names the leader is not recorded.
     pub(super) fn votes(&self, vote: &[u8], on_durable: OnDurable) -> OnDurable {
         let Some(vote) = stored_vote(vote).filter(|vote| !vote.leads) else { return on_durable };
         self.when_durable(on_durable, move |book| {
@@ -90,17 +90,17 @@ impl Diary {
         self.book().write(DiskStep::Failed { what: error.to_string() });
     }
 
-    /// The disk stands still under something that waits, from now on.
+    /// Records that a sync is blocked by a stalled disk.
     pub(super) fn stalls(&self) {
         self.book().write(DiskStep::Stalled);
     }
 
-    /// It goes on.
+    /// Records the end of a stall.
     pub(super) fn resumes(&self) {
         self.book().write(DiskStep::Resumed);
     }
 
-    /// Writes something down when it is durable, and then tells who waits for that.
+    /// Wraps `on_durable` so that `write` runs first if the operation succeeded.
     fn when_durable(&self, on_durable: OnDurable, write: impl FnOnce(&mut Book) + Send + 'static) -> OnDurable {
         let diary = self.clone();
         Box::new(move |result| {
@@ -117,7 +117,7 @@ impl Diary {
 }
 
 impl Book {
-    /// For whom the queen has voted: what says only who leads says nothing of that, if she had voted in that term before.
+    /// The queen's ballot. A vote that it cast takes precedence over a stored vote that only names that term's leader.
     fn ballot(&self, vote: StoredVote) -> Ballot {
         let cast = self.cast.filter(|cast| vote.leads && cast.term == vote.term);
         cast.unwrap_or(Ballot { term: vote.term, candidate: u16::try_from(vote.candidate).unwrap_or(u16::MAX) })
@@ -129,7 +129,7 @@ impl Book {
     }
 }
 
-/// Consecutive records of one term each.
+/// Groups records into spans of consecutive indexes with the same term.
 fn spans(records: &[Record]) -> Vec<Span> {
     let mut spans: Vec<Span> = Vec::new();
     for record in records {

@@ -15,30 +15,30 @@ use crate::random::Random;
 /// The folder of a queen's snapshots.
 pub(super) const SNAPSHOTS: &str = "snapshots";
 
-/// What is wrong with a disk.
+/// A disk's current failure mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Illness {
     None,
     /// Writes and syncs fail.
     Error,
-    /// Writes fail for want of room.
+    /// Writes and syncs fail for lack of space.
     Full,
 }
 
-/// The health of a machine's disk, shared by everything that writes there. Clones are the same.
+/// The fault state of a machine's disk, shared by all its writers. Clones share it too.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Health(Arc<State>);
 
 #[derive(Debug, Default)]
 struct State {
     illness: AtomicU8,
-    /// Nothing is synced.
+    /// The number of active stalls. The log does not sync while there is one.
     stalled: Mutex<u32>,
     /// Added to every sync of the log.
     sync_delay_ms: AtomicU64,
     /// Operations that failed.
     failed: AtomicU64,
-    /// Snapshots that were put in place.
+    /// The number of snapshots that were renamed into place.
     snapshots: AtomicU64,
 }
 
@@ -77,12 +77,12 @@ impl Health {
         self.0.failed.load(Ordering::Relaxed)
     }
 
-    /// How many snapshots were put in place so far.
+    /// How many snapshots were renamed into place so far.
     pub(super) fn snapshots(&self) -> u64 {
         self.0.snapshots.load(Ordering::Relaxed)
     }
 
-    /// The failure of an operation, if it is to fail.
+    /// Returns an I/O error, and counts it, if the disk is failing or full.
     pub(super) fn check(&self, path: &Path, operation: &'static str) -> Result<(), StorageError> {
         let kind = match self.illness() {
             Illness::None => return Ok(()),
@@ -94,7 +94,7 @@ impl Health {
     }
 }
 
-/// A machine's disk. The ledger alone is elsewhere, where no fault reaches it.
+/// A machine's disk. Access to the ledger's path is redirected to the `Sink`, which no fault affects.
 #[derive(Clone)]
 pub(super) struct SimulatedDisk {
     files: MemoryDisk,
@@ -105,7 +105,7 @@ pub(super) struct SimulatedDisk {
     machine: String,
 }
 
-/// What was written at the ends of files and not synced.
+/// The bytes that were appended to each file and not yet synced.
 type Unsynced = Arc<Mutex<BTreeMap<PathBuf, Vec<u8>>>>;
 
 impl SimulatedDisk {
@@ -125,7 +125,7 @@ impl SimulatedDisk {
         self.unsynced().clear();
     }
 
-    /// The same, but what was being written at the end of a file is there in part; how many files that is about.
+    /// Cuts the power, but keeps a random prefix of each unsynced append. Returns the number of torn files.
     pub(super) fn cut_power_in_a_write(&self, random: &mut Random) -> usize {
         self.files.crash();
         let unsynced = std::mem::take(&mut *self.unsynced());
@@ -143,7 +143,7 @@ impl SimulatedDisk {
         torn
     }
 
-    /// The last index in the newest snapshot in a folder, 0 without one: it stands in its name.
+    /// The last index of the newest snapshot in `folder`, taken from its file name; 0 if there is none.
     pub(super) fn newest_snapshot(&self, folder: &Path) -> u64 {
         let names = self.files.list(folder).unwrap_or_default();
         let index = |name: &String| name.strip_prefix("snapshot-")?.strip_suffix(".snap")?.parse().ok();
@@ -251,7 +251,7 @@ impl DiskFile for File {
 
 struct Writer {
     inner: Box<dyn DiskWriter>,
-    /// Of a file that is written at its end.
+    /// Set only for a file that was opened for appending.
     unsynced: Option<Unsynced>,
     health: Health,
     path: PathBuf,

@@ -1,4 +1,4 @@
-//! The log engine of a simulated queen: syncs take time, stand still, fail, and are lost with the power.
+//! The log engine of a simulated queen. Syncs take time and can stall or fail, and a crash can lose unsynced changes.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,22 +17,22 @@ use crate::random::Random;
 /// A sync takes at least this long.
 const SYNC_MS: u64 = 1;
 
-/// A disk that stands still is asked this often.
+/// The interval between checks of a stalled disk.
 const ASK_EVERY: Duration = Duration::from_millis(10);
 
-/// What its errors name.
+/// The path that appears in errors.
 const FILE: &str = "/queen/log";
 
-/// What a disk is like.
+/// How a disk syncs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
-    /// How much longer a sync may take, in milliseconds.
+    /// The maximum random delay that is added to a sync, in milliseconds.
     pub(super) slow_ms: u64,
-    /// It says that it has synced what it has not: only to show that somebody notices.
+    /// Acknowledges writes before they are synced. Used only to test that the checkers catch this.
     pub(super) lies: bool,
 }
 
-/// The engine of one life of a queen. Clones are the same.
+/// The log engine of one queen process. Clones share their state.
 #[derive(Clone)]
 pub(super) struct SimulatedEngine(Arc<Inner>);
 
@@ -48,7 +48,7 @@ struct Inner {
 }
 
 impl SimulatedEngine {
-    /// Over what is durable, for a life.
+    /// Opens the durable contents `engine` for a starting process.
     pub(super) fn new(engine: MemoryEngine, diary: Diary, health: Health, life: Life, pace: Pace) -> Self {
         diary.finds(&engine);
         let random = Mutex::new(Random::new(life.random()));
@@ -56,8 +56,7 @@ impl SimulatedEngine {
         Self(Arc::new(Inner { engine, diary, health, life, random, pace, syncing, syncs }))
     }
 
-    /// The life is over. Of what was written and not synced, so many of a hundred changes are durable all the same, the
-    /// earlier ones; what the next life finds.
+    /// The contents after a crash in which the oldest `percent` % of the unsynced changes survive.
     pub(super) fn after_crash(&self, percent: u64) -> MemoryEngine {
         let waiting = self.0.engine.waiting();
         let survive = waiting * usize::try_from(percent.min(100)).unwrap_or(100) / 100;
@@ -65,8 +64,8 @@ impl SimulatedEngine {
         self.0.engine.restart()
     }
 
-    /// The same in the middle of a write; whether there was one. Of records that are written together only the first is
-    /// there; of a single one nothing, since what is there of it does not pass for a record.
+    /// The contents after a crash during a write, and whether a write was in progress. Of a torn batch only the first
+    /// record survives. A torn single record is lost, because a partial record is invalid.
     pub(super) fn after_torn_write(&self, percent: u64) -> (MemoryEngine, bool) {
         let waiting = self.0.engine.waiting();
         drop(self.after_crash(percent.min(99)));
@@ -79,7 +78,7 @@ impl SimulatedEngine {
         self.0.engine.waiting()
     }
 
-    /// Lets a sync begin, if none is under way.
+    /// Starts a sync if there are unsynced changes and none is running.
     fn kick(&self) {
         if self.0.engine.waiting() == 0 || self.0.syncing.swap(true, Ordering::Relaxed) {
             return;
@@ -107,8 +106,8 @@ impl SimulatedEngine {
         self.0.syncing.store(false, Ordering::Relaxed);
     }
 
-    /// Waits while the disk stands still. If the process stands still meanwhile, too, it begins anew for it: a queen who does
-    /// not run notices nothing.
+    /// Waits while the disk is stalled. If the process was paused meanwhile, the stall is recorded again, because a
+    /// paused queen cannot detect it.
     async fn wait_for_the_disk(&self) {
         let (mut asked_at, mut stalled) = (None, false);
         while self.0.health.is_stalled() {
@@ -124,7 +123,7 @@ impl SimulatedEngine {
         }
     }
 
-    /// A disk that lies says so before it has done anything.
+    /// If `Pace::lies` is set, reports the write as durable at once.
     fn early(&self, on_durable: OnDurable) -> OnDurable {
         if !self.0.pace.lies {
             return on_durable;

@@ -1,11 +1,11 @@
-//! The features that a seed draws, each independently, and how often two of them met in a run.
+//! The features that each seed draws independently, and how often each pair occurred in the same run.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::random::Random;
 
-/// Something that only some runs have.
+/// An optional workload or condition of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Feature {
     Workflows,
@@ -99,7 +99,7 @@ impl Pairs {
         }
     }
 
-    /// The pairs that never met.
+    /// The pairs that never took effect in the same run.
     pub(super) fn missing(&self) -> Vec<(Feature, Feature)> {
         pairs().filter(|pair| pair.0 != pair.1 && !self.0.contains_key(pair)).collect()
     }

@@ -1,4 +1,4 @@
-//! What everybody in a simulated run shares: the machines, the network, the chronicle, what was submitted, and whom to ask.
+//! The shared context of a simulated run: machines, network, history, submitted graphs and API clients.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,14 +20,14 @@ use crate::history::{Call, GraphShown, Phase, What};
 use crate::random::Random;
 use crate::work::{Came, Known, request};
 
-/// Where queens take clients and foragers, and their peers.
+/// The queens' port for clients and foragers. Peers use `RAFT_PORT`.
 pub(super) const HTTP_PORT: u16 = 7_100;
 pub(super) const RAFT_PORT: u16 = 7_200;
 
-/// A queen looks for a leader for 1.2 s before it says that there is none; a client waits a little longer.
+/// The client timeout. It exceeds the 1.2 s for which a queen waits for a leader before it returns an error.
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
 
-/// What everybody shares. Clones are the same.
+/// A handle to the context of a run. Clones share it.
 #[derive(Clone)]
 pub(super) struct Field(Arc<Parts>);
 
@@ -37,29 +37,29 @@ pub(super) struct Parts {
     pub(super) sink: Sink,
     pub(super) chronicle: Chronicle,
     queens: u16,
-    /// The queens first, by their ids.
+    /// The queens in id order, then the foragers.
     pub(super) machines: Vec<Arc<Machine>>,
-    /// A forager with the name of another one.
+    /// A forager that uses another forager's name.
     pub(super) impostor: Arc<Machine>,
-    /// Queens that may come later.
+    /// Spare queens that a membership fault can add.
     newcomers: Vec<Arc<Machine>>,
     next_newcomer: AtomicUsize,
-    /// What clients run in; no fault reaches them.
+    /// The process that runs the clients' tasks. No fault affects it.
     pub(super) clients: Life,
     pub(super) env: Env,
     pub(super) net: Net,
-    /// What clients present, if queens require tokens.
+    /// The clients' token, if queens require tokens.
     secret: Option<&'static str>,
     ops: AtomicU64,
     phase: AtomicU8,
-    /// Clients begin nothing new any more.
+    /// Set when clients must start no new work.
     rests: AtomicBool,
     known: Mutex<Known>,
-    /// Its receivers are the clients that work.
+    /// Each working client holds a receiver.
     working: watch::Sender<()>,
 }
 
-/// What a field is made of.
+/// The arguments of `Field::new`.
 pub(super) struct Ground {
     pub(super) time: Time,
     pub(super) fabric: Fabric,
@@ -140,38 +140,38 @@ impl Field {
         next
     }
 
-    /// A part of the run begins.
+    /// Starts a phase and records it.
     pub(super) fn enter(&self, phase: Phase, pen: &mut Pen) {
         self.phase.store(phase as u8, Ordering::Relaxed);
         pen.write(What::Phase { phase });
     }
 
-    /// Whether clients are to go on with new work.
+    /// Whether clients should start new work.
     pub(super) fn has_work(&self) -> bool {
         !self.rests.load(Ordering::Relaxed)
     }
 
-    /// Has clients begin nothing new.
+    /// Stops clients from starting new work.
     pub(super) fn rest(&self) {
         self.rests.store(true, Ordering::Relaxed);
     }
 
-    /// A client works until it drops this.
+    /// Returns a guard that marks a client as working until it is dropped.
     pub(super) fn begin_work(&self) -> watch::Receiver<()> {
         self.working.subscribe()
     }
 
-    /// Waits until no client has anything under way.
+    /// Waits until all guards from `begin_work` are dropped.
     pub(super) async fn work_is_over(&self) {
         self.working.closed().await;
     }
 
-    /// Whether the run goes on.
+    /// Whether the run has not yet reached `Phase::Closing`.
     pub(super) fn is_open(&self) -> bool {
         self.phase.load(Ordering::Relaxed) < Phase::Closing as u8
     }
 
-    /// What was submitted.
+    /// The graphs submitted so far.
     pub(super) fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -194,17 +194,17 @@ impl Field {
         &self.machines[usize::from(self.queens)..]
     }
 
-    /// Queens that may come later, or have come.
+    /// The spare queens, whether or not they have joined.
     pub(super) fn newcomers(&self) -> &[Arc<Machine>] {
         &self.newcomers
     }
 
-    /// One of them that nobody has asked for before, if there is one left.
+    /// Takes an unused spare queen, if one is left.
     pub(super) fn newcomer(&self) -> Option<Arc<Machine>> {
         self.newcomers.get(self.next_newcomer.fetch_add(1, Ordering::Relaxed)).cloned()
     }
 
-    /// All machines, with those that not everybody knows.
+    /// All machines, including the impostor and the spare queens.
     pub(super) fn everybody(&self) -> impl Iterator<Item = &Arc<Machine>> {
         self.machines.iter().chain([&self.impostor]).chain(&self.newcomers)
     }
@@ -219,30 +219,30 @@ impl Field {
         (1..=self.queens).collect()
     }
 
-    /// The same, beginning with one of them.
+    /// The ids of all queens, rotated to start at `first`.
     pub(super) fn queens_from(&self, first: u16) -> impl Iterator<Item = u16> + Clone + use<> {
         let queens = self.queens;
         (0..queens).map(move |next| 1 + (first - 1 + next) % queens)
     }
 
-    /// Some queen.
+    /// The id of a random queen.
     pub(super) fn any_queen(&self, random: &mut Random) -> u16 {
         1 + u16::try_from(random.below(u64::from(self.queens))).unwrap_or(0)
     }
 
-    /// A client of some queens.
+    /// A client that connects only to `queens`.
     pub(super) fn client(&self, queens: &[u16], patience: Duration) -> Client {
         self.client_as(queens, self.secret, patience)
     }
 
-    /// A client of some queens that presents this secret.
+    /// Like `client`, with `secret` as its token.
     pub(super) fn client_as(&self, queens: &[u16], secret: Option<&str>, patience: Duration) -> Client {
         let servers: Vec<String> = queens.iter().map(|queen| format!("http://{}", http(*queen))).collect();
         Client::new(self.env.clone(), self.net.clone(), &servers, secret.map(str::to_owned), patience)
             .expect("these are addresses")
     }
 
-    /// Asks a queen for something, and writes down that it was asked and what came of it.
+    /// Sends a request to a queen, and records the request and its outcome.
     pub(super) async fn ask(&self, pen: &mut Pen, queen: u16, call: &Call) -> Came {
         self.record(pen, queen, call, self.client(&[queen], PATIENCE).ask(&ask_for(call))).await
     }

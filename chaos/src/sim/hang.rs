@@ -1,4 +1,4 @@
-//! The disk of a leader hangs while all else is well: soon another queen leads, and takes what is submitted.
+//! Stalls the leader's disk in an otherwise healthy cluster. Another queen must take over and accept submissions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use super::machine::Machine;
 use crate::history::{Call, FaultKind, Goal, What};
 use crate::work::Came;
 
-/// All queens have what the leader has within this time; otherwise there may be no majority that could go on without her.
+/// How long to wait for all queens to catch up. Until they have, a majority without the leader may not exist.
 const EVEN_WITHIN: Duration = Duration::from_secs(10);
 
-/// Between two looks.
+/// The interval between checks of the queens' progress.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Its number; those of a plan are smaller.
+/// The fault's number, above those of the plan's faults.
 const FAULT: u64 = 1_000_000;
 
-/// Lets the disk of the leader hang until the others serve without her.
+/// Stalls the leader's disk until the other queens serve requests without it.
 pub(super) async fn hang(field: &Field, pen: &mut Pen) {
     let Some(leader) = leader_among_equals(field).await else { return };
     let on = format!("the disk of {} hangs", leader.name);
@@ -33,7 +33,7 @@ pub(super) async fn hang(field: &Field, pen: &mut Pen) {
     field.known().graphs.push(graph.clone());
     let mut asker = field.chronicle.pen("asker-hanging");
     closing::goal(pen, Goal::ServesAgain, async || {
-        // Whoever hangs has something to write, and the others take it all the same.
+        // This gives the stalled leader something to write. The others must still accept the submission.
         let came = field.ask(&mut asker, others[0], &Call::Submit { graph: graph.clone() }).await;
         ensure!(came == Came::Done, "a submission is not acknowledged");
         let successor = field.queens().iter().find(|queen| queen.leads() && queen.host != leader.host);
@@ -47,7 +47,7 @@ pub(super) async fn hang(field: &Field, pen: &mut Pen) {
     pen.write(What::FaultOff { fault: FAULT, confirmed_by });
 }
 
-/// Who leads, as soon as all queens have applied what she has.
+/// Waits until all queens have reached the leader's applied index, and returns the leader; `None` on timeout.
 pub(super) async fn leader_among_equals(field: &Field) -> Option<Arc<Machine>> {
     let until = Instant::now() + EVEN_WITHIN;
     while Instant::now() < until {

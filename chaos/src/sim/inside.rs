@@ -1,5 +1,5 @@
-//! Looks into processes while they run: how far queens are, what they applied, what leaders know of the logs of others,
-//! which foragers are lost, what is open, and how much waits in the queues of queens and foragers.
+//! Samples the internal state of running processes: Raft progress, applied entries, replication status, lost foragers,
+//! open attempts and queue lengths.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
@@ -16,16 +16,16 @@ use super::engine::SimulatedEngine;
 use super::field::Field;
 use crate::history::{AttemptName, Claim, Closer, EntryId, Membership, OpenAttempt, Progress, What};
 
-/// Between two looks.
+/// The sampling interval.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// All open attempts are written down at every so many looks.
+/// Open attempts are recorded once in this many samples.
 const OPEN_EVERY: usize = 10;
 
-/// What is read of a log at a time.
+/// The maximum size of one read of a log.
 const READ_BYTES: usize = 1 << 20;
 
-/// Looks until the run closes.
+/// Takes samples until the run closes.
 pub(super) async fn look(field: Field) {
     let mut looker = Looker { pen: field.chronicle.pen("inside"), known: Known::default() };
     for look in 0_usize.. {
@@ -48,17 +48,17 @@ pub(super) async fn look(field: Field) {
     }
 }
 
-/// What was written down last, so that nothing is written twice.
+/// The last recorded values, so that only changes are recorded.
 #[derive(Default)]
 struct Known {
     progress: BTreeMap<u16, Progress>,
     configuration: BTreeMap<u16, u64>,
-    /// By who says so, and of whom.
+    /// The term and matched index, by leader and follower.
     matched: BTreeMap<(u16, u16), (u64, u64)>,
     committed: BTreeMap<u16, EntryId>,
     applied: BTreeMap<u16, u64>,
     lost: BTreeSet<(u32, u64)>,
-    /// The most that has waited, by process and queue.
+    /// The greatest length so far, by process and queue.
     longest: BTreeMap<(String, &'static str), usize>,
 }
 
@@ -82,7 +82,7 @@ impl Looker {
     }
 
     fn note_progress(&mut self, queen: u16, life: u32, status: &ReplicaStatus, leads: bool) {
-        // The next leader may know of fewer commits than the last one told: what a queen once knew stays true.
+        // A new leader may report a lower commit index than its predecessor did, but committed entries stay so.
         let before = self.known.progress.get(&queen).filter(|before| before.life == life);
         let committed = before.map_or(0, |before| before.committed).max(status.commit_index.0);
         let progress = Progress {
@@ -93,7 +93,7 @@ impl Looker {
             snapshot: Some(status.snapshot_index.0),
             applied: status.applied_index.0,
             committed,
-            // Others may have been told of the commit of what they do not have yet.
+            // A follower's commit index may be ahead of its log.
             last: leads.then_some(status.last_index.0),
         };
         if self.known.progress.insert(queen, progress) != Some(progress) {
@@ -103,7 +103,7 @@ impl Looker {
 
     fn note_members(&mut self, queen: u16, status: &ReplicaStatus) {
         let index = status.configuration_index.0;
-        // What is not applied may be taken back, and another one may stand at its place.
+        // A membership entry that is not yet applied may still be truncated and replaced.
         if index > status.applied_index.0 || self.known.configuration.get(&queen) == Some(&index) {
             return;
         }
@@ -115,7 +115,7 @@ impl Looker {
         }
     }
 
-    /// Queues that are longer than they ever were.
+    /// Records each queue that has reached a new maximum length.
     fn note_queues(&mut self, process: &str, queues: impl IntoIterator<Item = QueueLength>) {
         for QueueLength { name, length, limit } in queues {
             let longest = self.known.longest.entry((process.to_owned(), name)).or_default();
@@ -127,7 +127,7 @@ impl Looker {
         }
     }
 
-    /// Each entry that was applied since the last look, as it stands in the log; what is purged already is left out.
+    /// Records a digest of each entry applied since the last sample, except those that are already purged.
     fn note_applied(&mut self, queen: u16, life: u32, upto: u64, engine: &SimulatedEngine) {
         let known = self.known.applied.entry(queen).or_default();
         let mut next = (*known + 1).max(engine.bounds().first);
@@ -146,13 +146,13 @@ impl Looker {
         }
     }
 
-    /// What a leader knows of the logs of others, and what she takes for committed.
+    /// Records the followers' matched indexes and the commit index, as a leader reports them.
     fn note_claims(&mut self, leader: u16, life: u32, status: &ReplicaStatus, engine: &SimulatedEngine) {
         for (id, member) in status.members.iter().filter(|(id, _)| **id != status.member) {
             let Some(upto) = member.matched_index.map(|index| index.0) else { continue };
             let (queen, term) = (small(*id), status.term);
             if self.known.matched.insert((leader, queen), (term, upto)) != Some((term, upto)) {
-                // In which of her lives she said so is not known any more.
+                // The leader does not know which of the follower's processes acknowledged this.
                 self.pen.write(What::Claim { queen, life: 0, claim: Claim::Matched { term, upto } });
             }
         }
@@ -174,7 +174,7 @@ impl Looker {
         }
     }
 
-    /// What is open at somebody ends with that one's lease at the latest, or with its disconnect grace.
+    /// Records the open attempts. Each closes at the latest when its forager's lease or its disconnect grace expires.
     fn note_open(&mut self, queen: u16, state: &State) {
         let attempts = state.foragers().flat_map(|forager| {
             forager.attempts().map(move |(attempt, _)| OpenAttempt {
@@ -197,7 +197,7 @@ impl Looker {
     }
 }
 
-/// How a forager is called by its number, which is all that queens say of it in some places.
+/// The history's name for a forager that a queen identifies only by number.
 pub(super) fn numbered(forager: u32) -> String {
     format!("forager number {forager}")
 }

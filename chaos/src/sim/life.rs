@@ -1,4 +1,4 @@
-//! One life of one process: its tasks, which can be held up together, and which end together.
+//! A simulated process from start to exit: a group of tasks that are paused, resumed and aborted together.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -13,23 +13,23 @@ use tokio::time::Instant;
 
 use crate::random::Random;
 
-/// Handles of tasks that have ended are dropped when so many have gathered.
+/// Handles of finished tasks are pruned after at least this many spawns.
 const GATHERED: usize = 256;
 
-/// Whoever has tasks run so often in one moment of simulated time turns in circles: that moment would never end.
+/// This many polls in one instant of simulated time indicate a busy loop, which would stop time forever.
 const MOST_IN_A_MOMENT: u64 = 100_000;
 
 thread_local! {
-    /// Whose task runs now.
+    /// The process whose task is being polled.
     static CURRENT: RefCell<Option<Life>> = const { RefCell::new(None) };
-    /// The moment, and how many tasks have run in it.
+    /// The current instant, and the number of polls in it.
     static MOMENT: Cell<(Option<Instant>, u64)> = const { Cell::new((None, 0)) };
 }
 
 /// openraft's runtime in a simulation.
 pub(super) type Runtime = SimulatedRuntime<Life>;
 
-/// A life. Clones are the same.
+/// One run of a simulated process. Clones share it.
 #[derive(Clone)]
 pub(super) struct Life(Arc<Inner>);
 
@@ -46,7 +46,7 @@ struct Tasks {
     next_look: usize,
     held: bool,
     over: bool,
-    /// Tasks that wanted to run while they were held up.
+    /// The tasks that were woken while the process was paused.
     waiting: Vec<Waker>,
 }
 
@@ -61,7 +61,7 @@ impl Life {
         }))
     }
 
-    /// Whose task runs now; nobody's where the simulation itself does something.
+    /// The process whose task is being polled; `None` in the harness's own code.
     pub(super) fn current() -> Option<Self> {
         CURRENT.with_borrow(Clone::clone)
     }
@@ -78,7 +78,7 @@ impl Life {
         self.0.random.lock().unwrap_or_else(PoisonError::into_inner).next()
     }
 
-    /// Runs a task until it ends or the life does.
+    /// Runs a task until it completes or the process ends.
     pub(super) fn spawn(&self, task: Task) {
         if !self.is_over() {
             let seeded = Runtime::scope(self.random(), task);
@@ -97,12 +97,12 @@ impl Life {
         handle
     }
 
-    /// No task runs until it is resumed; time goes on.
+    /// Pauses all tasks. Time continues to pass.
     pub(super) fn hold(&self) {
         self.tasks().held = true;
     }
 
-    /// All tasks go on.
+    /// Resumes all tasks.
     pub(super) fn resume(&self) {
         let mut tasks = self.tasks();
         tasks.held = false;
@@ -111,7 +111,7 @@ impl Life {
         waiting.into_iter().for_each(Waker::wake);
     }
 
-    /// Nothing of it runs any more when this returns. What its tasks hold is dropped in this moment of simulated time.
+    /// Aborts all tasks. None is polled again, and their resources are dropped before simulated time advances.
     pub(super) fn end(&self) {
         let mut tasks = self.tasks();
         tasks.over = true;
@@ -125,7 +125,7 @@ impl Life {
         self.tasks().over
     }
 
-    /// Whether its tasks may run now; if they may some time, the waker is told.
+    /// Whether tasks may be polled. If the process is paused, keeps `waker` to wake it on resume.
     fn may_run(&self, waker: &Waker) -> bool {
         let mut tasks = self.tasks();
         if tasks.held && !tasks.over {
@@ -134,7 +134,7 @@ impl Life {
         !tasks.held && !tasks.over
     }
 
-    /// One of its tasks runs.
+    /// Counts one poll, and panics on a busy loop.
     fn count(&self) {
         let (now, (moment, ran)) = (Some(Instant::now()), MOMENT.get());
         let ran = if moment == now { ran + 1 } else { 1 };
@@ -147,7 +147,7 @@ impl Life {
     }
 }
 
-/// What openraft spawns belongs to whoever runs.
+/// A task that openraft spawns belongs to the current process.
 impl TaskOwner for Life {
     fn spawn<F: Future<Output: Send + 'static> + Send + 'static>(future: F) -> JoinHandle<F::Output> {
         let owner = Self::current().expect("only tasks of processes spawn others");
@@ -161,7 +161,7 @@ impl fmt::Debug for Life {
     }
 }
 
-/// A task of a life.
+/// A task that is polled only while its process is running.
 struct Owned<F> {
     life: Life,
     future: Pin<Box<F>>,
@@ -172,7 +172,7 @@ impl<F: Future> Future for Owned<F> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         if !self.life.may_run(context.waker()) {
-            return Poll::Pending; // a task of a life that is over was aborted, and is not polled again
+            return Poll::Pending; // paused, or already aborted because its process ended
         }
         self.life.count();
         let before = CURRENT.replace(Some(self.life.clone()));

@@ -1,4 +1,4 @@
-//! Runs with other scheduling policies than the default, and a client who submits graphs with limits.
+//! Non-default scheduling policies, and a client that submits graphs with limits.
 
 use std::time::Duration;
 

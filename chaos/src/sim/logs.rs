@@ -1,4 +1,4 @@
-//! What daemons say in their logs, heard as it is said.
+//! Captures the daemons' log events for the trace, and derives history records from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
@@ -12,39 +12,39 @@ use super::inside::numbered;
 use super::life::Life;
 use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
 
-/// A queen says so when it takes office.
+/// Logged by a queen when it becomes leader.
 const LEADS: &str = "became leader";
 
-/// A forager says so when it has learnt of an epoch and can forget it no more.
+/// Logged by a forager once a new epoch is durable.
 const LEARNT: &str = "epoch persisted";
 
-/// A queen says so when she has answered a candidate.
+/// Logged by a queen when it grants a candidate its vote.
 const VOTED: &str = "vote granted";
 
-/// A queen says so when she has applied one.
+/// Logged by a queen when it applies a membership entry.
 const CONFIGURED: &str = "membership applied";
 
-/// A queen says so when she loads what another one has sent.
+/// Logged by a queen when it installs a snapshot from a leader.
 const INSTALLED: &str = "installing a snapshot";
 
-/// A leader says so when she answers a heartbeat.
+/// Logged by a leader when it responds to a heartbeat.
 const GRANTED: &str = "lease granted";
 
-/// A leader says so when she tells a forager.
+/// Logged by a leader when it confirms a result to a forager.
 const CONFIRMED: &str = "result confirmed";
 
-/// A leader says so when she puts it on its way.
+/// Logged by a leader when it sends an assignment to a forager.
 const SENT: &str = "sending assignment";
 
 /// How a leader's report of a regressed log begins.
 const REGRESSED: &str = "follower lost acknowledged entries";
 
-/// Foragers say so.
+/// This message and the next two are logged by foragers.
 const BEGINS: &str = "attempt started";
 const ENDED: &str = "attempt ended";
 const FORGOTTEN: &str = "result acknowledged";
 
-/// Hears what our crates say.
+/// A `tracing` subscriber for the events of Antfarm's crates.
 pub(super) struct Listener(pub(super) Chronicle);
 
 impl Subscriber for Listener {
@@ -91,7 +91,7 @@ struct Said {
 }
 
 impl Said {
-    /// What is to be written down because of it.
+    /// The history record for this log event, if it has one.
     fn follows(&self, life: &Life, now_us: u64) -> Option<What> {
         let number = |name| self.numbers.get(name).copied();
         let queen = || life.process().strip_prefix("queen-").and_then(|queen| queen.parse::<u16>().ok());
@@ -118,7 +118,7 @@ impl Said {
                 epoch: number("epoch")?,
                 forager: numbered(u32::try_from(number("forager")?).ok()?),
                 incarnation: number("incarnation")?,
-                // It counts from when the heartbeat was sent, which was before.
+                // An upper bound: the forager counts the lease from when it sent the heartbeat, which was earlier.
                 until_us: now_us + number("lease_ms")? * 1_000,
             }),
             SENT => {
@@ -148,7 +148,7 @@ impl Visit for Said {
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        // Whoever is written as it is displayed may be a number, too.
+        // A field that is logged with `Display` may also be a number.
         if let Ok(number) = format!("{value:?}").parse() {
             self.numbers.insert(field.name(), number);
         }
@@ -159,7 +159,7 @@ impl Visit for Said {
             let text = format!("{value:?}");
             self.voters = text.split(|digit: char| !digit.is_ascii_digit()).filter_map(|id| id.parse().ok()).collect();
         }
-        // A String takes all.
+        // Writing to a `String` cannot fail.
         let _ = if field.name() == "message" {
             write!(self.message, "{value:?}")
         } else {

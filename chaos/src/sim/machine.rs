@@ -1,4 +1,4 @@
-//! One machine with one daemon on it: started, killed, held up, and what is left of it in between.
+//! A simulated machine with one daemon, which can be started, killed or paused. Its disk survives restarts.
 
 mod data_copy;
 mod offline;
@@ -32,16 +32,16 @@ pub(super) enum Daemon {
     Forager(Box<ForagerConfig>),
 }
 
-/// A daemon ended, and nobody had ended it.
+/// Reports that a daemon exited without being killed.
 pub(super) struct Exit {
     pub(super) machine: usize,
     pub(super) life: u32,
     pub(super) why: String,
 }
 
-/// A machine.
+/// A host with its clocks, disk and daemon.
 pub(super) struct Machine {
-    /// Among all machines.
+    /// Its index among all machines.
     pub(super) number: usize,
     pub(super) name: String,
     pub(super) host: Host,
@@ -52,7 +52,7 @@ pub(super) struct Machine {
     secret: Option<&'static str>,
     limited: Option<Limited>,
     auto_prefetch: bool,
-    /// Of a queen; that of a forager stays empty.
+    /// Records a queen's disk events. It stays empty for a forager.
     diary: Diary,
     disk: SimulatedDisk,
     sink: Sink,
@@ -60,15 +60,15 @@ pub(super) struct Machine {
     exits: mpsc::UnboundedSender<Exit>,
     lives: AtomicU32,
     state: Mutex<State>,
-    /// Of a queen that has started.
+    /// The queen's handle, once it has started.
     handle: Handle,
-    /// What a forager that has started says of itself.
+    /// The forager's status, once it has started.
     status: Arc<Mutex<Option<watch::Receiver<Status>>>>,
-    /// It may end by itself.
+    /// Whether the daemon is allowed to exit by itself.
     dismissed: AtomicBool,
     /// The highest feature level of the build that a queen starts with next.
     next_level: AtomicU16,
-    /// A forager that starts runs shell commands.
+    /// Whether the forager allows shell commands, from its next start.
     pub(super) allow_shell: AtomicBool,
 }
 
@@ -78,21 +78,21 @@ struct State {
     random: Random,
     life: Option<Life>,
     engine: Option<SimulatedEngine>,
-    /// Of a queen that does not run: what is durable.
+    /// The durable log of a stopped queen.
     durable: MemoryEngine,
     pace: Pace,
-    /// What programs run in.
+    /// The process that runs the programs' tasks. It survives a restart of the daemon.
     programs: Life,
     keeper: SimulatedKeeper,
     boots: u32,
-    /// It stands still, whole: a daemon that is started now runs when it goes on.
+    /// Whether the machine is suspended. A daemon that is started meanwhile stays paused.
     is_suspended: bool,
     has_power: bool,
-    /// How many operations of the disk had failed when this life began.
+    /// The number of failed disk operations when the current daemon started.
     failed_before: u64,
 }
 
-/// Where and in what a machine is.
+/// The arguments of `Machine::new`.
 pub(super) struct Place {
     pub(super) number: usize,
     pub(super) name: String,
@@ -179,25 +179,25 @@ impl Machine {
         self.lives.load(Ordering::Relaxed)
     }
 
-    /// Whether it is a queen who believes that she leads.
+    /// Whether the daemon is a queen that considers itself the leader.
     pub(super) fn leads(&self) -> bool {
         self.handle.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(|handle| handle.leads())
     }
 
-    /// Looks into a queen who runs, and into her log.
+    /// Calls `f` with the queen's handle and log engine; `None` unless a queen is running.
     pub(super) fn look<T>(&self, f: impl FnOnce(&QueenHandle, &SimulatedEngine) -> T) -> Option<T> {
         let state = self.state();
         let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
         Some(f(handle.as_ref()?, state.engine.as_ref()?))
     }
 
-    /// What a forager who runs says of itself.
+    /// The forager's status; `None` unless a forager is running.
     pub(super) fn status(&self) -> Option<Status> {
         let status = self.status.lock().unwrap_or_else(PoisonError::into_inner);
         status.as_ref().map(|status| status.borrow().clone())
     }
 
-    /// Starts the daemon, if it does not run; whether it did not.
+    /// Starts the daemon, booting the machine if it lost power. Returns false if the daemon was already running.
     pub(super) fn start(&self) -> bool {
         let mut state = self.state();
         if state.life.is_some() {
@@ -229,12 +229,12 @@ impl Machine {
         true
     }
 
-    /// Ends the daemon. What it had written is there, as far as it had got to the machine's cache; whether it ran.
+    /// Kills the daemon. A random prefix of its unsynced log changes survives. Returns whether it was running.
     pub(super) fn kill(&self) -> bool {
         self.end(|engine, random| engine.after_crash(random.below(101)))
     }
 
-    /// The machine loses its power: what was not synced is lost, or a part of it; whether the daemon ran.
+    /// Cuts the power, which loses some or all unsynced changes. Returns whether the daemon was running.
     pub(super) fn cut_power(&self) -> bool {
         self.fabric.darken(self.host);
         let ran = self.end(|engine, random| engine.after_crash(if random.percent(50) { 0 } else { random.below(101) }));
@@ -245,7 +245,7 @@ impl Machine {
         ran
     }
 
-    /// The same, and what was being written is there in part; how many writes that is about.
+    /// Cuts the power and leaves the writes in progress incomplete. Returns the number of torn writes.
     pub(super) fn cut_power_in_a_write(&self) -> usize {
         self.fabric.darken(self.host);
         let mut torn = 0;
@@ -260,7 +260,7 @@ impl Machine {
         torn + self.disk.cut_power_in_a_write(&mut state.random)
     }
 
-    /// Its daemon is not wanted any more, and may end by itself.
+    /// Allows the daemon to exit by itself, because it is leaving the cluster.
     pub(super) fn dismiss(&self) {
         self.dismissed.store(true, Ordering::Relaxed);
     }
@@ -269,14 +269,14 @@ impl Machine {
         self.dismissed.load(Ordering::Relaxed)
     }
 
-    /// The daemon's tasks do not run until they are resumed; whether there are any.
+    /// Pauses the daemon's tasks. Returns whether it is running.
     pub(super) fn hold(&self) -> bool {
         let state = self.state();
         state.life.iter().for_each(Life::hold);
         state.life.is_some()
     }
 
-    /// The daemon goes on; on a machine that is suspended, only when that does.
+    /// Resumes the daemon's tasks, unless the machine is suspended.
     pub(super) fn resume(&self) {
         let state = self.state();
         if !state.is_suspended {
@@ -284,14 +284,14 @@ impl Machine {
         }
     }
 
-    /// The programs and their keeper stand still, too, and the monotonic clock.
+    /// Suspends the machine: pauses the programs and their keeper. `hold` pauses the daemon.
     pub(super) fn suspend(&self) {
         let mut state = self.state();
         state.is_suspended = true;
         state.programs.hold();
     }
 
-    /// The machine goes on after so long, unless it was started anew meanwhile.
+    /// Ends a suspension of length `after`, which the monotonic clock does not count. Does nothing after a reboot.
     pub(super) fn wake(&self, after: Duration) {
         let mut state = self.state();
         if std::mem::take(&mut state.is_suspended) {
@@ -300,7 +300,7 @@ impl Machine {
         }
     }
 
-    /// Buries a daemon that has ended; whether its disk had failed it, so that it had to end. Nothing if it is another life.
+    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `life` is not the current one.
     pub(super) fn bury(&self, life: u32) -> Option<bool> {
         let disk_failed = {
             let state = self.state();
@@ -311,7 +311,7 @@ impl Machine {
         Some(disk_failed)
     }
 
-    /// Changes that a queen has made and her disk has not synced.
+    /// The number of unsynced changes in the queen's log.
     pub(super) fn unsynced(&self) -> usize {
         self.state().engine.as_ref().map_or(0, SimulatedEngine::unsynced)
     }
@@ -323,7 +323,7 @@ impl Machine {
         let Some(life) = state.life.take() else { return false };
         life.end();
         if let Some(engine) = state.engine.take() {
-            // What is released tells those who wait for it, who are gone.
+            // This runs the callbacks of the surviving writes, but the tasks that waited for them are gone.
             state.durable = survive(&engine, &mut state.random);
         }
         true
@@ -389,7 +389,7 @@ impl Machine {
     }
 }
 
-/// What programs run in since the machine was started, and who keeps them.
+/// Creates the process for programs, and their keeper. Both last until the machine loses power.
 fn boot(name: &str, boots: u32, clocks: &Clocks, sink: &Sink, random: &mut Random) -> (Life, SimulatedKeeper) {
     let programs = Life::new(&format!("{name}-programs"), boots, Random::new(random.next()));
     let workshop = Programs { forager: name.to_owned(), env: env(&programs, clocks), sink: sink.clone() };

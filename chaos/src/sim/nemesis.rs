@@ -1,4 +1,4 @@
-//! Who breaks things: each fault of the plan at its time, confirmed by something that was measured.
+//! Injects each fault of the plan at its time, and records a measurement that confirms its effect.
 
 mod disturb;
 mod links;
@@ -18,10 +18,10 @@ use super::machine::Machine;
 use super::plan::{Fault, Trouble, Who};
 use crate::history::{FaultKind, What};
 
-/// Before the power goes in the middle of a write, syncs take so long: some write is under way then.
+/// How long the disk is stalled before a torn write, so that a write is in progress when the power fails.
 const BEFORE_A_TORN_WRITE: Duration = Duration::from_millis(60);
 
-/// Breaks what the plan says; returns when everything is as it was before, but for what has to come up again by itself.
+/// Injects all `faults`, and returns once each has ended. Restarted processes may still be recovering.
 pub(super) async fn torment(field: &Field, faults: &[Fault]) {
     let began = Instant::now();
     let mut running = JoinSet::new();
@@ -35,7 +35,7 @@ pub(super) async fn torment(field: &Field, faults: &[Fault]) {
     while running.join_next().await.is_some() {}
 }
 
-/// One fault.
+/// The injection of one fault.
 struct One {
     field: Field,
     fault: Fault,
@@ -54,7 +54,7 @@ impl One {
         pen.write(What::FaultOff { fault, confirmed_by });
     }
 
-    /// Breaks it, waits, mends it; what shows that it was broken.
+    /// Applies the fault, waits and undoes it. Returns the measurement that confirms it, if there is one.
     async fn hurt(&self, targets: &[Arc<Machine>]) -> Option<String> {
         let lasts = self.fault.lasts;
         match self.fault.trouble {
@@ -68,7 +68,7 @@ impl One {
                 (lives > 0).then(|| format!("{lives} ended, with {unsynced} changes that were not synced"))
             }
             Trouble::TornWrite(_) => {
-                // Writes take their time before the power goes, so that it goes in the middle of some.
+                // Stall first, so that some writes are in progress when the power fails.
                 stall(targets, BEFORE_A_TORN_WRITE).await;
                 let torn: usize = targets.iter().map(|machine| machine.cut_power_in_a_write()).sum();
                 sleep(lasts.max(Duration::from_millis(2))).await;
@@ -99,7 +99,7 @@ impl One {
         }
     }
 
-    /// To whom it happens.
+    /// Chooses the machines that the fault targets.
     fn targets(&self) -> Vec<Arc<Machine>> {
         let queens = self.field.queens();
         let any = self.number_below(queens.len());
@@ -145,7 +145,7 @@ impl One {
         }
     }
 
-    /// Who may suffer from it.
+    /// The machines that the fault may affect. The `FaultOn` record names them.
     fn sufferers<'a>(&'a self, targets: &'a [Arc<Machine>]) -> Vec<&'a Machine> {
         match self.fault.trouble {
             Trouble::Slow | Trouble::Lossy | Trouble::Replay => self.field.machines.iter().map(Arc::as_ref).collect(),
@@ -172,7 +172,7 @@ impl One {
         }
     }
 
-    /// Two machines.
+    /// Two different machines, chosen by the fault's `pick`.
     fn pair(&self) -> [&Arc<Machine>; 2] {
         let machines = &self.field.machines;
         let one = self.number_below(machines.len());
@@ -212,7 +212,7 @@ impl One {
     }
 }
 
-/// Ends processes in some way, and starts them again; how many ran.
+/// Stops the targets with `how`, and restarts them after `lasts`. Returns how many were running.
 async fn kill(targets: &[Arc<Machine>], lasts: Duration, how: fn(&Machine) -> bool) -> usize {
     let ended = targets.iter().filter(|machine| how(machine)).count();
     sleep(lasts.max(Duration::from_millis(2))).await;
@@ -250,7 +250,7 @@ async fn sicken(targets: &[Arc<Machine>], illness: Illness, lasts: Duration) -> 
     (operations > 0).then(|| format!("{operations} operations failed"))
 }
 
-/// All kinds that a plan can ask for.
+/// All kinds of fault that a plan can contain.
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind::Kill,
     FaultKind::Stop,

@@ -1,7 +1,7 @@
 //! The simulated network: streams between hosts over links that can be cut, slow or lossy in one direction or both.
 //!
-//! Streams are what TCP gives: bytes in order, late, or none at all. What is sent over a link that is cut waits as if it
-//! were sent again and again; when the link heals it arrives, or the connection has been given up meanwhile.
+//! Streams behave like TCP: bytes arrive in order, possibly late, or not at all. Data on a cut link is held, as if it
+//! were being retransmitted. When the link heals, either the data arrives or the connection is reset.
 
 mod fabric;
 mod link;
@@ -26,24 +26,24 @@ pub(super) use link::{Shape, Weather};
 pub(super) struct Host(pub(super) u16);
 
 impl Host {
-    /// The address of a port.
+    /// The address of a port on this host.
     pub(super) fn address(self, port: u16) -> String {
         format!("10.0.0.{}:{port}", self.0)
     }
 
-    /// Whose address that is.
+    /// The host in an address.
     fn of(address: &str) -> Option<Self> {
         let (host, _) = address.split_once(':')?;
         host.strip_prefix("10.0.0.")?.parse().ok().map(Self)
     }
 }
 
-/// Connections that wait to be taken; more are refused.
+/// The maximum number of connections that wait to be accepted. Further ones are refused.
 const BACKLOG: usize = 256;
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// The network as a host sees it.
+/// The `Net` for processes on `host`.
 pub(super) fn net(fabric: &Fabric, host: Host) -> Net {
     Net::new(View { fabric: fabric.clone(), host })
 }
@@ -84,7 +84,7 @@ impl Listener for Accepting {
         Box::pin(async move { self.incoming.recv().await.ok_or_else(|| io::ErrorKind::BrokenPipe.into()) })
     }
 
-    /// Queens count as presenting their certificates at the HTTP port. Their hosts have the numbers of their ids.
+    /// Simulates client certificates: a queen that connects to an HTTP port has its host number as its identity.
     fn accept_peer(&mut self) -> Pending<'_, Handshake> {
         Box::pin(async move {
             let (stream, address) = self.accept().await?;

@@ -115,7 +115,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Both programs are running in these attempts, and none has ever overlapped with its successor.
+    /// Checks that each program is running in the given attempt, and that no two of its attempts ever overlapped.
     fn expect_attempts(&self, graced: u32, plain: u32) -> anyhow::Result<()> {
         let ledger = self.field.sink.lines();
         for (graph, attempts) in [("graced", graced), ("plain", plain)] {

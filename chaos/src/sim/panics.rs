@@ -1,4 +1,4 @@
-//! Panics of simulated daemons: a runtime swallows them, and a build that aborts says no seed.
+//! Captures panics of simulated daemons. The runtime would swallow them, or an abort would hide the seed.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Once;
@@ -9,7 +9,7 @@ thread_local! {
     static HEARD: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// From now on panics of this thread are those of a seed.
+/// Starts collecting this thread's panics, and attributes them to `seed`.
 pub(super) fn listen(seed: u64) {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -26,7 +26,7 @@ pub(super) fn listen(seed: u64) {
     HEARD.take();
 }
 
-/// What was heard since.
+/// Stops collecting, and returns the panics since `listen`.
 pub(super) fn heard() -> Vec<String> {
     RUNNING.set(None);
     HEARD.take()

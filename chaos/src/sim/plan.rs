@@ -1,4 +1,4 @@
-//! What a seed decides before anything runs: how large the cluster is, how fast, and which faults come when.
+//! The plan that a seed generates before the run: the cluster's size and speed, and the schedule of faults.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use super::slow::{Conditions, ENTRIES_KEPT};
 use crate::history::FaultKind;
 use crate::random::Random;
 
-/// Work without faults comes first, for so long.
+/// The duration of the fault-free phase at the start.
 pub(super) const CALM: Duration = Duration::from_millis(1_500);
 
-/// Of a hundred stalls of a disk, so many take so much longer.
+/// The percentage of disk stalls that are extended by `LONG_STALL`.
 const LONG_STALL_PERCENT: u64 = 25;
 const LONG_STALL: Duration = Duration::from_secs(6);
 
@@ -28,7 +28,7 @@ const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 /// L10 is stated for a fixed load and no other fault.
 const NOT_SLOW: [Feature; 3] = [Feature::Workflows, Feature::Schedules, Feature::HangingDisk];
 
-/// A run of a seed.
+/// The parameters of one run.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
     pub(super) seed: u64,
@@ -36,23 +36,23 @@ pub(super) struct Plan {
     pub(super) queens: u16,
     pub(super) foragers: u16,
     pub(super) clients: usize,
-    /// Between two operations of a client, at most.
+    /// The maximum pause between two operations of a client.
     pub(super) pause_ms: u64,
-    /// How much longer a sync of a queen's disk may take.
+    /// The maximum random delay that is added to a sync of a queen's log.
     pub(super) sync_ms: u64,
-    /// Whether disks say that they have synced what they have not. No seed decides that.
+    /// Whether disks acknowledge writes before syncing them. Only tests set this.
     pub(super) disks_lie: bool,
-    /// Wall clocks are wrong by at most so much, as long as nobody sets them.
+    /// The maximum error of a wall clock that no fault has stepped.
     pub(super) skew_ms: u64,
-    /// Those of queens by so much more, and nobody knows. No seed decides that.
+    /// An additional error of the queens' clocks, which is hidden from the checkers. Only tests set this.
     pub(super) untold_skew_ms: i64,
-    /// Bytes of the log between two snapshots.
+    /// The minimum number of log bytes between two snapshots.
     pub(super) snapshot_floor: u64,
     pub(super) entries_kept: u64,
     pub(super) faults: Vec<Fault>,
     /// Sustained slow links and disks, which take the place of the faults.
     pub(super) slow: Option<Conditions>,
-    /// What becomes of the other queens when a majority must go on without faults.
+    /// How the other queens fail during the phase in which only a majority is healthy.
     pub(super) minority: Minority,
     /// This many queens run an older build until their first restart.
     pub(super) old_queens: u16,
@@ -63,68 +63,68 @@ pub(super) struct Plan {
     pub(super) work_budget: Option<u32>,
 }
 
-/// Something goes wrong.
+/// One scheduled fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fault {
-    /// Its place in the plan of its seed.
+    /// Its position in the seed's full plan.
     pub(super) number: u64,
-    /// From the end of the calm on.
+    /// Its start, measured from the start of the planned faults.
     pub(super) at: Duration,
     pub(super) lasts: Duration,
     pub(super) trouble: Trouble,
-    /// Decides what is left open.
+    /// A random number that decides the remaining details, such as which follower is hit.
     pub(super) pick: u64,
 }
 
-/// What goes wrong.
+/// The action of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trouble {
-    /// The process ends, and is started again.
+    /// The process is killed and restarted.
     Kill(Who),
-    /// The machine ends with it.
+    /// The machine loses power and reboots.
     PowerLoss(Who),
-    /// The machine ends in the middle of a write.
+    /// The machine loses power during a write.
     TornWrite(Who),
-    /// The process stands still; its machine does not.
+    /// The process is paused while its machine keeps running.
     Stop(Who),
     /// The machine is suspended with everything on it.
     Suspend(Who),
-    /// Nothing goes to anybody, or comes from there.
+    /// All links to and from it are cut.
     Isolate(Who),
     /// What it sends is lost.
     Mute(Who),
     /// What is sent to it is lost.
     Deafen(Who),
-    /// Two queens are cut from each other, and both hear the others.
+    /// The link between the leader and one follower is cut. Both still reach the other queens.
     Bridge,
-    /// The links of a queen come and go.
+    /// A follower's links go down and up repeatedly.
     Flap,
-    /// A forager hears every queen but the leader.
+    /// A forager can reach every queen except the leader.
     CutForagerFromLeader,
-    /// Everything is late, each message by another time.
+    /// Every message is delayed by a random time.
     Slow,
-    /// Some of what is sent has to be sent again.
+    /// Some messages are lost and retransmitted.
     Lossy,
     /// All connections between two machines break.
     Break,
     DiskStall(Who),
     DiskError(Who),
     DiskFull(Who),
-    /// A wall clock is set.
+    /// A wall clock is stepped.
     ClockJump(Who),
-    /// Another forager comes with the name of one that is there.
+    /// A second forager starts with a name that is in use.
     Impostor,
-    /// Somebody sends what means nothing.
+    /// A queen receives random bytes.
     Garbage,
-    /// Somebody says again what was said on another connection.
+    /// The first bytes of an earlier connection are sent again on a new one.
     Replay,
     /// Leadership is handed over.
     Transfer,
-    /// A queen is added, votes, and goes for good.
+    /// A queen is added, promoted to voter and removed.
     Newcomer,
 }
 
-/// To whom.
+/// The target of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Who {
     Leader,
@@ -135,7 +135,7 @@ pub(super) enum Who {
     AllForagers,
 }
 
-/// What becomes of queens without a majority.
+/// How the queens outside the healthy majority fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Minority {
     Dead,
@@ -148,10 +148,10 @@ impl Minority {
     const ALL: [Self; 4] = [Self::Dead, Self::Isolated, Self::Mute, Self::Deaf];
 }
 
-/// How many queens there are: mostly three.
+/// The cluster sizes to draw from, mostly three.
 const QUEENS: [u16; 6] = [3, 3, 3, 3, 4, 5];
 
-/// Everything that can go wrong, with how often it is drawn.
+/// All faults, with their relative weights.
 const TROUBLES: &[(u64, Trouble)] = &[
     (6, Trouble::Kill(Who::Leader)),
     (3, Trouble::Kill(Who::Follower)),
@@ -199,7 +199,7 @@ const TROUBLES: &[(u64, Trouble)] = &[
 ];
 
 impl Plan {
-    /// What a seed decides.
+    /// The plan of a seed, with the features that the seed draws.
     pub(super) fn of(seed: u64) -> Self {
         Self::with_features(seed, Features::draw(seed))
     }
@@ -213,7 +213,7 @@ impl Plan {
     pub(super) fn with_features(seed: u64, features: Features) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_c1a5_7e12_0001);
         let faults_for = Duration::from_millis(8_000 + random.below(17_000));
-        // A part of all troubles, so that seeds differ in kind and not only in order.
+        // Use a random subset, so that seeds differ in their kinds of fault and not only in their order.
         let share = 25 + random.below(65);
         let mut drawn: Vec<(u64, Trouble)> = TROUBLES.iter().copied().filter(|_| random.percent(share)).collect();
         if drawn.is_empty() {
@@ -269,19 +269,19 @@ impl Plan {
         if all_slow || seed % SLOW_EVERY == SLOW_EVERY - 1 { Self::slow(seed) } else { Self::of(seed) }
     }
 
-    /// The same with no other faults than these.
+    /// Keeps only the faults with these numbers.
     pub(super) fn only(mut self, numbers: &[u64]) -> Self {
         self.faults.retain(|fault| numbers.contains(&fault.number));
         self
     }
 
-    /// Whether the wall clock of a queen is set.
+    /// Whether any fault steps a queen's wall clock.
     pub(super) fn sets_clocks_of_queens(&self) -> bool {
         let queens = |who| !matches!(who, Who::Forager | Who::AllForagers);
         self.faults.iter().any(|fault| matches!(fault.trouble, Trouble::ClockJump(who) if queens(who)))
     }
 
-    /// The kinds of fault that it asks for.
+    /// The distinct kinds of its faults.
     pub(super) fn kinds(&self) -> Vec<FaultKind> {
         let mut kinds: Vec<FaultKind> = self.faults.iter().flat_map(|fault| fault.trouble.kinds()).copied().collect();
         kinds.sort_unstable();
@@ -301,17 +301,17 @@ fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, Trouble)],
         }
         place -= weight;
     }
-    // Cluster time follows a majority of clocks, and leases must not.
+    // Cluster time follows a majority of clocks. Step a majority, to check that leases do not follow it.
     if trouble == Trouble::ClockJump(Who::Follower) && number.is_multiple_of(2) {
         trouble = Trouble::ClockJump(Who::Majority);
     }
-    // At once, for a moment, or longer than a lease.
+    // Very short, medium, or around a lease and longer.
     let lasts = match random.below(10) {
         0..3 => 10 + random.below(90),
         3..8 => 200 + random.below(1_800),
         _ => 2_000 + random.below(4_000),
     };
-    // Some disks stand still for much longer than an election takes.
+    // Some disk stalls last much longer than an election.
     let more = if matches!(trouble, Trouble::DiskStall(_)) && random.percent(LONG_STALL_PERCENT) {
         LONG_STALL
     } else {
@@ -338,7 +338,7 @@ impl Trouble {
             Self::Isolate(_) | Self::Bridge | Self::CutForagerFromLeader => &[FaultKind::Partition],
             Self::Mute(_) | Self::Deafen(_) => &[FaultKind::OneWay],
             Self::Flap => &[FaultKind::Flapping],
-            // Connections are late by different times: what is sent on one overtakes what was sent before on another.
+            // Each connection gets its own delay, so a message can overtake an earlier one on another connection.
             Self::Slow => &[FaultKind::Delay, FaultKind::Reordering],
             Self::Lossy | Self::Break => &[FaultKind::Loss],
             Self::DiskStall(_) => &[FaultKind::DiskStall],

@@ -1,4 +1,4 @@
-//! What simulated runs contained, and whether it was what they were to contain.
+//! Statistics of simulated runs, and the check that they covered every fault and every pair of features.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,10 +9,10 @@ use super::run::Finished;
 use super::world::{MODEL_SLOTS, PREFETCH};
 use crate::history::{Evidence, FaultKind, ForagerSeen, Goal, Line, Mark, Tool, What, When};
 
-/// Under so many seeds, chance alone may have left out a kind of fault.
+/// The minimum number of seeds for the fault coverage check. With fewer, a kind may be missing by chance.
 const ENOUGH_SEEDS: u64 = 50;
 
-/// The same for a pair of features. The rarest ones meet in about one seed of a hundred.
+/// The minimum number of seeds for the pair coverage check. The rarest pairs occur in about 1 % of the seeds.
 const ENOUGH_SEEDS_FOR_PAIRS: u64 = 1_000;
 
 const FEATURES: [&str; 9] = [
@@ -36,16 +36,16 @@ const GOALS: [(Goal, Feature); 5] = [
     (Goal::Resubmission, Feature::LateResubmission),
 ];
 
-/// What runs contained.
+/// Totals over one or more runs.
 #[derive(Debug, Default)]
 pub(super) struct Report {
     pub(super) seeds: u64,
     simulated: Duration,
     elections: u64,
-    /// How often each kind was asked for, and how often it was confirmed.
+    /// How often each kind was injected, and how often it was confirmed.
     faults: BTreeMap<FaultKind, (u64, u64)>,
     commits: u64,
-    /// That were assigned, and that left a mark in the ledger.
+    /// Assigned attempts. `started` counts those with a `Start` line in the ledger.
     attempts: u64,
     started: u64,
     submissions: u64,
@@ -65,7 +65,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// What one run contained.
+    /// The statistics of one run.
     pub(super) fn of(finished: &Finished) -> Self {
         let evidence = &finished.evidence;
         let mut report = Self {
@@ -134,18 +134,18 @@ impl Report {
         self.pairs.add(&other.pairs);
     }
 
-    /// The kinds of fault that were asked for, or should have been among so many seeds, and never happened.
+    /// Those of `kinds` that were never confirmed. Empty if there were too few seeds.
     pub(super) fn missing(&self, kinds: &[FaultKind]) -> Vec<FaultKind> {
         let fired = |kind: &FaultKind| self.faults.get(kind).is_some_and(|(_, fired)| *fired > 0);
         kinds.iter().copied().filter(|kind| self.seeds >= ENOUGH_SEEDS && !fired(kind)).collect()
     }
 
-    /// The pairs of features that should have met among so many seeds, and never did.
+    /// The pairs of features that never took effect in the same run. Empty if there were too few seeds.
     pub(super) fn missing_pairs(&self) -> Vec<(Feature, Feature)> {
         if self.seeds >= ENOUGH_SEEDS_FOR_PAIRS { self.pairs.missing() } else { Vec::new() }
     }
 
-    /// How much faster than the clock on the wall it was.
+    /// Simulated time divided by the real time `took`.
     pub(super) fn ratio(&self, took: Duration) -> f64 {
         self.simulated.as_secs_f64() / took.as_secs_f64().max(f64::EPSILON)
     }

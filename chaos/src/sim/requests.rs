@@ -32,7 +32,7 @@ const PROPERTY: &str = "S38 linearizable writes";
 
 const CHANGES_PER_CALLER: u32 = 10;
 
-/// What a seed decides. Any six consecutive seeds have every combination.
+/// The conditions of a seed. Any six consecutive seeds cover every combination that is used.
 #[derive(Debug, Clone, Copy)]
 struct Conditions {
     level: FeatureLevel,
@@ -48,7 +48,7 @@ pub(crate) fn play(seed: u64) -> Result<(), Violation> {
     check(seed).map(drop)
 }
 
-/// Plays these seeds, and fails if a route never succeeded.
+/// Runs these seeds. Fails on a violation, or if a route never succeeded in six or more seeds.
 pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
     let mut changes = Vec::new();
     for seed in seeds.clone() {

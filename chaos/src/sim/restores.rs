@@ -185,7 +185,7 @@ impl Scene<'_> {
         members.map(|queen| queen.host.0).collect()
     }
 
-    /// Waits until every queen has what any of them has applied now, so that each can be the survivor.
+    /// Waits until every queen has reached the highest applied index, so that any of them can be the survivor.
     async fn await_catch_up(&self) -> anyhow::Result<()> {
         let wanted = last_fence(&self.field);
         let has_caught_up = |queen: &Machine| read(queen, applied_fence) >= Some(wanted);

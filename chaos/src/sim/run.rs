@@ -1,4 +1,4 @@
-//! One seed: calm, faults, a majority without faults, healing, restores, and a scan of what is durable.
+//! Runs one seed through its phases: calm, faults, a healthy majority, healing, restores and a durability scan.
 
 mod operators;
 
@@ -31,25 +31,25 @@ use crate::random::Random;
 use crate::work::PROGRAMS;
 pub(super) use operators::Operators;
 
-/// A cluster is up within this time.
+/// The time limit for a cluster to start.
 const UP_WITHIN: Duration = Duration::from_secs(30);
 
-/// A daemon that has ended is started again after so long, as a service manager does it.
+/// The delay before a daemon that exited is restarted, as a service manager would do.
 const AGAIN_AFTER: Duration = Duration::from_millis(700);
 
-/// How long a majority without faults must go on.
+/// How long the healthy majority must keep serving.
 const CORE_FOR: Duration = Duration::from_secs(3);
 
-/// For so long the work goes on when all is well again: whoever was away catches up meanwhile.
+/// How long clients keep working after healing, so that queens catch up under load.
 const LOAD_FOR: Duration = Duration::from_millis(1_500);
 
-/// For so long the power of all queens is away before the scan.
+/// How long all queens stay without power before the scan.
 const DARK_FOR: Duration = Duration::from_millis(50);
 
-/// What a run left.
+/// The results of a run.
 pub(super) struct Finished {
     pub(super) evidence: Evidence,
-    /// Everything in the order in which it happened.
+    /// All records and log lines in chronological order.
     pub(super) trace: String,
     pub(super) simulated: Duration,
     pub(super) network: Counts,
@@ -58,7 +58,7 @@ pub(super) struct Finished {
     pub(super) marked: Features,
 }
 
-/// Runs a plan, from nothing and to the end.
+/// Runs a plan on a new cluster, through all phases.
 pub(super) fn run(plan: &Plan) -> anyhow::Result<Finished> {
     run_script(plan, play)
 }
@@ -95,7 +95,7 @@ pub(super) fn run_script(
     }))
 }
 
-/// The course of events.
+/// The standard script: all phases in order.
 async fn play(field: &Field, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>) -> anyhow::Result<()> {
     let mut random = Random::new(plan.seed ^ 0x0dd5_eed5);
     let mut pen = field.chronicle.pen("nemesis");
@@ -170,7 +170,7 @@ fn mark_changes(field: &Field, plan: &Plan) {
     }
 }
 
-/// A majority must go on whatever becomes of the other queens.
+/// Checks that the smallest majority keeps serving while the other queens are dead or cut off.
 async fn core(field: &Field, plan: &Plan, pen: &mut Pen, random: &mut Random) {
     let mut majority: Vec<u16> = field.queens_from(field.any_queen(random)).collect();
     let minority = majority.split_off(majority.len() / 2 + 1);
@@ -186,7 +186,7 @@ async fn core(field: &Field, plan: &Plan, pen: &mut Pen, random: &mut Random) {
     let hosts: Vec<Host> = minority.iter().map(|queen| machine(queen).host).collect();
     each_link(field, plan.minority, &hosts, Fabric::cut);
     closing::serves(field, pen, &majority, "fresh-core").await;
-    // Who is dead may be started again by the one who looks after processes; whoever is cut off stays so.
+    // A dead queen might be restarted by `keep_up`, but a queen that is cut off stays unreachable.
     if plan.queens % 2 == 1 && plan.minority != Minority::Dead {
         ask_too_much(field, &majority).await;
     }
@@ -198,17 +198,16 @@ async fn core(field: &Field, plan: &Plan, pen: &mut Pen, random: &mut Random) {
     }
 }
 
-/// Somebody asks for the removal of a member without whom there would be no quorum, which is to be refused: otherwise the
-/// others stand still.
+/// Requests the removal of a member that the quorum needs. The cluster must refuse, or it would lose its quorum.
 async fn ask_too_much(field: &Field, majority: &[u16]) {
     let follower = majority.iter().find(|queen| !field.queens()[usize::from(**queen) - 1].leads());
     if let Some(follower) = follower {
-        // What comes of it is seen by what the majority does afterwards.
+        // The next availability check shows whether it was refused.
         let _ = field.client(majority, PATIENCE).remove_member(u64::from(*follower), false).await;
     }
 }
 
-/// Does something with each link between a minority and everybody, in the directions in which they are cut.
+/// Applies `act` to each link between `hosts` and the other machines, in the directions that `minority` cuts.
 fn each_link(field: &Field, minority: Minority, hosts: &[Host], act: fn(&Fabric, Host, Host)) {
     let (from, to) = match minority {
         Minority::Dead => (false, false),
@@ -228,7 +227,7 @@ fn each_link(field: &Field, minority: Minority, hosts: &[Host], act: fn(&Fabric,
     }
 }
 
-/// Everybody is started who does not run, and answers.
+/// Starts every stopped daemon, and waits until all queens respond.
 async fn heal(field: &Field) -> anyhow::Result<()> {
     for machine in &field.machines {
         machine.start();
@@ -244,7 +243,7 @@ async fn heal(field: &Field) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The power of all queens goes at once: what was acknowledged must be there afterwards.
+/// Power-cycles all queens at once and reads the final state, which must hold all acknowledged data.
 async fn scan(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
     for queen in field.queens() {
         queen.cut_power();
@@ -254,7 +253,7 @@ async fn scan(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
     closing::final_reads(field, pen).await
 }
 
-/// Starts again what ends by itself, and writes it down if it had no reason to end.
+/// Restarts daemons that exit, except dismissed ones. Records each exit that a disk failure does not explain.
 async fn keep_up(field: Field, mut exited: mpsc::UnboundedReceiver<Exit>) {
     let mut pen = field.chronicle.pen("warden");
     while let Some(Exit { machine, life, why }) = exited.recv().await {
@@ -275,7 +274,7 @@ async fn start_again(machine: Arc<Machine>) {
     machine.start();
 }
 
-/// Waits for all foragers, and gives the programs their manifests.
+/// Waits until all foragers are ready, and registers the programs' manifests.
 pub(super) async fn come_up(field: &Field, plan: &Plan) -> anyhow::Result<()> {
     let until = Instant::now() + UP_WITHIN;
     let client = field.client(&field.queen_ids(), UP_WITHIN);

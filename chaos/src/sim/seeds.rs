@@ -1,4 +1,4 @@
-//! Seeds that are run by several threads, each seed by one of them and by itself.
+//! Distributes a series of seeds over threads. Each seed runs independently on one thread.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,10 +9,10 @@ use super::plan::Plan;
 use super::report::Report;
 use super::verdict::{Verdict, Violated, judge};
 
-/// Between two signs of life.
+/// The interval between progress messages.
 const SAY_EVERY: Duration = Duration::from_secs(15);
 
-/// Seeds that are run.
+/// A range of seeds to run, and their results so far.
 pub(super) struct Seeds {
     next: AtomicU64,
     end: u64,
@@ -36,7 +36,7 @@ impl Seeds {
         Self { next, end, all_slow, keep_going: false, began, done: Mutex::new(done) }
     }
 
-    /// Runs one seed after the other, until there is none left or something is violated.
+    /// Runs seeds until none is left. A violation stops the series unless `keep_going` is set.
     pub(super) fn work(&self) {
         loop {
             let seed = self.next.fetch_add(1, Ordering::Relaxed);
@@ -67,7 +67,7 @@ impl Seeds {
         }
     }
 
-    /// What all seeds contained, how long they took, and what the first of them violates.
+    /// The totals of the sound seeds, the elapsed time, and the violation with the lowest seed.
     pub(super) fn end(&self) -> (Report, Duration, Option<Violated>) {
         let mut done = self.done.lock().unwrap_or_else(PoisonError::into_inner);
         (std::mem::take(&mut done.report), self.began.elapsed(), done.violated.take())

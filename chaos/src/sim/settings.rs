@@ -9,7 +9,7 @@ use super::features::Feature;
 use super::plan::{Fault, Plan, Trouble, Who};
 use crate::random::Random;
 
-/// Share of the starts at which a queen has a file that the others probably do not have.
+/// The percentage of starts at which a queen is one revision ahead, and so probably differs from the others.
 const STRAY_PERCENT: u64 = 20;
 
 /// `lease.ttl` and `lease.heartbeat` of each revision of the file, in milliseconds.

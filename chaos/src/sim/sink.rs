@@ -1,4 +1,4 @@
-//! The ledger of a simulation: what tools did, on a disk that no fault touches, by the true time.
+//! The ledger of a simulated run. No fault affects it, and its timestamps are the true time.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,15 +8,15 @@ use antfarm_storage::{Disk, DiskLock, DiskWriter, MemoryDisk, StorageError};
 use super::clock::Time;
 use crate::history::Line;
 
-/// Where tools find it, on every machine.
+/// The ledger's path on every machine.
 pub(super) const LEDGER: &str = "/ledger";
 
-/// The ledger. Clones are the same.
+/// The ledger. Clones share it.
 #[derive(Debug, Clone)]
 pub(super) struct Sink {
     time: Time,
     text: Arc<Mutex<Vec<u8>>>,
-    /// For its lock alone.
+    /// Used only for its file lock.
     lock: MemoryDisk,
 }
 
@@ -25,7 +25,7 @@ impl Sink {
         Self { time, text: Arc::default(), lock: MemoryDisk::new() }
     }
 
-    /// Adds a line, with the true time in the place of what its writer takes for it.
+    /// Appends a line, replacing the writer's timestamp with the true time.
     pub(super) fn write(&self, line: Line) {
         let line = Line { at: self.time.wall_ms(), ..line };
         let mut text = self.text.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,7 +43,7 @@ impl Sink {
         lines.map(|line| serde_json::from_slice(line).expect("only lines are written")).collect()
     }
 
-    /// For the tools of a forager on that machine, whatever name the forager goes by.
+    /// A writer that attributes lines to `machine`, whichever name its forager uses.
     pub(super) fn writer(&self, machine: &str) -> Box<dyn DiskWriter> {
         Box::new(Writer { sink: self.clone(), machine: machine.to_owned() })
     }

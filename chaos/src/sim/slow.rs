@@ -18,7 +18,7 @@ use crate::history::{Call, FaultKind, Goal, GraphSpec, NodeSpec, Tool, What};
 use crate::random::Random;
 use crate::work::Came;
 
-/// The number of the conditions as a fault. Planned faults have lower numbers.
+/// The fault number under which the slow conditions are recorded. Planned faults have lower numbers.
 const FAULT: u64 = 2_000_000;
 
 /// The default of `antfarm --timeout`.
@@ -44,7 +44,7 @@ pub(super) struct Conditions {
     failure: Failure,
 }
 
-/// What ends a leadership.
+/// How the leader fails in the failover step.
 #[derive(Debug, Clone, Copy)]
 enum Failure {
     Kill,
@@ -217,7 +217,7 @@ async fn submit_large(field: &Field, pen: &mut Pen, leader: Host, follower: Host
     Ok(())
 }
 
-/// Waits until every queen has applied what any has now.
+/// Waits until every queen has reached the currently highest applied index.
 async fn catch_up(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
     let applied = || field.queens().iter().map(|queen| status(queen).ok().map(|status| status.applied_index));
     let wanted = applied().max();

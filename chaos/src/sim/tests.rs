@@ -1,4 +1,4 @@
-//! A seed gives the same bytes twice, and the world of a simulation is as it says.
+//! Tests of the simulator itself: determinism, fault models and regression seeds.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,12 +22,12 @@ use super::run::run;
 use super::verdict::{Verdict, judge};
 use crate::random::Random;
 
-/// A plan with the faults of its first seconds.
+/// The seed's plan with only the faults of its first 4 s, each limited to 1 s.
 fn short(seed: u64) -> Plan {
     shorten(Plan::of(seed))
 }
 
-/// The same with exactly these features.
+/// Like `short`, with exactly these features.
 fn short_with<const N: usize>(seed: u64, features: [Feature; N]) -> Plan {
     shorten(Plan::with_features(seed, Features::default().with(features)))
 }
@@ -130,34 +130,34 @@ fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
     for wrong_ms in [-an_hour_ms, an_hour_ms] {
         plan.untold_skew_ms = wrong_ms;
         let Verdict::Violated(violated) = judge(&plan) else { panic!("nobody has noticed {wrong_ms} ms") };
-        // Too late, too early, or so late that `not_before` never comes.
+        // Nodes expire too late or too early, or never reach their `not_before`.
         let is_of_time = |what: &String| what.starts_with("S26") || what.starts_with("L2");
         assert!(violated.what.iter().any(is_of_time), "{:?}", violated.what);
     }
 }
 
-/// Seeds that violated something once, and the faults that it took.
+/// Regression seeds, each with the faults that reproduced its violation.
 const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
-    // S14: a queen showed fewer committed entries than she had applied.
+    // S14: a queen reported a commit index below its applied index.
     (43, &[]),
-    // L1: a queen whose disk failed at a note went on as a zombie.
+    // L1: a queen kept running after its disk failed while saving a note.
     (98, &[4, 7, 10]),
     // L4: a duplicate registration left a connected forager suspect until the next election.
     (507, &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 21, 23, 25, 26, 27, 28, 32, 33, 34, 35, 36]),
-    // L7: a leader who was said to be isolated was not, from two newcomers with a vote.
+    // L7: a supposedly isolated leader could still reach two newly added voters.
     (206_177, &[4, 5, 6, 7, 11, 15, 16, 17, 18, 29]),
-    // S16: a follower needed no snapshot, and its leader took for durable what only its memory had.
+    // S16: a follower needed no snapshot, and its leader counted entries as durable that were only in its memory.
     (300_173, &[1, 2]),
-    // S1: a queen that had voted for another leader showed the office of before beside the epoch of her vote.
+    // S1: a queen that had voted for another leader reported its old leadership with the epoch of that vote.
     (307_872, &[3, 4, 5, 10, 11, 12, 13, 15, 16, 17, 18, 19, 21, 22, 23, 24, 25, 28, 29, 30, 31, 32, 33, 36, 37, 41]),
-    // L9: five queens elected nobody for as long as the network lost messages.
+    // L9: five queens elected no leader for as long as the network lost messages.
     (502_829, &[1]),
-    // S4: a forager that was stopped went on while its machine, and so its keeper, was suspended.
+    // S4: a paused forager resumed while its machine, and so its keeper, was still suspended.
     (900_759, &[0, 3, 4, 5, 6]),
     (902_862, &[0, 3, 6]),
-    // S17: a leader sent an assignment between the failure of her disk and the end of her process.
+    // S17: a leader sent an assignment between the failure of its disk and its exit.
     (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
-    // L7: a forager that was killed registered eleven seconds later, with the first leader that there was.
+    // L7: a killed forager registered eleven seconds later, as soon as there was a leader.
     (908_341, &[3, 6, 7, 8, 21, 24]),
     // L7: a forager waited five seconds for the answer to its hello from a queen that had lost power.
     (1_048, &[0]),
@@ -194,7 +194,7 @@ fn a_plan_can_be_cut_down_to_some_of_its_faults() {
     assert_eq!(only.faults, [plan.faults[0], plan.faults[2]]);
 }
 
-/// Runs on a clock that stands still while something is done.
+/// Runs a future in virtual time, which advances only when all tasks are idle.
 fn simulated<F: Future>(test: F) -> F::Output {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime for one thread needs nothing").block_on(test)
@@ -204,7 +204,7 @@ fn life(process: &str) -> Life {
     Life::new(process, 1, Random::new(1))
 }
 
-/// Counts the tenths of a second in a life.
+/// Spawns a task that increments the returned counter every 100 ms.
 fn ticking(life: &Life) -> Arc<AtomicU64> {
     let ticks = Arc::new(AtomicU64::new(0));
     let ticking = ticks.clone();
@@ -327,7 +327,7 @@ fn diary() -> Diary {
     Diary::new(&Chronicle::new(Time::begin()), 1)
 }
 
-/// Saves a vote, and tells whether it is durable by then.
+/// Saves a vote. The returned value is 0 while it is pending, 1 once it is durable, and 2 if it failed.
 fn save(engine: &SimulatedEngine, vote: &[u8]) -> Arc<AtomicU64> {
     let durable = Arc::new(AtomicU64::new(0));
     let told = durable.clone();

@@ -59,7 +59,7 @@ impl Operator {
         ensure!(violations.is_empty(), "{violations:?}");
         let client = field.client(&field.queen_ids(), 10 * PATIENCE);
         let (tokens, foragers) = (client.tokens().await?, client.revoked_foragers().await?);
-        // A valid token may be revoked at this very moment.
+        // The operator may be revoking a valid token concurrently, so its state is not checked.
         for (name, must_be_revoked) in valid.iter().map(|name| (name, false)).chain(revoked.iter().map(|it| (it, true)))
         {
             let token = tokens.iter().find(|token| token.name == *name);

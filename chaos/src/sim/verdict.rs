@@ -1,4 +1,4 @@
-//! What is to be said of a seed, and how few of its faults bring the same violation about.
+//! Checks a run, and shrinks a failing plan to fewer faults that cause the same violation.
 
 use std::time::{Duration, Instant};
 
@@ -8,25 +8,25 @@ use super::report::Report;
 use super::run::{Finished, run};
 use crate::checkers::{check_evidence, compare_linearizability};
 
-/// So long is looked for a smaller plan.
+/// The time limit for shrinking.
 const SHRINK_FOR: Duration = Duration::from_mins(2);
 
-/// What is to be said of a plan.
+/// The result of running and checking a plan.
 pub(super) enum Verdict {
     Sound(Box<Report>),
     Violated(Box<Violated>),
 }
 
-/// A run in which something does not hold.
+/// A run that violated a property or could not be completed.
 pub(super) struct Violated {
     pub(super) plan: Plan,
-    /// All that is wrong, one line each.
+    /// One message per violation.
     pub(super) what: Vec<String>,
     pub(super) trace: String,
 }
 
 impl Violated {
-    /// The property that is violated first, or what went wrong in its place.
+    /// The first violated property, or the whole message if the failure was not a violation.
     fn property(&self) -> &str {
         let first = self.what.first().map_or("", String::as_str);
         first.split_once(" is violated").map_or(first, |(property, _)| property)
@@ -37,7 +37,7 @@ impl Violated {
     }
 }
 
-/// Runs a plan, and judges it.
+/// Runs a plan and checks its history.
 pub(super) fn judge(plan: &Plan) -> Verdict {
     let violated = |what: Vec<String>, trace| Verdict::Violated(Box::new(Violated { plan: plan.clone(), what, trace }));
     panics::listen(plan.seed);
@@ -64,7 +64,7 @@ fn wrong(finished: &Finished) -> Vec<String> {
     violations.iter().map(ToString::to_string).chain(disagreement).collect()
 }
 
-/// Leaves out faults, many at a time and then one by one, as long as the same property is violated.
+/// Removes faults, first in large groups and finally one by one, as long as the same property is violated.
 pub(super) fn shrink(violated: Violated) -> Violated {
     let until = Instant::now() + SHRINK_FOR;
     let mut smallest = violated;

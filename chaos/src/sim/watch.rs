@@ -1,4 +1,4 @@
-//! Who looks on: readers of the event stream, and who asks each queen again and again what it says of itself.
+//! Observers that use the API: event stream readers, and pollers of each queen's status.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use super::chronicle::Pen;
 use super::field::{Field, PATIENCE};
 use crate::history::{Event, ForagerSeen, QueenStatus, What};
 
-/// Between two looks at the metrics of a queen.
+/// The interval between polls of a queen's metrics.
 const LOOK_EVERY: Duration = Duration::from_millis(600);
 
-/// Every so many looks, the digest and the foragers are asked for, too.
+/// The state digest and the forager list are read once in this many polls.
 const DIGEST_EVERY: usize = 3;
 
-/// A queen that stands still is not waited for longer.
+/// The timeout of a poll, so that a paused queen does not block the poller.
 const LOOK_WITHIN: Duration = Duration::from_millis(700);
 
-/// A reader that is told that no queen goes on tries again after this.
+/// The delay before a reader reopens a failed stream.
 const TRY_EVERY: Duration = Duration::from_millis(100);
 
 /// Reads events until the run closes, first from the queen with the reader's number.
@@ -38,11 +38,11 @@ pub(super) async fn read_events(field: Field, number: u16) {
     }
 }
 
-/// Writes down entry after entry until nobody goes on with the stream.
+/// Records the stream's events, one record per log entry, until the stream fails or the run closes.
 async fn follow(field: &Field, pen: &mut Pen, stream: &mut EventStream, after: &mut u64) -> Option<ClientError> {
     let mut entry: Vec<Event> = Vec::new();
     while field.is_open() {
-        // Events of an entry come together: what does not come at once is not there.
+        // An entry's events arrive together, so the entry is complete once no event is immediately available.
         let wait = if entry.is_empty() { PATIENCE } else { Duration::ZERO };
         match tokio::time::timeout(wait, stream.next()).await {
             Ok(Ok(event)) => {
@@ -60,7 +60,7 @@ async fn follow(field: &Field, pen: &mut Pen, stream: &mut EventStream, after: &
     None
 }
 
-/// After which index somebody would go on, as a refusal says.
+/// The oldest index to resume after, parsed from a 410 response.
 fn oldest(error: Option<&ClientError>) -> Option<u64> {
     let Some(ClientError::Refused(problem)) = error else { return None };
     let (_, behind) = problem.detail.split_once("since=").filter(|_| problem.status == 410)?;
@@ -83,7 +83,7 @@ pub(super) async fn poll(field: Field, queen: u16) {
     }
 }
 
-/// Asks for something; nothing if nobody answers, or if the process was another one afterwards.
+/// Reads a path from a queen. `None` if the request fails or the queen restarted meanwhile.
 async fn get(field: &Field, queen: u16, path: &str) -> Option<(u32, Answer)> {
     let life = field.life_of(queen);
     let answer = field.client(&[queen], LOOK_WITHIN).ask(&Ask::read(path)).await.ok()?;
@@ -97,7 +97,7 @@ async fn status(field: &Field, queen: u16, pen: &mut Pen) {
     }
 }
 
-/// How far a queen is, and its digest there; also returned, with the whole answer.
+/// Records a queen's applied index and state digest, and returns the whole response.
 pub(super) async fn position(field: &Field, queen: u16, pen: &mut Pen) -> Option<Value> {
     let (life, answer) = get(field, queen, "/v1/cluster?consistency=stale").await?;
     let cluster: Value = answer.json().ok()?;

@@ -1,4 +1,4 @@
-//! The programs of a simulated forager: they leave marks in the ledger while they run, and take their time.
+//! The programs of a simulated forager. They take virtual time and write ledger lines while they run.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -12,20 +12,20 @@ use super::sink::Sink;
 use crate::history::{Invocation, Line, Mark};
 use crate::work::{LIMITED_PROGRAMS, PROGRAMS};
 
-/// Between two signs of life.
+/// The interval between `Tick` lines.
 const TICK: Duration = Duration::from_millis(100);
 
-/// Which of both goes on first when a suspended machine does, a program or the sentry that ends it, is for real machines to
-/// show: here the program is so much later.
+/// After a suspension, a program resumes this much later than its keeper. On a real machine the program and the sentry
+/// that kills it race, which only real runs can test.
 const AFTER_SUSPENSION: Duration = Duration::from_millis(2);
 
 /// `EX_TEMPFAIL`.
 const TEMPORARY: i32 = 75;
 
-/// The programs of one machine since it was started.
+/// The programs of one machine during one boot.
 pub(super) struct Programs {
     pub(super) forager: String,
-    /// What they and their keeper run in.
+    /// The environment of the programs and their keeper.
     pub(super) env: Env,
     pub(super) sink: Sink,
 }
@@ -93,7 +93,7 @@ fn invocation(call: &ProgramCall) -> Option<Invocation> {
     Some(Invocation { args, idempotency_key: call.environment.get("ANTFARM_IDEMPOTENCY_KEY")?.clone() })
 }
 
-/// For how long the machine was suspended, all in all.
+/// The total time for which the machine was suspended since it booted.
 fn suspended(env: &Env) -> Duration {
     env.boot_time().saturating_sub(env.monotonic())
 }

@@ -1,4 +1,4 @@
-//! The world of a plan: machines on a network, and everybody who looks on.
+//! Builds the machines, the network and the daemons' configurations for a plan.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::work::PROGRAMS;
 
 pub(super) const SLOTS: u32 = 6;
 
-/// And of the class `model`.
+/// Each forager's slot limit for the class `model`.
 pub(super) const MODEL_SLOTS: u32 = 2;
 
 /// The prefetch of foragers that do not size their own.
@@ -36,16 +36,16 @@ const LEASE_TTL: &str = "3s";
 const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
 
-/// Queens that may come later. Their ids follow those of the first ones.
+/// The number of spare queens. Their ids follow those of the initial members.
 const NEWCOMERS: u16 = 3;
 
-/// Where foragers are.
+/// The impostor's host number. Forager `n` has this number plus `n`.
 pub(super) const FORAGER_HOSTS: u16 = 10;
 
-/// Where clients are.
+/// The host of all clients.
 pub(super) const CLIENTS_HOST: Host = Host(200);
 
-/// Builds the world of a plan. Nothing runs yet; ends that nobody brought about come out at the receiver.
+/// Builds a plan's machines without starting them. The receiver reports daemons that exit by themselves.
 pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mpsc::UnboundedReceiver<Exit>) {
     let mut random = Random::new(plan.seed);
     let fabric = Fabric::new(Random::new(random.next()));

@@ -1,34 +1,34 @@
-//! What clients submit: guarded and irrevocable work, pure work, chains, arrays, deadlines, in shapes that cross these.
+//! Random graphs that combine guarded, irrevocable and pure tools with chains, arrays and deadlines.
 
 use antfarm_model::OnDeadline;
 
 use crate::history::{GraphSpec, NodeSpec, Tool};
 use crate::random::Random;
 
-/// Instances of an array.
+/// The maximum number of instances in an array.
 const MOST_INSTANCES: u64 = 6;
 
-/// How long a node of `append` or `sleep` takes at most, in milliseconds.
+/// The maximum duration of an `append` or `sleep` node, in milliseconds.
 const MOST_MS: u64 = 120;
 
-/// How much time a node with a deadline has, at least, and how much more at most, in milliseconds. A node of `work` takes
-/// a good part of a second.
+/// A deadline is `LEAST_TIME_MS` away, plus a random time below `MOST_TIME_MS`. A `work` node takes several hundred
+/// milliseconds, so some deadlines pass.
 const LEAST_TIME_MS: u64 = 200;
 const MOST_TIME_MS: u64 = 3_000;
 
-/// Of a hundred graphs, so many have nodes with moments that they would not need.
+/// The percentage of graphs that get additional random deadlines and `not_before` times.
 const TIMED_PERCENT: u64 = 20;
 
-/// What time it is for who submits.
+/// The inputs for choosing deadlines and `not_before` times.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moments {
-    /// In milliseconds since 1970.
+    /// The submitter's time, in milliseconds since 1970.
     pub(crate) now_ms: u64,
-    /// Whether nodes may wait for a moment: a clock that was set back would have them wait for long.
+    /// Whether nodes may have `not_before`. If a clock is set back, such a node could wait for years.
     pub(crate) may_wait: bool,
 }
 
-/// A graph that the random numbers choose; with `guard`, whatever must not happen twice checks its fence.
+/// A random graph. With `guard`, `append` nodes check their fence before they write.
 pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Random) -> GraphSpec {
     let append = |random: &mut Random| Tool::Append { ms: random.below(MOST_MS), guard };
     let echo = |random: &mut Random| Tool::Echo { word: format!("{id} says {}", random.below(1_000_000)) };
@@ -73,7 +73,7 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
     graph
 }
 
-/// Some nodes expire at some moment, some wait for one.
+/// Gives random nodes a deadline or a `not_before` time.
 fn set_moments(graph: &mut GraphSpec, moments: Moments, random: &mut Random) {
     let choices = [OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue];
     graph.on_deadline = random.pick(choices.len()).map_or(OnDeadline::default(), |place| choices[place]);

@@ -1,25 +1,25 @@
-//! What was submitted so far, and what clients go on to ask about it.
+//! Tracks submitted graphs and chooses follow-up requests for them.
 
 use std::collections::BTreeSet;
 
 use crate::history::{Call, DecidedVerdict, GraphSpec};
 use crate::random::Random;
 
-/// Of what was submitted, the last so many are looked at and submitted again.
+/// Reads and resubmissions choose among this many of the latest graphs.
 const LATELY: usize = 60;
 
-/// And cancelled, as long as most of them run.
+/// Cancellations choose among this many of the latest graphs, most of which are still running.
 const JUST_NOW: usize = 4;
 
-/// What was submitted.
+/// The graphs that clients have submitted.
 #[derive(Default)]
 pub(crate) struct Known {
     pub(crate) graphs: Vec<GraphSpec>,
-    /// The ids of those that were acknowledged.
+    /// The ids of the acknowledged graphs.
     pub(crate) acknowledged: BTreeSet<String>,
 }
 
-/// What came of an operation, for who has to go on.
+/// The outcome of a request, as far as the client needs it to choose its next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Came {
     Done,
@@ -28,7 +28,7 @@ pub(crate) enum Came {
 }
 
 impl Known {
-    /// Something to ask for about what was submitted; nothing as long as there is nothing.
+    /// A random request about an earlier submission; `None` if there is no suitable graph yet.
     pub(crate) fn about(&self, random: &mut Random) -> Option<Call> {
         let call = match random.below(52) {
             0..10 => Call::Submit { graph: self.submitted(random)? },
@@ -40,13 +40,13 @@ impl Known {
         Some(call)
     }
 
-    /// One of the graphs that were submitted not long ago, acknowledged or not.
+    /// A random recent graph, acknowledged or not.
     fn submitted(&self, random: &mut Random) -> Option<GraphSpec> {
         let last = &self.graphs[self.graphs.len().saturating_sub(LATELY)..];
         random.pick(last.len()).map(|place| last[place].clone())
     }
 
-    /// One of the last of those that were acknowledged.
+    /// The id of one of the last `lately` acknowledged graphs.
     fn acknowledged(&self, lately: usize, random: &mut Random) -> Option<String> {
         let ids = self.graphs.iter().rev().map(|graph| &graph.id);
         let last: Vec<&String> = ids.filter(|id| self.acknowledged.contains(*id)).take(lately).collect();
@@ -54,7 +54,7 @@ impl Known {
     }
 }
 
-/// What somebody decides who cannot know better.
+/// A random decision for an instance with an unknown outcome.
 pub(crate) fn verdict(random: &mut Random) -> DecidedVerdict {
     match random.below(3) {
         0 => DecidedVerdict::Retry,

@@ -1,15 +1,15 @@
-//! The tools that are programs, as real shell scripts and as simulations.
+//! Describes the workload's programs, which are shell scripts in real runs and tasks in simulated ones.
 
 use serde_json::{Value, json};
 
-/// A tool that is a program: it leaves marks in the ledger while it runs.
+/// A tool that runs as a program and writes ledger lines while it runs.
 pub(crate) struct Program {
     pub(crate) name: &'static str,
     cost_class: &'static str,
     effects: &'static str,
-    /// Signs of life, a tenth of a second apart.
+    /// How many `Tick` lines it writes, 100 ms apart.
     pub(crate) ticks: u32,
-    /// Whether its first attempt asks for another one.
+    /// Whether its first attempt exits with status 75 to request a retry.
     pub(crate) asks_again: bool,
     /// Whether it has a disconnect grace of [`GRACE_MS`].
     has_grace: bool,
@@ -22,7 +22,7 @@ const fn program(name: &'static str, cost_class: &'static str, effects: &'static
 /// The disconnect grace of the programs that have one.
 pub(crate) const GRACE_MS: u64 = 2_000;
 
-/// All programs.
+/// The programs without limits.
 pub(crate) const PROGRAMS: [Program; 6] = [
     program("work", "cpu", "guarded", 2),
     program("labour", "model", "guarded", 50),
@@ -37,7 +37,7 @@ pub(crate) const LIMITED_PROGRAMS: [Program; 2] =
     [program("capped", "io", "guarded", 3), program("paced", "cpu", "guarded", 1)];
 
 impl Program {
-    /// Its manifest.
+    /// The tool's manifest as JSON.
     pub(crate) fn manifest(&self) -> Value {
         let mut manifest = json!({"cost_class": self.cost_class, "effects": self.effects, "retries": 20, "backoff": {"initial": "50ms", "max": "1s"}});
         if self.has_grace {

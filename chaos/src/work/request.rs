@@ -1,10 +1,10 @@
-//! What a call of a client is to a queen.
+//! Translates a client call into an HTTP request.
 
 use serde_json::{Value, json};
 
 use crate::history::{Call, DecidedVerdict};
 
-/// The path, and what is sent there; nothing is sent to read.
+/// The path and body of the request. A read has no body.
 pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
     match call {
         Call::Submit { graph } => ("/v1/graphs".into(), Some(graph.document(ledger))),

@@ -118,7 +118,7 @@ impl<S: Site> ScheduleOperator<S> {
         self.site.call(call, &mut self.random).await
     }
 
-    /// Lets the leader account for all past times, then pauses the schedule so that the cluster can come to rest.
+    /// Lets the leader account for all past times, then pauses the schedule so that the cluster can become idle.
     async fn close(&self) -> Option<ScheduleEnd> {
         let (client, id) = (&self.client, self.id.as_str());
         let resumed = insist(|| client.resume_schedule(id)).await?;

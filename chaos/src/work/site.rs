@@ -17,7 +17,7 @@ pub(crate) trait Site {
     /// Whether the run continues.
     fn is_open(&self) -> bool;
 
-    /// The run does not expect the cluster to come to rest until this is dropped.
+    /// Returns a guard. The run does not expect the cluster to become idle until it is dropped.
     fn begin_work(&self) -> watch::Receiver<()>;
 
     /// The true time, in milliseconds since 1970.
@@ -28,6 +28,6 @@ pub(crate) trait Site {
     /// Sends a request to a random queen, and records it with its outcome.
     async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError>;
 
-    /// Decides every instance of a graph that waits for it.
+    /// Decides every instance of a graph that is in `needs_decision`.
     async fn decide_all_in(&mut self, graph: &str, random: &mut Random);
 }

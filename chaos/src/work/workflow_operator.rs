@@ -72,7 +72,7 @@ impl<S: Site> WorkflowOperator<S> {
             let has_succeeded = end.state == "succeeded";
             self.record(WorkflowEvent::Finished(end));
             if let Some(request) = &previous {
-                self.send(request).await; // the run that it started is over, so only its number makes it harmless
+                self.send(request).await; // the retried run has ended, so only `request.run` makes this a no-op
             }
             let from = self.random.pick(spec.steps.len()).filter(|_| self.random.percent(35));
             if run == MAX_RUNS || (has_succeeded && from.is_none()) {

@@ -1,4 +1,4 @@
-//! Answers to clients that are made wrong.
+//! Mutations of the responses to clients.
 
 use super::{History, Mutant, mutant};
 use crate::history::{Call, GraphShown, What};
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     mutant("S13", "a cancelled graph is assigned something", assign_after_cancel),
 ];
 
-/// The call that an operation made, and the place of its invocation.
+/// The position of an operation's invocation, and its call.
 fn call_of(history: &History, wanted: u64) -> Option<(usize, &Call)> {
     history.records.iter().enumerate().find_map(|(place, record)| match &record.what {
         What::Invoke { op, call, .. } if *op == wanted => Some((place, call)),
@@ -24,7 +24,7 @@ fn call_of(history: &History, wanted: u64) -> Option<(usize, &Call)> {
     })
 }
 
-/// The place of a random answer to some call.
+/// The position of a random successful response to a call that matches `wanted`.
 fn any_answer(history: &History, random: &mut Random, wanted: impl Fn(&Call) -> bool) -> Option<usize> {
     history.any(random, |what| match what {
         What::Ok { op, .. } => call_of(history, *op).is_some_and(|(_, call)| wanted(call)),
@@ -43,7 +43,7 @@ fn is_read(call: &Call) -> bool {
     matches!(call, Call::Read { stale: false, .. })
 }
 
-/// Changes an answer, so that it may or may not be wrong.
+/// Changes a random response. The history may or may not remain valid.
 pub(super) fn distort(history: &mut History, random: &mut Random) {
     let choice = random.below(6);
     let state = ["running", "succeeded", "cancelled"][random.pick(3).unwrap_or(0)].to_owned();
@@ -80,7 +80,7 @@ fn drop_a_final(history: &mut History, random: &mut Random) -> bool {
     others && history.records.len() < before
 }
 
-/// Two answers for the same graph are needed.
+/// Changes the graph number in one of two responses to submissions of the same graph.
 fn renumber(history: &mut History, random: &mut Random) -> bool {
     let Some(answer) = any_answer(history, random, |call| matches!(call, Call::Submit { .. })) else { return false };
     let Some(id) = shown_at(history, answer).map(|(_, graph)| graph.id.clone()) else { return false };
@@ -109,7 +109,7 @@ fn make_new_again(history: &mut History, random: &mut Random) -> bool {
     true
 }
 
-/// Of the same graph, one after the other, and not the same.
+/// Swaps the responses of two sequential reads that saw the same graph in different states.
 fn swap_two_reads(history: &mut History, random: &mut Random) -> bool {
     let Some(first) = any_answer(history, random, is_read) else { return false };
     let Some((_, one)) = shown_at(history, first).map(|(index, graph)| (*index, graph.clone())) else { return false };
@@ -132,7 +132,7 @@ fn swap_two_reads(history: &mut History, random: &mut Random) -> bool {
     true
 }
 
-/// An answer is there before somebody else asks who is then told something older.
+/// Moves a response before the invocation of another operation whose response has a lower index.
 fn return_early(history: &mut History, random: &mut Random) -> bool {
     let Some(returned) = any_answer(history, random, |_| true) else { return false };
     let What::Ok { op, index, .. } = history.records[returned].what else { return false };
@@ -181,7 +181,7 @@ fn stale_goes_back(history: &mut History, random: &mut Random) -> bool {
     shown_at(history, last).map(|(index, _)| *index = highest - 1).is_some()
 }
 
-/// After somebody has been shown its end.
+/// Makes a read show a graph as running after an earlier read showed it as finished.
 fn run_again(history: &mut History, random: &mut Random) -> bool {
     let Some(ended) = any_answer(history, random, is_read) else { return false };
     let Some((_, graph)) = shown_at(history, ended) else { return false };

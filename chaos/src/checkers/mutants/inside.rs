@@ -1,4 +1,4 @@
-//! What queens and foragers do inside, made wrong.
+//! Mutations of the records from inside queens and foragers.
 
 use super::{History, Mutant, mutant};
 use crate::history::{AttemptStep, Claim, DiskStep, Membership, QueenStatus, What};
@@ -177,7 +177,7 @@ fn lower_an_epoch(history: &mut History, random: &mut Random) -> bool {
     true
 }
 
-/// The same entry everywhere: that queens differ is another matter.
+/// Lowers an entry's term on all queens, so that S2 is violated and not just S14.
 fn lower_a_term(history: &mut History, random: &mut Random) -> bool {
     let late = |what: &What| matches!(what, What::Applied { index, term, .. } if *index > 3 && *term > 1);
     let Some(place) = history.any(random, late) else { return false };

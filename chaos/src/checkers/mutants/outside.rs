@@ -1,4 +1,4 @@
-//! What is seen from outside, made wrong: the ledger, events, what queens show, goals, faults.
+//! Mutations of what is observable from outside: the ledger, events, polled status, goals and faults.
 
 use super::{History, Mutant, mutant};
 use crate::checkers::sample::{change, lost};
@@ -205,7 +205,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     }),
 ];
 
-/// Where the ledger has the first start and the second one of an instance that was tried twice.
+/// The ledger positions of the first start and a later start of a random instance that was retried.
 fn two_attempts(history: &History, random: &mut Random) -> Option<(usize, usize)> {
     let starts = |line: &Line| line.event == Mark::Start;
     let second = history.any_line(random, |line| {
@@ -217,7 +217,7 @@ fn two_attempts(history: &History, random: &mut Random) -> Option<(usize, usize)
     Some((first, second))
 }
 
-/// The first reader reads something at the end.
+/// Appends an entry with one event, as read by the first reader.
 fn read(history: &mut History, index: u64, event: crate::history::Event) {
     history.push(What::Entry { index, events: vec![event] });
     history.records.last_mut().expect("there are records").by = "watch-1".into();

@@ -1,4 +1,4 @@
-//! What a simulated cluster leaves, made wrong: checkers find it among the records that a simulation really writes.
+//! Applies the mutants to simulated histories, to show that the checkers work on the records that the simulator writes.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,11 @@ use crate::sim;
 /// The seeds whose histories are mutated.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
 
-/// Not every change is wrong where much happens at once; of so many, one must be found.
+/// In a busy history, not every mutation causes a violation. One of this many tries must be caught.
 /// Large, because histories change with the code and some mutants rarely apply. The search stops at the first hit.
 const TRIES: u64 = 1_000;
 
-/// What a checker looks at, and what some simulation must therefore write.
+/// The kinds of record that checkers read, and that some simulated run must therefore write.
 const WRITTEN: &[&str] = &[
     "applied",
     "attempt confirmed",
@@ -55,8 +55,8 @@ const WRITTEN: &[&str] = &[
     "workflow",
 ];
 
-/// What finds nothing to do in simulated histories: one goes by the names of the random histories, and the others need what
-/// only real runs write.
+/// The mutants that do not apply to simulated histories. The first relies on the graph names of the random histories,
+/// and the others need records that only real runs write.
 const NOT_FOUND: &[(&str, &str)] = &[
     ("S8", "something starts before what it depends on has ended"),
     ("L3", "a graph does not go on"),
@@ -96,7 +96,7 @@ fn whatever_is_made_wrong_across_restores_is_found() {
     }
 }
 
-/// What a record is about: its kind, and that of its claim or step.
+/// A record's kind, followed by the kind of its claim or step if it has one.
 fn kind(record: &Record) -> String {
     let what = serde_json::to_value(&record.what).expect("a record is plain JSON");
     let kind = what["what"].as_str().unwrap_or_default().to_owned();

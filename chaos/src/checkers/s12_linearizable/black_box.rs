@@ -1,34 +1,34 @@
-//! The check that trusts nobody: searches for any order of the operations on one graph that explains the answers.
+//! The black-box check: searches for any order of the operations on one graph that explains their responses.
 //!
-//! Wing and Gong's search (1993) with Lowe's memory of what was tried (2017): from all operations that nothing which has
-//! not happened yet must precede, one is let happen, as long as its answer is what the graph would say. Operations whose
-//! outcome is unknown may happen any time or never; they are tried only where they would change something.
+//! This is Wing and Gong's search (1993) with Lowe's memoization (2017). Each step linearizes an operation that no
+//! remaining one must precede, if its response matches the model of the graph. An operation with an unknown outcome
+//! may take effect at any later time or never, and is tried only where it would change the model.
 
 use std::collections::BTreeSet;
 
 use super::calls::{Asked, Made, Said, is_scheduled};
 
-/// So many situations are looked at for one graph. Answers leave so little choice that a few for each operation are
-/// usual; whoever comes here has found a history that the search is not made for.
+/// The limit on search states per graph. A few per operation are usual, so a history that reaches it is one that this
+/// search is not designed for.
 const MOST_LOOKS: usize = 2_000_000;
 
-/// Why there is no order.
+/// Why the search found no order.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Failure {
-    /// There is none: what could not be explained.
+    /// No order exists. Describes where the search got stuck.
     NoOrder(String),
-    /// Nobody knows: so many situations were looked at.
+    /// The search stopped without a result after this many states.
     GivenUp(usize),
 }
 
-/// A graph, as far as answers tell.
+/// The model of a graph, as far as responses reveal it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Graph<'a> {
     Absent,
     Present {
-        /// Whether it is the graph that everybody submits under this id.
+        /// Whether it is the graph that clients normally submit under this id, as opposed to a conflicting one.
         own: bool,
-        /// Its number and its digest, from when they were shown first.
+        /// Its number and digest, once a response has shown them.
         identity: Option<(u64, &'a str)>,
         /// Counted from 1.
         run: u32,
@@ -39,20 +39,20 @@ enum Graph<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate<'a> {
     Runs,
-    /// It has come to its end by itself; how, nobody has been shown yet.
+    /// It has ended without being cancelled, and no response has shown its state yet.
     Ended,
-    /// It is in this state until a retry; whether everything of it is over.
+    /// It stays in this state until a retry. The flag is whether it has finished.
     Is(&'a str, bool),
 }
 
 const CANCELLED: &str = "cancelled";
 
-/// What has happened, and how the graph stands.
+/// A search state: the operations linearized so far, and the resulting graph.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Situation<'a> {
-    /// All answered operations before this one have happened.
+    /// All completed operations before this position are linearized.
     first: usize,
-    /// And these behind it.
+    /// The positions after `first` that are linearized too.
     beyond: BTreeSet<usize>,
     graph: Graph<'a>,
 }
@@ -90,7 +90,7 @@ impl<'a> Situation<'a> {
         self.first + self.beyond.len()
     }
 
-    /// What may have happened next. The operation that was invoked first comes last, and is tried first.
+    /// The successor states. The earliest invoked operation comes last, so that the stack tries it first.
     fn followers(&self, answered: &[&Made<'a>], open: &[&Made<'a>], is_scheduled: bool) -> Vec<Self> {
         let (candidates, before) = self.candidates(answered);
         let may_happen = open.iter().filter(|made| made.invoked < before);
@@ -109,8 +109,8 @@ impl<'a> Situation<'a> {
         followers
     }
 
-    /// Operations that nothing which has not happened yet must precede, and the place in the history before which
-    /// whatever happens next was invoked.
+    /// The operations that can be linearized next, and the position of their earliest response. The next operation
+    /// must have been invoked before that position.
     fn candidates(&self, answered: &[&Made<'a>]) -> (Vec<usize>, usize) {
         let (mut candidates, mut before) = (Vec::new(), usize::MAX);
         for (place, made) in answered.iter().enumerate().skip(self.first) {
@@ -136,7 +136,7 @@ impl<'a> Situation<'a> {
 }
 
 impl<'a> Graph<'a> {
-    /// The graph after something that may have happened unheard; nothing if that would change nothing.
+    /// The graph after a request with an unknown outcome takes effect; `None` if that would change nothing.
     fn changed_by(self, asked: Asked) -> Option<Self> {
         match (asked, self) {
             (Asked::Submit | Asked::SubmitOther, Self::Absent) => {
@@ -155,11 +155,11 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// The graph after it has said that; nothing if it would not say it.
+    /// The graph after this operation; `None` if its response is impossible in this state.
     fn answers(self, made: &Made<'a>) -> Option<Self> {
         match (self, made.said) {
             (Self::Absent, Said::NotFound) => Some(self),
-            // Who made it may be told that it was there: a queen asks the leader again whose answer did not reach her.
+            // The creator may get "already exists", because a queen forwards again if it loses the leader's response.
             (Self::Absent, Said::Shown { graph, .. }) => {
                 let identity = Some((graph.number, graph.digest.as_str()));
                 let own = match made.asked {
@@ -173,7 +173,7 @@ impl<'a> Graph<'a> {
                 let shown = (graph.number, graph.digest.as_str());
                 let fate = match made.asked {
                     Asked::Submit | Asked::SubmitOther if own != (made.asked == Asked::Submit) => return None,
-                    // The graph is looked at after it was found: how it stands then is another question.
+                    // The response's state is read after the lookup, so it is not checked here.
                     Asked::Submit | Asked::SubmitOther => fate,
                     Asked::Cancel => fate.cancelled()?,
                     Asked::Retry(retried) if retried < run => fate,
@@ -203,7 +203,7 @@ impl<'a> Graph<'a> {
 }
 
 impl<'a> Fate<'a> {
-    /// After a cancellation that was done.
+    /// The state after a successful cancellation; `None` if it could not succeed.
     fn cancelled(self) -> Option<Self> {
         match self {
             Self::Runs => Some(Self::Is(CANCELLED, false)),
@@ -212,7 +212,7 @@ impl<'a> Fate<'a> {
         }
     }
 
-    /// After a cancellation that came too late.
+    /// The state after a cancellation that was refused because the graph had ended; `None` if it could not be refused.
     fn ended(self) -> Option<Self> {
         match self {
             Self::Runs => Some(Self::Ended),
@@ -221,7 +221,7 @@ impl<'a> Fate<'a> {
         }
     }
 
-    /// After it was shown in a state. It may have come to that by itself in the meantime, but for a cancellation.
+    /// The state after a read showed `state`; `None` if it could not. A graph may end by itself, but not as cancelled.
     fn shown(self, state: &'a str, finished: bool) -> Option<Self> {
         let runs = matches!(state, "running" | "paused");
         match self {

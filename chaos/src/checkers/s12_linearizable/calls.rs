@@ -1,4 +1,4 @@
-//! Operations on one graph, as both checks look at them: what was asked, what was said, and when.
+//! The input of both linearizability checks: each graph's operations, with their requests, responses and positions.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,7 +9,7 @@ const CREATED: u16 = 201;
 const NOT_FOUND: u16 = 404;
 const CONFLICT: u16 = 409;
 
-/// All operations of a history on graphs.
+/// All graph operations of a history.
 pub(super) struct Calls<'a> {
     /// In the order in which they were invoked.
     pub(super) by_graph: BTreeMap<&'a str, Vec<Made<'a>>>,
@@ -22,9 +22,9 @@ pub(super) struct Made<'a> {
     pub(super) asked: Asked,
     pub(super) said: Said<'a>,
     pub(super) invoked: usize,
-    /// Never, for one whose outcome is unknown: it may take effect any time.
+    /// The position of the response. `usize::MAX` if the outcome is unknown, because it may take effect at any time.
     pub(super) returned: usize,
-    /// The highest index of any answer that was there when it was invoked.
+    /// The highest log index in any response that preceded the invocation.
     pub(super) known: u64,
     /// Whether a schedule submits its graph, at a time that no client knows.
     is_scheduled: bool,
@@ -45,31 +45,31 @@ impl fmt::Display for Made<'_> {
     }
 }
 
-/// What was asked.
+/// The kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Asked {
-    /// To submit the graph that everybody submits under this id.
+    /// To submit the graph that clients normally submit under this id.
     Submit,
-    /// To submit another one.
+    /// To submit a conflicting graph under the same id.
     SubmitOther,
     Cancel,
     /// To retry this run.
     Retry(u32),
     Read,
-    /// To read what one queen has, however old.
+    /// To read one queen's local state, however old.
     ReadStale,
 }
 
-/// What was said.
+/// The response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Said<'a> {
-    /// This is how the graph stands at that index; whether a submission has just made it.
+    /// The graph's state at log index `index`. `new` is whether this submission created it.
     Shown { graph: &'a GraphShown, index: u64, new: bool },
-    /// There is none.
+    /// The graph does not exist.
     NotFound,
-    /// It stands against what is there: another graph, or one that has ended.
+    /// The id belongs to a different graph, or the graph has already ended.
     Conflict,
-    /// Nothing that tells anything, or nothing at all; whether it may have taken effect.
+    /// No response, or one that reveals nothing. `may_count` is whether the request may have taken effect.
     Nothing { may_count: bool },
 }
 
@@ -92,7 +92,7 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
             Call::Cancel { graph } => (graph.as_str(), Asked::Cancel),
             Call::Read { graph, stale: false } => (graph.as_str(), Asked::Read),
             Call::Read { graph, stale: true } => (graph.as_str(), Asked::ReadStale),
-            Call::Decide { .. } => continue, // about a node; what becomes of the graph is its own affair
+            Call::Decide { .. } => continue, // it concerns a node; the model lets a graph end at any time
         };
         let said = said(evidence, op, asked);
         let open = matches!(said, Said::Nothing { may_count: true });

@@ -1,19 +1,18 @@
-//! The check that takes the log for the order of everything: linear in the history, and exact about what broke.
+//! The log-based check: uses the log as the order of operations. It takes linear time and names the wrong response.
 //!
-//! Every answer names the last entry that it reflects, so it happened there; what changes a graph happened at its own
-//! entry. That is an order. It is a linearization if it agrees with what clients saw happen one after the other (an answer
-//! that was there before a question was asked is not behind it), and if the states that the log gives a graph are those
-//! that were shown.
+//! A response is placed at the index of the last entry that it reflects, and a change at its own entry. This order is a
+//! linearization if it respects real time (no operation is placed before a response that preceded its invocation), and
+//! if each response shows the state that the log gives its graph at that index.
 
 use super::calls::{Asked, Calls, Made, Said, is_scheduled};
 use crate::history::Evidence;
 
-/// What the log says of a graph: each index at which it changed, its state from there on, and whether it has ended.
+/// A graph's changes in the log: the index, the new state, and whether it has finished.
 type Timeline<'a> = Vec<(u64, &'a str, bool)>;
 
 const CANCELLED: &str = "cancelled";
 
-/// An answer that is not stale reflects everything that was answered before it was asked for.
+/// Checks that each response, except to stale reads, reflects every response that preceded its invocation.
 pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
     for made in calls.by_graph.values().flatten().filter(|made| made.asked != Asked::ReadStale) {
         if let Said::Shown { index, .. } = made.said
@@ -29,8 +28,8 @@ pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether the log shows a graph from its beginning to the last thing that was said of it, and every answer has its place
-/// in it. A refusal names no index, so only the black box can tell which of several runs it is about.
+/// Whether this check is complete for a graph: events cover it from its creation to its last response, and it was not
+/// retried. A refusal has no index, so only `black_box` can determine which of several runs it concerns.
 pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> bool {
     if is_retried(calls) {
         return false;
@@ -46,11 +45,11 @@ pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) 
     }
 }
 
-/// What the log says of a graph, as far as it is seen, and what was said of it.
+/// Checks the responses about a graph against the part of the log that events cover.
 pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> Result<(), String> {
     one_graph_under_one_id(calls)?;
     let timeline = timeline(evidence, graph);
-    let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // it begins where nobody looked
+    let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // its creation was not seen
     let is_retried = is_retried(calls);
     let before_submission = calls.first().filter(|_| !is_scheduled(calls)).map_or(0, |first| first.known);
     if is_retried && !evidence.log.coverage.has_all(before_submission + 1, created) {
@@ -87,7 +86,7 @@ fn is_kind(asked: Asked, wanted: Asked) -> bool {
     asked == wanted || (wanted == Asked::Submit && asked == Asked::SubmitOther)
 }
 
-/// Everybody who was shown a graph was shown the same, and one was told that it was new.
+/// Checks that all responses show the same graph, and that at most one reports it as new.
 fn one_graph_under_one_id(calls: &[Made<'_>]) -> Result<(), String> {
     let (mut first, mut maker): (Option<&Made<'_>>, Option<&Made<'_>>) = (None, None);
     for made in calls {
@@ -106,11 +105,11 @@ fn one_graph_under_one_id(calls: &[Made<'_>]) -> Result<(), String> {
     Ok(())
 }
 
-/// From where on in the history everybody may know something by a refusal, which names no index.
+/// The history positions from which a refusal, which has no index, proves a fact about the graph.
 struct Refused {
-    /// That the graph is there.
+    /// The graph exists from here on.
     is_there: usize,
-    /// That it has ended by itself.
+    /// The graph has ended without being cancelled from here on.
     has_ended: usize,
 }
 
@@ -126,19 +125,19 @@ impl Refused {
     }
 }
 
-/// What is told of a graph apart from an answer.
+/// What the log and the other operations establish about a graph.
 struct Told<'a> {
     created: u64,
     timeline: &'a Timeline<'a>,
     evidence: &'a Evidence,
     refused: Refused,
-    /// Whether somebody may have made another graph under the id.
+    /// Whether a conflicting graph may have been created under the id.
     has_other: bool,
     is_retried: bool,
 }
 
 impl Told<'_> {
-    /// Whether an answer fits to what is told otherwise.
+    /// Checks one response against these facts.
     fn fits(&self, made: &Made<'_>) -> Result<(), String> {
         let created = self.created;
         let was_known = created <= made.known || self.refused.is_there < made.invoked;
@@ -167,7 +166,7 @@ impl Told<'_> {
         why.map_or(Ok(()), |why| Err(format!("{} was told that {why}", named(made))))
     }
 
-    /// How what was shown at an index differs from what the log says, and from a refusal that was there before.
+    /// Describes how the state shown at `index` contradicts the log or an earlier refusal, if it does.
     fn differs(&self, made: &Made<'_>, shown: (&str, bool), index: u64) -> Option<String> {
         if !self.evidence.log.coverage.has_all(self.created, index) {
             return None;

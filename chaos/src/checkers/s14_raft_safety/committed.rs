@@ -1,4 +1,4 @@
-//! What a leader calls committed stands on the disks of a quorum, and in the log of every later leader.
+//! An entry that a leader reports as committed is on a quorum of disks, and in the log of every later leader.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use super::super::disks::{self, Disks};
 use super::violation;
 use crate::history::{Claim, EntryId, Evidence, What};
 
-/// The generation stands above these bits of an epoch.
+/// The low bits of an epoch, which hold the Raft term. The generation is above them.
 const TERM_BITS: u32 = 48;
 
 pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
@@ -27,7 +27,7 @@ pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Leader completeness.
+/// Raft's leader completeness: a new leader holds the last entry that was committed in an earlier term.
 pub(super) fn in_every_leaders_log(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     let mut committed: BTreeSet<(u64, u64)> = BTreeSet::new(); // by term, then index

@@ -1,4 +1,4 @@
-//! Whatever was applied at an index is the same everywhere, and logs that agree in an entry agree in all before it.
+//! All queens apply the same entry at each index, and logs that share an entry share all earlier ones.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub(super) fn one_entry_at_an_index(evidence: &Evidence) -> Result<(), Violation
     Ok(())
 }
 
-/// Log matching, looked at whenever a disk is read and at the end.
+/// Log matching, checked whenever a queen starts and at the end of the history.
 pub(super) fn match_each_other(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     for record in &evidence.records {

@@ -1,4 +1,4 @@
-//! `purged ≤ snapshot ≤ applied ≤ committed ≤ last`, and none of these falls while a process lives, but for `last`.
+//! `purged ≤ snapshot ≤ applied ≤ committed ≤ last`, and only `last` may decrease within one process.
 
 use std::collections::BTreeMap;
 

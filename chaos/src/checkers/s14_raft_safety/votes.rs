@@ -31,7 +31,7 @@ pub(super) fn one_in_a_term(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A vote that was written, found or told, and whether it stands on the disk.
+/// The queen and ballot of a vote record, and whether the record is a disk write as opposed to a claim.
 fn ballot(what: &What) -> Option<(u16, Ballot, bool)> {
     if let What::Disk { queen, step: DiskStep::Voted(ballot), .. } = what {
         Some((*queen, *ballot, true))

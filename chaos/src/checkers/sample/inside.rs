@@ -1,32 +1,32 @@
-//! What somebody writes down who can look into queens and foragers, in the history in which everything holds.
+//! The sample history's records from inside queens and foragers.
 
 use crate::history::{
     AttemptName, AttemptStep, Ballot, Claim, Closer, DiskStep, EntryId, HostileEnd, Membership, OpenAttempt, Progress,
     Span, What,
 };
 
-/// For whom everybody votes.
+/// The vote that all queens cast.
 pub(in crate::checkers) const BALLOT: Ballot = Ballot { term: 2, candidate: 1 };
 
-/// The last entry, which all have.
+/// The last entry, which all queens hold.
 const LAST: EntryId = EntryId { index: 30, term: 2 };
 
-/// A step of a disk in the first life of its queen.
+/// A disk record of a queen's first process.
 pub(in crate::checkers) fn disk(queen: u16, step: DiskStep) -> What {
     What::Disk { queen, life: 1, step }
 }
 
-/// What a queen claims in her first life.
+/// A claim by a queen's first process.
 pub(in crate::checkers) fn claim(queen: u16, claim: Claim) -> What {
     What::Claim { queen, life: 1, claim }
 }
 
-/// How far queen-1 says that she is.
+/// A progress report of queen-1.
 pub(in crate::checkers) fn progress(term: u64, applied: u64, committed: u64) -> Progress {
     Progress { queen: 1, life: 1, term, purged: Some(1), snapshot: Some(2), applied, committed, last: Some(40) }
 }
 
-/// How far a queen is, with the digest that all have.
+/// A queen's applied index, with the digest that all queens share.
 pub(in crate::checkers) fn position(queen: u16, applied: u64) -> What {
     What::Position { queen, life: 1, applied, digest: "aa".into() }
 }
@@ -35,12 +35,12 @@ fn name(node: &str, fence: u64) -> AttemptName {
     AttemptName { graph: "g1".into(), node: node.into(), instance: 0, fence }
 }
 
-/// A step of forager-1 with an attempt at a node of `g1`.
+/// A step of an attempt of `g1` on forager-1.
 pub(in crate::checkers) fn attempt(node: &str, fence: u64, step: AttemptStep) -> What {
     What::Attempt { forager: "forager-1".into(), life: 1, attempt: name(node, fence), may_overlap: false, step }
 }
 
-/// Everything of that kind, in order.
+/// All internal records of the sample, in order.
 pub(super) fn sound() -> impl Iterator<Item = What> {
     queens().into_iter().chain(promises()).chain(foragers())
 }

@@ -1,4 +1,4 @@
-//! Graphs in a sound history, and the work that is done for them.
+//! Models the graphs of a generated history, and the attempts that run them.
 
 use std::collections::BTreeMap;
 
@@ -11,25 +11,25 @@ use crate::history::{
     What,
 };
 
-/// «Failed, and worth a retry».
+/// The exit status with which a program reports a failure that is safe to retry.
 const EX_TEMPFAIL: i32 = 75;
 
-/// Nothing in a history lasts so long.
+/// A deadline that no history reaches.
 const FAR_AWAY_MS: u64 = 100_000_000;
 
-/// All graphs that were made.
+/// All graphs that were created.
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(super) graphs: Vec<Graph>,
 }
 
-/// A graph that was made.
+/// A created graph and its progress.
 #[derive(Debug)]
 pub(super) struct Graph {
     spec: GraphSpec,
     number: u64,
     nodes: Vec<Node>,
-    /// Its states, from which index on, and whether it has ended.
+    /// Its changes: the log index, the new state, and whether it has finished.
     timeline: Vec<(u64, String, bool)>,
 }
 
@@ -40,14 +40,14 @@ enum Node {
         fence: u64,
         forager: String,
     },
-    /// With the result of the attempt of that fence.
+    /// The attempt with this fence produced the result.
     Succeeded {
         fence: u64,
     },
     Cancelled,
 }
 
-/// The graph that everybody submits under an id.
+/// The graph that all clients submit as `g{number}`.
 pub(super) fn spec(number: usize) -> GraphSpec {
     let nodes = match number % 3 {
         0 => vec![NodeSpec::new("pay", Tool::Pay, &[])],
@@ -72,7 +72,7 @@ fn of_graph(graph: &str, state: &str, finished: bool) -> Event {
 }
 
 impl Graph {
-    /// How it was shown at an index; nothing before it was made.
+    /// The API's view of the graph at a log index; `None` before its creation.
     pub(super) fn shown(&self, index: u64) -> Option<GraphShown> {
         let (_, state, finished) = self.timeline.iter().rfind(|(from, ..)| *from <= index)?;
         Some(GraphShown {
@@ -117,7 +117,7 @@ impl Work {
         self.graphs.iter().position(|graph| graph.spec.id == id)
     }
 
-    /// Open attempts of each forager.
+    /// The number of open attempts of each forager.
     pub(super) fn open(&self) -> BTreeMap<String, u32> {
         let mut open = BTreeMap::new();
         for node in self.graphs.iter().flat_map(|graph| &graph.nodes) {
@@ -139,7 +139,7 @@ impl Work {
         open
     }
 
-    /// How all stand at the end, with their results.
+    /// The final state and results of every graph.
     pub(super) fn finals(&self) -> Vec<(GraphShown, BTreeMap<String, Value>)> {
         let finals = self.graphs.iter().filter_map(|graph| {
             let ids = graph.spec.nodes.iter().map(|node| node.id.clone());
@@ -156,7 +156,7 @@ fn name(graph: &Graph, node: usize, fence: u64) -> AttemptName {
 }
 
 impl World {
-    /// A graph is made. Its index.
+    /// Creates a graph, and returns the index of its entry.
     pub(super) fn make(&mut self, number: usize) -> u64 {
         let spec = spec(number);
         let index = self.commit(vec![of_graph(&spec.id, "running", false)]);
@@ -166,7 +166,7 @@ impl World {
         index
     }
 
-    /// A graph is cancelled; false if it has ended otherwise.
+    /// Cancels a graph. Returns false if it has already ended in another state.
     pub(super) fn cancel(&mut self, place: usize) -> bool {
         let graph = &self.work.graphs[place];
         if !graph.runs() {
@@ -181,7 +181,7 @@ impl World {
         true
     }
 
-    /// Something starts, or something ends.
+    /// Picks a random node, and starts it if it is ready or ends it if it is running.
     pub(super) fn work_on(&mut self) {
         let Some(place) = self.random.pick(self.work.graphs.len()) else { return };
         let graph = &self.work.graphs[place];
@@ -239,7 +239,7 @@ impl World {
         self.write("inside", What::Attempt { forager, life: 1, attempt, may_overlap: false, step });
     }
 
-    /// A line in the ledger, if the tool leaves any.
+    /// Writes a ledger line, if the node's tool writes any.
     fn mark(&mut self, place: usize, node: usize, (forager, fence): (&str, u64), event: Mark, exit: Option<i32>) {
         let graph = &self.work.graphs[place];
         if !graph.spec.nodes[node].tool.leaves_marks() {

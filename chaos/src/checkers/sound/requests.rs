@@ -1,24 +1,24 @@
-//! Clients in a sound history: each asks, is heard at some moment, and is answered later, or never.
+//! Models the clients of a generated history. Requests overlap, and can time out or take effect late.
 
 use super::World;
 use super::graphs::spec;
 use crate::history::{Call, GraphShown, What};
 
-/// Of a hundred answers, so many are lost.
+/// The percentage of requests that are delayed past their timeout, and of responses that are lost.
 const LOST_PERCENT: u64 = 12;
 
-/// Of a hundred requests without an answer, so many take effect later, as soon as they are looked at.
+/// The chance in percent, at each step of a client, that one of its timed-out requests takes effect.
 const LATE_PERCENT: u64 = 20;
 
-/// Few graphs, so that clients meet each other at them.
+/// Few graphs, so that clients often operate on the same one.
 const MOST_GRAPHS: u64 = 4;
 
-/// A client.
+/// A client with at most one pending request.
 #[derive(Debug)]
 pub(super) struct Client {
     name: String,
     request: Option<Request>,
-    /// What has no answer and has had no effect yet.
+    /// The requests that timed out and have not taken effect yet.
     unheard: Vec<Call>,
 }
 
@@ -43,7 +43,7 @@ impl Client {
 }
 
 impl World {
-    /// Some client goes on.
+    /// Advances a random client by one step.
     pub(super) fn serve(&mut self) {
         let Some(client) = self.random.pick(self.clients.len()) else { return };
         if self.random.percent(LATE_PERCENT) && !self.clients[client].unheard.is_empty() {
@@ -72,7 +72,7 @@ impl World {
             _ => Call::Read { graph, stale: true },
         };
         self.ops += 1;
-        // Whoever reads what is old does so at one queen, and must not be sent back.
+        // A client sends all stale reads to one queen, so that they form a session that must be monotonic.
         let is_stale = matches!(call, Call::Read { stale: true, .. });
         let queen = if is_stale { u16::try_from(client).unwrap_or(0) % super::QUEENS + 1 } else { self.any_queen() };
         let op = self.ops;
@@ -81,7 +81,7 @@ impl World {
         self.clients[client].request = Some(Request { op, queen, call, answer: None });
     }
 
-    /// A request takes effect.
+    /// Executes a request at a queen, and returns the response.
     fn hear(&mut self, call: &Call, queen: u16) -> Answer {
         let id = match call {
             Call::Submit { graph } => &graph.id,

@@ -1,4 +1,4 @@
-//! Another cluster of the same name appears. Its queen is added, and foragers may have its address.
+//! Starts a second cluster with the same name and tries to add its queen. Foragers may have its address too.
 
 use std::sync::Arc;
 use std::time::Duration;

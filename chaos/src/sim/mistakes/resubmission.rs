@@ -20,7 +20,7 @@ pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
     goal(pen, Goal::Resubmission, async || {
         if before.is_none() {
             let view = client.graph(&graph.id).await?;
-            // A cancelled graph that awaits a decision cannot be deleted, so it keeps its troubles.
+            // Deleting a graph drops its `troubles`. A cancelled graph that awaits a decision cannot be deleted.
             if view.finished_at.is_some() {
                 before = Some(GraphView { troubles: Vec::new(), ..view });
                 client.delete_graph(&graph.id).await?;

@@ -1,4 +1,4 @@
-//! Faults by others: who claims another's name, says what means nothing, says again what was said before, or wants another leader.
+//! Faults caused by third parties: an impostor forager, garbage, replayed connections and leadership transfers.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use crate::random::Random;
 use crate::sim::field::{HTTP_PORT, PATIENCE, RAFT_PORT};
 use crate::sim::network::Host;
 
-/// Who gets no answer to nonsense waits for so long.
+/// The timeout for connecting, and for the response to hostile bytes.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// The longest nonsense.
+/// The maximum number of random bytes in a garbage message.
 const MOST_BYTES: u64 = 3_000;
 
 impl One {
-    /// Another forager comes with a name that is taken, and goes again.
+    /// Runs a second forager with a name that is in use, for the duration of the fault.
     pub(super) async fn impose(&self) -> Option<String> {
         let impostor = &self.field.impostor;
         if !impostor.start() {
@@ -28,7 +28,7 @@ impl One {
         impostor.kill().then(|| format!("{} was there in its life {}", impostor.name, impostor.lives()))
     }
 
-    /// Sends bytes that mean nothing.
+    /// Sends random bytes to a random queen's Raft or HTTP port.
     pub(super) async fn send_garbage(&self) -> Option<String> {
         let mut random = Random::new(self.fault.pick);
         let queen = self.field.any_queen(&mut random);
@@ -36,7 +36,7 @@ impl One {
         let length = usize::try_from(1 + random.below(MOST_BYTES)).unwrap_or(1);
         let mut bytes: Vec<u8> = (0..length).map(|_| random.next().to_le_bytes()[0]).collect();
         if random.percent(50) {
-            // What looks like the beginning of something.
+            // Start with a plausible HTTP request line or frame header.
             let begins: &[u8] = if port == HTTP_PORT { b"POST /v1/graphs HTTP/1.1\r\n" } else { &[0, 0, 0, 40, 1] };
             bytes.splice(0..0, begins.iter().copied());
         }
@@ -51,14 +51,14 @@ impl One {
         Some(format!("{} bytes arrived", bytes.len()))
     }
 
-    /// Says again what was said first on some connection.
+    /// Replays the first bytes of an earlier connection on a new one.
     pub(super) async fn replay(&self) -> Option<String> {
         let (to, bytes) = self.field.fabric.overheard()?;
         self.say(&to, &bytes).await?;
         Some(format!("{} bytes were said again to {to}", bytes.len()))
     }
 
-    /// Sends bytes to an address, and looks at what comes of it. Nothing if nobody is there.
+    /// Sends bytes to an address and classifies the response. `None` if connecting or writing fails.
     async fn say(&self, to: &str, bytes: &[u8]) -> Option<HostileEnd> {
         let mut stream = timeout(ANSWER_WITHIN, self.field.net.connect(to)).await.ok()?.ok()?;
         stream.write_all(bytes).await.ok()?;
@@ -71,7 +71,7 @@ impl One {
         Some(end)
     }
 
-    /// Asks the leader to hand over.
+    /// Requests a leadership transfer.
     pub(super) async fn transfer(&self) -> Option<String> {
         let to = self.field.client(&self.field.queen_ids(), PATIENCE).transfer(None).await.ok()?;
         Some(format!("queen-{to} took over"))

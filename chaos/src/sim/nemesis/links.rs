@@ -1,4 +1,4 @@
-//! Faults of links: cut in one direction or both, slow, lossy, broken off.
+//! Network faults: partitions in one or both directions, delay, loss and connection resets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use crate::sim::machine::Machine;
 use crate::sim::network::{Host, Weather};
 use crate::sim::plan::Trouble;
 
-/// Pairs of hosts, each a direction.
+/// Directed links, as `(from, to)`.
 type Directions = Vec<(Host, Host)>;
 
-/// How long a link that comes and goes is as it is, at most, in milliseconds.
+/// The longest time for which a flapping link stays up or down, in milliseconds.
 const FLAP_MS: u64 = 700;
 
 impl One {
-    /// Cuts links, and heals them.
+    /// Cuts the fault's links and heals them afterwards, repeatedly if the fault is `Flap`.
     pub(super) async fn cut(&self, targets: &[Arc<Machine>]) -> Option<String> {
         let cut = self.directions(targets);
         let fabric = &self.field.fabric;
@@ -45,9 +45,9 @@ impl One {
         (chunks > 0).then(|| format!("{chunks} messages were held up"))
     }
 
-    /// Between which hosts nothing arrives.
+    /// The directed links that the fault cuts.
     fn directions(&self, targets: &[Arc<Machine>]) -> Directions {
-        // Newcomers, too: with their votes whoever is cut off from all others could go on leading, and lose them.
+        // Include spare queens. Otherwise an isolated leader could keep a quorum with their votes, and lose foragers.
         let all: Vec<Host> = self.field.everybody().map(|machine| machine.host).collect();
         let one = targets[0].host;
         let others = all.iter().copied().filter(|host| *host != one);
@@ -62,7 +62,7 @@ impl One {
         }
     }
 
-    /// Makes all links slow, or loses some of what is sent.
+    /// Adds delay or loss to all links for the duration of the fault.
     pub(super) async fn bad_weather(&self) -> Option<String> {
         let mut random = Random::new(self.fault.pick);
         let weather = if self.fault.trouble == Trouble::Slow {

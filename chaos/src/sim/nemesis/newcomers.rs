@@ -1,4 +1,4 @@
-//! A queen comes to a cluster that runs, votes there, and leaves it for good.
+//! Membership faults: a spare queen joins the running cluster, becomes a voter and is removed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,20 +12,20 @@ use crate::sim::field::{Field, PATIENCE, RAFT_PORT, http};
 use crate::sim::machine::Machine;
 use crate::sim::network::Host;
 
-/// To come takes longer than most faults do.
+/// The minimum duration of this fault. Joining takes longer than most faults last.
 const STAYS_FOR: Duration = Duration::from_secs(2);
 
-/// While there are faults, nobody tries for longer to send one away.
+/// How long a removal is retried while faults are active.
 const TRIES_FOR: Duration = Duration::from_secs(2);
 
-/// Without faults, whoever has come is sent away within this time.
+/// The time limit for a removal after the faults have ended.
 const GOES_WITHIN: Duration = Duration::from_secs(30);
 
-/// Between two tries.
+/// The delay between retries.
 const TRY_EVERY: Duration = Duration::from_millis(150);
 
 impl One {
-    /// A new queen is added and made a voter; of two of them, one is sent away before the faults are over.
+    /// Adds a spare queen and promotes it. In half of the cases, also tries to remove it when the fault ends.
     pub(super) async fn welcome(&self) -> Option<String> {
         let newcomer = self.field.newcomer()?;
         newcomer.start();
@@ -40,7 +40,7 @@ impl One {
     }
 }
 
-/// All members are again those with which the cluster began.
+/// Removes all spare queens, which restores the initial membership.
 pub(in crate::sim) async fn dismiss_all(field: &Field) -> anyhow::Result<()> {
     for newcomer in field.newcomers().iter().filter(|newcomer| newcomer.lives() > 0) {
         let gone = dismiss(field, newcomer, Instant::now() + GOES_WITHIN).await;
@@ -49,7 +49,7 @@ pub(in crate::sim) async fn dismiss_all(field: &Field) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Sends a newcomer away, whose process may end by itself from now on; whether it is no member any more.
+/// Allows a spare queen to exit, and removes it from the cluster. Returns whether the removal succeeded.
 async fn dismiss(field: &Field, newcomer: &Arc<Machine>, until: Instant) -> bool {
     newcomer.dismiss();
     let gone = Wish::Go.granted(field, newcomer.host, until).await;
@@ -59,7 +59,7 @@ async fn dismiss(field: &Field, newcomer: &Arc<Machine>, until: Instant) -> bool
     gone
 }
 
-/// What is asked for a newcomer.
+/// A membership change: add, promote or remove.
 #[derive(Debug, Clone, Copy)]
 enum Wish {
     Come,
@@ -68,7 +68,7 @@ enum Wish {
 }
 
 impl Wish {
-    /// Asks for it until it is granted or its time is over; whether it was.
+    /// Retries the change until it succeeds or `until` passes. Returns whether it succeeded.
     async fn granted(self, field: &Field, newcomer: Host, until: Instant) -> bool {
         let client = field.client(&field.queen_ids(), PATIENCE);
         while Instant::now() < until {
@@ -86,7 +86,7 @@ impl Wish {
             Self::Come => client.add_member(id, &http(newcomer.0), &newcomer.address(RAFT_PORT)).await.map(drop),
             Self::Vote => client.promote_member(id).await.map(drop),
             Self::Go => match client.remove_member(id, false).await {
-                Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(()), // it is gone, or never came
+                Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(()), // removed, or never added
                 removed => removed,
             },
         }

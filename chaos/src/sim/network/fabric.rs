@@ -1,4 +1,4 @@
-//! All links and all connections.
+//! The state of the simulated network: all links and connections, and the faults that can be applied to them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -19,17 +19,17 @@ use super::stream::End;
 use crate::random::Random;
 use crate::sim::clock::millis;
 
-/// A connection that cannot be opened because nothing arrives is tried again this often.
+/// The interval between connection attempts while the peer is unreachable.
 pub(super) const SYN_AGAIN: Duration = Duration::from_millis(200);
 
-/// Of a hundred connections that hung on a link that was cut, so many have been given up when it heals.
+/// The percentage of connections with held data that are reset when their link heals, as if they had timed out.
 const GIVEN_UP_PERCENT: u64 = 30;
 
-/// The first bytes of the last so many conversations are kept, to be said once more by somebody else.
+/// The number of recent connections whose first bytes are kept for the replay fault.
 const REMEMBERED: usize = 16;
 const REMEMBERED_BYTES: usize = 4 << 10;
 
-/// All links and all connections. A clone is the same network.
+/// All links and connections. Clones share the network.
 #[derive(Clone)]
 pub(in crate::sim) struct Fabric(Arc<Mutex<State>>);
 
@@ -42,17 +42,17 @@ struct State {
     listeners: BTreeMap<String, mpsc::Sender<(Stream, String)>>,
     pipes: BTreeMap<u64, Pipe>,
     next: u64,
-    /// Where somebody connected, and what was said there first.
+    /// The pipe id, destination address and first bytes of each recent connection.
     remembered: VecDeque<(u64, String, Vec<u8>)>,
     counts: Counts,
 }
 
-/// What has happened.
+/// Traffic totals.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::sim) struct Counts {
     pub(in crate::sim) connections: u64,
     pub(in crate::sim) bytes: u64,
-    /// Of everything that was read: by whom, when and how much.
+    /// A hash of the time, pipe and size of every read, for checking determinism.
     pub(in crate::sim) digest: u64,
 }
 
@@ -77,22 +77,22 @@ impl Fabric {
 
     // Faults.
 
-    /// Nothing arrives in this direction until it is healed as often as it was cut.
+    /// Blocks this direction until `heal` has been called as often as `cut`.
     pub(in crate::sim) fn cut(&self, from: Host, to: Host) {
         self.state().cut(from, to);
     }
 
-    /// Takes back one cut.
+    /// Undoes one cut.
     pub(in crate::sim) fn heal(&self, from: Host, to: Host) {
         self.state().heal(from, to);
     }
 
-    /// How much was held up by cuts of a direction so far, in chunks.
+    /// The number of chunks and connection attempts that cuts have held up in this direction.
     pub(in crate::sim) fn held(&self, from: Host, to: Host) -> u64 {
         self.state().link(from, to).held
     }
 
-    /// What it is like in this direction from now on.
+    /// Sets the delay and loss of this direction.
     pub(in crate::sim) fn set_weather(&self, from: Host, to: Host, weather: Weather) {
         self.state().link(from, to).weather = weather;
     }
@@ -106,12 +106,12 @@ impl Fabric {
         self.state().link(from, to).sent_bytes
     }
 
-    /// How many chunks came late in a direction so far, or at their second try.
+    /// The number of chunks that were sent in this direction while it had added delay or loss.
     pub(in crate::sim) fn disturbed(&self, from: Host, to: Host) -> u64 {
         self.state().link(from, to).disturbed
     }
 
-    /// Breaks every connection between two hosts; how many there were.
+    /// Resets every connection between two hosts, and returns their number.
     pub(in crate::sim) fn break_all(&self, one: Host, other: Host) -> usize {
         let mut state = self.state();
         let between = |pipe: &Pipe| (pipe.from, pipe.to) == (one, other) || (pipe.from, pipe.to) == (other, one);
@@ -129,7 +129,7 @@ impl Fabric {
         }
     }
 
-    /// A machine loses its power: its connections end without a word.
+    /// Marks a host as powered off. Its peers are not notified that their connections are gone.
     pub(in crate::sim) fn darken(&self, host: Host) {
         let mut state = self.state();
         state.dark.insert(host);
@@ -138,8 +138,8 @@ impl Fabric {
         }
     }
 
-    /// It has power again, and knows of no connection from before: it says so to whoever still sends something to it, as
-    /// machines do until it is acknowledged.
+    /// Marks a host as powered on. It has forgotten its connections, so those on which a peer is still retransmitting
+    /// unacknowledged data are reset.
     pub(in crate::sim) fn brighten(&self, host: Host) {
         let mut state = self.state();
         state.dark.remove(&host);
@@ -150,7 +150,7 @@ impl Fabric {
         }
     }
 
-    /// What somebody said first on some connection, and where.
+    /// The destination and first bytes of a random recent connection.
     pub(in crate::sim) fn overheard(&self) -> Option<(String, Vec<u8>)> {
         let mut state = self.state();
         let number = state.remembered.len();
@@ -158,9 +158,9 @@ impl Fabric {
         state.remembered.get(place).map(|(_, address, bytes)| (address.clone(), bytes.clone()))
     }
 
-    // What hosts do.
+    // Socket operations.
 
-    /// Whether a connection could be opened: its first packets must go both ways.
+    /// Whether a connection can be opened. The handshake needs both directions.
     pub(super) fn reaches(&self, from: Host, to: Host) -> bool {
         let mut state = self.state();
         let open = |state: &mut State, from, to| {
@@ -229,7 +229,7 @@ impl Fabric {
                 if let Some(pipe) = state.pipes.get_mut(&id) {
                     pipe.unheard = true;
                 }
-                return Poll::Ready(Ok(bytes.len())); // nobody is there, and nobody says so
+                return Poll::Ready(Ok(bytes.len())); // the peer is gone, and no reset can reach the writer
             }
             if silent {
                 state.reset(id);
@@ -246,7 +246,7 @@ impl Fabric {
         Poll::Ready(Ok(room))
     }
 
-    /// Says that nothing more comes.
+    /// Closes the writing end, and sends end-of-stream to the reader.
     pub(super) fn end(&self, id: u64) {
         let mut state = self.state();
         let Some(pipe) = state.pipes.get_mut(&id) else { return };
@@ -256,7 +256,7 @@ impl Fabric {
         state.forget(id);
     }
 
-    /// Nobody reads any more.
+    /// Closes the reading end, and discards undelivered data.
     pub(super) fn leave(&self, id: u64) {
         let mut state = self.state();
         let Some(pipe) = state.pipes.get_mut(&id) else { return };
@@ -351,7 +351,7 @@ impl State {
         }
     }
 
-    /// A pipe without ends is nothing.
+    /// Removes a pipe if both of its ends are closed.
     fn forget(&mut self, id: u64) {
         if self.pipes.get(&id).is_some_and(|pipe| pipe.reader_gone && pipe.writer_gone) {
             self.pipes.remove(&id);

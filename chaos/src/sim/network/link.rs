@@ -1,4 +1,4 @@
-//! One direction between two hosts.
+//! Models the latency, bandwidth and loss of one direction between two hosts.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use tokio::time::Instant;
 
 use crate::random::Random;
 
-/// The least time that anything takes.
+/// The minimum transit time.
 const LEAST: Duration = Duration::from_millis(1);
 
-/// What is lost is sent again after so long, at least and at most, in milliseconds.
+/// The minimum and maximum delay before a lost chunk is retransmitted, in milliseconds.
 const AGAIN_MS: (u64, u64) = (200, 900);
 
 /// Linux retransmits after a round trip plus this, and doubles the wait each time.
@@ -23,34 +23,34 @@ const CHUNK_BYTES: usize = 16 << 10;
 /// The lasting properties of a link. All connections share one queue, so small messages wait behind bulk data.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::sim) struct Shape {
-    /// One way.
+    /// The one-way delay.
     pub(in crate::sim) delay_ms: u64,
     /// 1,600 is 5 Mbit/s.
     pub(in crate::sim) nanos_per_byte: u64,
-    /// Of packets. A loss holds up its connection until the retransmission.
+    /// Lost packets per thousand. A loss holds up its connection until the retransmission.
     pub(in crate::sim) lost_per_mille: u64,
 }
 
-/// What it is like on a link.
+/// The temporary delay and loss that a fault adds to a link.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::sim) struct Weather {
-    /// What is sent takes up to so much longer, in milliseconds.
+    /// The maximum added delay, in milliseconds.
     pub(in crate::sim) late_ms: u64,
-    /// Of a hundred chunks so many are lost at first.
+    /// The percentage of chunks that need a retransmission.
     pub(in crate::sim) lost_percent: u64,
 }
 
 /// One direction between two hosts.
 #[derive(Debug, Default)]
 pub(super) struct Link {
-    /// How many faults cut it.
+    /// The number of active cuts.
     pub(super) cuts: u32,
     pub(super) weather: Weather,
     pub(super) shape: Shape,
-    /// When the queue is empty.
+    /// The time at which the send queue becomes empty.
     free_at: Option<Instant>,
     pub(super) sent_bytes: u64,
-    /// The bytes of chunks that were held up by a cut, and of those that came late or were sent again.
+    /// The number of chunks that a cut held up. `disturbed` counts those sent with added delay or loss.
     pub(super) held: u64,
     pub(super) disturbed: u64,
 }
@@ -60,7 +60,7 @@ impl Link {
         if self.shape.nanos_per_byte > 0 { CHUNK_BYTES } else { usize::MAX }
     }
 
-    /// How long something that is sent now is on its way.
+    /// Queues a chunk of this size, and returns the time until it arrives.
     pub(super) fn transit(&mut self, bytes: u64, random: &mut Random) -> Duration {
         let Weather { late_ms, lost_percent } = self.weather;
         let mut transit = LEAST + Duration::from_millis(random.below(late_ms + 2));
@@ -75,7 +75,7 @@ impl Link {
         transit + self.shaped(bytes, random)
     }
 
-    /// Queueing, transmission, propagation and retransmission.
+    /// The delay due to the link's shape: queueing, transmission, propagation and retransmission.
     fn shaped(&mut self, bytes: u64, random: &mut Random) -> Duration {
         let Shape { delay_ms, nanos_per_byte, lost_per_mille } = self.shape;
         let (now, delay) = (Instant::now(), Duration::from_millis(delay_ms));

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::Host;
 
-/// Bytes on their way; a writer waits when there are more.
+/// The maximum number of unread bytes. A writer blocks at this limit.
 const MAX_BYTES: usize = 256 << 10;
 
 /// One direction of a connection.
@@ -18,38 +18,38 @@ const MAX_BYTES: usize = 256 << 10;
 pub(super) struct Pipe {
     pub(super) from: Host,
     pub(super) to: Host,
-    /// The other direction.
+    /// The id of the pipe for the other direction.
     pub(super) twin: u64,
     pub(super) chunks: VecDeque<Chunk>,
     bytes: usize,
-    /// Nothing arrives before what was sent before it.
+    /// The arrival time of the latest chunk. No later chunk may arrive before it.
     pub(super) last_at: Option<Instant>,
     pub(super) reader: Option<Waker>,
     writer: Option<Waker>,
     pub(super) reader_gone: bool,
     pub(super) writer_gone: bool,
-    /// The connection was broken.
+    /// The connection was reset.
     pub(super) reset: bool,
-    /// One of its machines has lost its power, and says nothing about it.
+    /// One of its hosts lost power, without notifying the other.
     pub(super) silent: bool,
-    /// Something was sent since, and nobody was there to hear it.
+    /// Some data was discarded without an acknowledgement, so the sender would still be retransmitting it.
     pub(super) unheard: bool,
 }
 
-/// Something on its way.
+/// Data in transit.
 #[derive(Debug)]
 pub(super) struct Chunk {
-    /// When it arrives; nobody knows as long as the link is cut.
+    /// The arrival time; `None` while the link is cut.
     pub(super) at: Option<Instant>,
-    /// No bytes are the end.
+    /// An empty chunk marks the end of the stream.
     bytes: Bytes,
 }
 
-/// What there is to read.
+/// The result of a read.
 pub(super) enum Next {
     Bytes(usize),
     End,
-    /// Nothing before that.
+    /// The next data arrives at this time.
     At(Instant),
     Nothing,
 }
@@ -73,12 +73,12 @@ impl Pipe {
         }
     }
 
-    /// How much of that can be sent now.
+    /// How many of the `wanted` bytes fit into the buffer.
     pub(super) fn room(&self, wanted: usize) -> usize {
         wanted.min(MAX_BYTES.saturating_sub(self.bytes))
     }
 
-    /// Whether something was sent that nobody has acknowledged.
+    /// Whether any sent data is unacknowledged.
     pub(super) fn is_owed_an_answer(&self) -> bool {
         self.unheard || !self.chunks.is_empty()
     }

@@ -10,12 +10,12 @@ use tokio::time::{Sleep, sleep_until};
 use super::fabric::Fabric;
 use super::pipe::Next;
 
-/// One end of a connection. Dropped, it is closed.
+/// One end of a connection. Dropping it closes it.
 pub(super) struct End {
     fabric: Fabric,
     incoming: u64,
     outgoing: u64,
-    /// When the next bytes arrive.
+    /// A timer for the arrival of the next bytes.
     arrival: Option<Pin<Box<Sleep>>>,
 }
 

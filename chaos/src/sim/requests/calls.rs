@@ -29,12 +29,12 @@ const READ_WITHIN: Duration = Duration::from_mins(1);
 
 pub(super) struct Calls<'a> {
     field: &'a Field,
-    /// Reads do not pass the relay.
+    /// The client for reads, which bypass the relay.
     direct: Client,
     relay: Net,
     duplicates: bool,
     secret: Option<&'static str>,
-    /// The attempt that needs a decision.
+    /// The fence of the attempt that needs a decision.
     fence: u64,
 }
 
@@ -92,7 +92,7 @@ impl<'a> Calls<'a> {
             }
             Err(error) => matches!(error, ClientError::NoLeader(_)),
         };
-        // Only a logged answer holds for a copy that the caller knows nothing of, and a transfer can outlast its timeout.
+        // A refusal that is not in the log does not bind a duplicate, and a transfer can outlast its timeout.
         let is_certain = !self.duplicates && change.operation != Operation::TransferLeadership;
         if not_applied && is_certain { Outcome::NotApplied } else { Outcome::Unknown }
     }
@@ -191,7 +191,7 @@ impl<'a> Calls<'a> {
         if view.is_null() || view == json!([]) { Ok(Value::default()) } else { value(subject, &view) }
     }
 
-    /// Null if there is no such thing.
+    /// Reads a path. Returns null if the resource does not exist.
     async fn get(&self, path: &str) -> anyhow::Result<Json> {
         match self.direct.ask(&Ask::read(path)).await {
             Err(error) if error.is_not_found() => Ok(Json::Null),

@@ -1,8 +1,8 @@
-//! What each changing route does to its subject, if calls happen one at a time.
+//! The sequential specification: how each changing route affects its subject.
 
 use antfarm_client::api::Operation;
 
-/// One thing that routes change. Subjects are independent of each other.
+/// A resource that routes change. Subjects are independent of each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
     Decision,
@@ -25,7 +25,7 @@ pub(super) struct Value {
     pub(super) phase: Phase,
     /// The [`Change::number`] of its current definition, or the leader's id.
     pub(super) version: u32,
-    /// Its runs, or the tokens that have had its name.
+    /// The number of its runs, or of the tokens that have had its name.
     pub(super) count: u32,
 }
 
@@ -78,7 +78,7 @@ impl Subject {
         })
     }
 
-    /// What it can become without a request: a drill expires.
+    /// The value that it can change to without a request. Only a drill does so, by expiring.
     pub(super) fn by_itself(self, value: Value) -> Option<Value> {
         (self == Self::Drill && value.phase == Phase::Active).then_some(value.with(Phase::Ended))
     }

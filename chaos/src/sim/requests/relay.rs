@@ -21,7 +21,7 @@ pub(super) struct Relay {
     env: Env,
     net: Net,
     random: Arc<Mutex<Random>>,
-    /// Only a request with a key is duplicated: nothing can tell two others from two calls.
+    /// Whether to deliver requests twice. Only those with a key qualify: without one, a copy looks like a new call.
     duplicates: bool,
 }
 

@@ -18,7 +18,7 @@ pub(super) enum Action {
     Change(Change, Outcome),
 }
 
-/// What the caller was told.
+/// The outcome as the caller saw it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Done,

@@ -31,7 +31,7 @@ pub(super) struct Backup {
 }
 
 impl Backups {
-    /// Takes one at a random time of the faults, unless a stepped clock could put its data in the future.
+    /// Takes a backup at a random time during the faults, unless a stepped clock could date its data in the future.
     pub(in crate::sim) fn start(field: &Field, plan: &Plan) -> Self {
         let backups = Self::default();
         if plan.has(Feature::Restore) && !plan.sets_clocks_of_queens() {

@@ -20,7 +20,7 @@ const DURING_PAYMENT_PERCENT: u64 = 75;
 const PAYMENT_WITHIN: Duration = Duration::from_secs(8);
 
 impl Scene<'_> {
-    /// Returns the ids of those that were accepted. A cluster at feature level 1 refuses them.
+    /// Submits the workflows and returns the ids of the accepted ones. A cluster at feature level 1 refuses them.
     pub(super) async fn submit_payrolls(&mut self) -> Vec<String> {
         let mut accepted = Vec::new();
         for number in 1..=PAYROLLS {
@@ -57,7 +57,7 @@ impl Scene<'_> {
     }
 }
 
-/// Two irrevocable nodes follow `list`, and have successors: one with an instance per item, and a single one.
+/// A workflow in which two irrevocable nodes, `each` (a `for_each`) and `pay`, follow `list` and have successors.
 fn payroll(id: String, fail_graph: bool) -> Workflow {
     let step = |id: &str, tool, after: &[&str]| Step {
         id: id.to_owned(),

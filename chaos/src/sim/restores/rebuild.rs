@@ -28,7 +28,7 @@ pub(super) struct Leftovers {
 }
 
 impl Scene<'_> {
-    /// A follower may be stopped now, so that it misses the last writes.
+    /// Picks the queen to recover from. A follower may lose power at this point, so that it misses the last writes.
     pub(super) fn choose_survivor(&mut self) -> Arc<Machine> {
         let survivor = self.field.queens()[usize::from(self.field.any_queen(&mut self.random)) - 1].clone();
         if self.field.queens().iter().any(|queen| queen.leads()) && !survivor.leads() && self.random.percent(60) {
@@ -86,7 +86,7 @@ impl Scene<'_> {
     fn destroy(&mut self, queens: &[Arc<Machine>], stray: Option<Arc<Machine>>) -> Leftovers {
         self.field = self.field.successor(self.random.next());
         self.pen.write(What::Destroyed);
-        // It names the foragers, because the restore counts them as lost.
+        // The fault names the foragers too, because the restore counts them as lost.
         let on = self.field.machines.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ");
         let fault = FIRST_FAULT + self.cluster as u64;
         self.pen.write(What::FaultOn { fault, kind: FaultKind::PowerLoss, on, confirmed_by: None });

@@ -54,7 +54,7 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lets the cluster come to rest.
+/// Pauses the active schedule so that the cluster can become idle.
 pub(super) async fn stop(field: &Field, plan: &Plan) -> anyhow::Result<()> {
     let client = field.client(&field.queen_ids(), WITHIN);
     if exists(&client, plan).await? {
@@ -63,7 +63,7 @@ pub(super) async fn stop(field: &Field, plan: &Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A backup may be older than the schedules.
+/// Whether the schedules exist. The restored backup may predate them.
 async fn exists(client: &Client, plan: &Plan) -> Result<bool, ClientError> {
     if !plan.has(Feature::Schedules) {
         return Ok(false);

@@ -24,7 +24,7 @@ mod tests {
     use antfarm_planted::{Bug, MARK};
 
     #[test]
-    fn the_program_that_ships_can_make_no_mistake_on_purpose() {
+    fn shipped_binary_contains_no_planted_bugs() {
         let program = std::fs::read(antfarm_testkit::binary()).expect("it was built");
         let program = String::from_utf8_lossy(&program);
         let holds = |text: &str| program.contains(text);

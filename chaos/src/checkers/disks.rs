@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_disk_holds_what_was_kept_and_not_removed() {
+    fn replay_applies_appends_truncations_and_purges() {
         let mut disk = Disk::default();
         let kept = |term, first, last| DiskStep::Kept { entries: vec![Span { term, first, last }] };
         for step in [kept(1, 1, 9), DiskStep::Truncated { after: 6 }, kept(2, 7, 8), DiskStep::Purged { upto: 3 }] {

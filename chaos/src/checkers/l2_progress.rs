@@ -26,12 +26,12 @@ mod tests {
     }
 
     #[test]
-    fn a_submission_that_takes_too_long_is_found() {
+    fn a_late_submission_violates_l2() {
         finds("L2 a fresh submission", &late(Goal::FreshSubmission, super::SUBMIT_WITHIN_MS + 1));
     }
 
     #[test]
-    fn a_graph_that_does_not_end_is_found() {
+    fn a_graph_that_finishes_late_violates_l2() {
         finds("L2 the end", &late(Goal::AllFinal, super::END_WITHIN_MS + 1));
     }
 }

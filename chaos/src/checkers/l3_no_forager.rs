@@ -39,7 +39,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn a_node_that_waits_for_no_reason_is_found() {
+    fn an_invalid_wait_reason_violates_l3() {
         finds(
             "L3",
             &with(|sample| {
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_graph_that_does_not_go_on_is_found() {
+    fn a_graph_that_never_resumes_violates_l3() {
         finds(
             "L3",
             &with(|sample| {

@@ -74,7 +74,7 @@ mod tests {
     use crate::history::{Phase, What};
 
     #[test]
-    fn a_queen_that_stays_behind_is_found() {
+    fn a_queen_that_catches_up_late_violates_l5() {
         finds(
             "L5",
             &with(|sample| {
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshots_without_end_are_found() {
+    fn too_many_snapshot_installs_violate_l5() {
         finds(
             "L5",
             &with(|sample| {

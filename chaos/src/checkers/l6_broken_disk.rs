@@ -62,7 +62,7 @@ mod tests {
     use crate::history::{DiskStep, Goal, QueenStatus, What};
 
     #[test]
-    fn a_leader_who_stays_without_a_disk_is_found() {
+    fn a_leader_that_stays_despite_a_stalled_disk_violates_l6() {
         finds(
             "L6",
             &with(|sample| {
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_does_not_serve_again_is_found() {
+    fn no_service_after_a_disk_failure_violates_l6() {
         finds(
             "L6",
             &with(|sample| {

@@ -80,7 +80,7 @@ mod tests {
     use crate::history::{FaultKind, What};
 
     #[test]
-    fn a_healthy_forager_that_is_lost_is_found() {
+    fn losing_a_healthy_forager_violates_l7() {
         finds("L7", &with(|sample| sample.everyone_reads(25, &lost("forager-1"))));
     }
 
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_who_comes_while_a_forager_recovers_judges_its_silence_anew() {
+    fn a_new_leader_extends_a_foragers_recovery_window() {
         let recovers = |sample: &mut Sample, leads: bool| {
             let on = "Kill(Forager) forager-1".to_owned();
             sample.add("nemesis-1", What::FaultOn { fault: 1, kind: FaultKind::Kill, on, confirmed_by: None });

@@ -33,7 +33,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn a_process_that_grows_is_found() {
+    fn memory_above_the_cap_violates_l8() {
         let memory = What::Memory { process: "queen-1".into(), life: 1, kib: super::MOST_KIB + 1 };
         finds("L8", &with(|sample| sample.add("poll-1", memory)));
     }

@@ -96,7 +96,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_is_made_wrong_is_found(seed: u64, which in 0..all().len()) {
+    fn every_mutant_is_caught_by_its_checker(seed: u64, which in 0..all().len()) {
         let mutant = all()[which];
         let history = wrong_history(mutant, seed);
         prop_assert!(history.is_some(), "no history has anything for it: {}", mutant.what);
@@ -107,7 +107,7 @@ proptest! {
 
     /// For any responses, if the log-based check accepts them, the search must find an order too.
     #[test]
-    fn both_checks_of_linearizability_agree_on_wrong_answers(seed: u64, changes in 1_usize..4) {
+    fn both_linearizability_checks_agree_on_mutated_responses(seed: u64, changes in 1_usize..4) {
         let (mut history, mut random) = (History::of(seed), Random::new(seed));
         for _ in 0..changes {
             answers::distort(&mut history, &mut random);

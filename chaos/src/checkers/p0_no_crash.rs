@@ -19,7 +19,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn a_process_that_ended_by_itself_is_found() {
+    fn an_unexpected_exit_violates_p0() {
         finds(
             "P0",
             &with(|sample| {

@@ -27,7 +27,7 @@ mod tests {
     use crate::history::{FaultKind, Phase, What};
 
     #[test]
-    fn a_fault_that_stands_is_found() {
+    fn a_fault_still_active_after_healing_violates_p1() {
         finds(
             "P1",
             &with(|sample| {

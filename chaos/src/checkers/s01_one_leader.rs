@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queen_that_resumes_office_in_another_life_is_found() {
+    fn leading_the_same_epoch_after_a_restart_violates_s1() {
         finds("S1", &with(|sample| sample.add("logs", What::Leads { queen: 1, life: 2, epoch: 2 })));
     }
 }

@@ -53,13 +53,13 @@ mod tests {
     }
 
     #[test]
-    fn an_assignment_that_is_sent_before_it_stands_on_the_disks_of_a_quorum_is_found() {
+    fn dispatch_before_a_quorum_has_synced_violates_s3() {
         let dispatched = crate::history::Claim::Dispatched { epoch: 2, fence: 31 };
         finds("S3", &with(|sample| sample.add("queen-1", claim(1, dispatched))));
     }
 
     #[test]
-    fn a_real_start_that_no_entry_assigned_is_found() {
+    fn a_ledger_start_without_an_assignment_violates_s3() {
         finds("S3", &with(|sample| sample.run_again("write", 22)));
     }
 }

@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_in_a_lower_epoch_is_found_inside() {
+    fn a_logged_start_in_a_lower_epoch_violates_s4() {
         finds(
             "S4",
             &with(|sample| {
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn a_real_start_long_after_one_in_a_higher_epoch_is_found() {
+    fn a_ledger_start_long_after_a_higher_epoch_violates_s4() {
         finds(
             "S4",
             &with(|sample| {

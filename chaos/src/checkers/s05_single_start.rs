@@ -41,7 +41,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_second_start_of_a_real_attempt_is_found() {
+    fn a_duplicate_start_in_the_ledger_violates_s5() {
         finds(
             "S5",
             &with(|sample| {

@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn an_overlap_of_real_attempts_is_found() {
+    fn overlapping_attempts_in_the_ledger_violate_s6() {
         finds(
             "S6",
             &with(|sample| {
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_has_vouched_for_may_go_on() {
+    fn an_overlap_is_allowed_after_a_decision_to_retry() {
         let evidence = with(|sample| {
             let (start, end) = (sample.line("pay", Mark::Start), sample.line("pay", Mark::End));
             let fence = sample.ledger[start].fence;

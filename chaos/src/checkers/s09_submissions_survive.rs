@@ -40,7 +40,7 @@ mod tests {
     use crate::history::{Call, What};
 
     #[test]
-    fn a_submission_that_is_gone_at_the_end_is_found() {
+    fn a_submission_missing_from_the_final_reads_violates_s9() {
         finds(
             "S9",
             &with(|sample| {
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_that_does_not_find_it_is_found() {
+    fn a_404_for_an_acknowledged_graph_violates_s9() {
         finds_both(
             "S9",
             "S12",

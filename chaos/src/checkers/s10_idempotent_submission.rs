@@ -54,17 +54,17 @@ mod tests {
     }
 
     #[test]
-    fn a_graph_that_is_new_twice_is_found() {
+    fn creating_a_graph_twice_violates_s10() {
         finds_both("S10", "S12", &submitted_again(201, 1));
     }
 
     #[test]
-    fn a_retry_that_makes_another_graph_is_found() {
+    fn a_resubmission_that_returns_another_graph_violates_s10() {
         finds_both("S10", "S12", &submitted_again(200, 9));
     }
 
     #[test]
-    fn another_graph_under_a_taken_id_is_found() {
+    fn accepting_a_conflicting_graph_violates_s10() {
         finds_both(
             "S10",
             "S12",

@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_stands_in_no_graph_is_found() {
+    fn a_ledger_line_of_an_unknown_instance_violates_s11() {
         finds(
             "S11",
             &with(|sample| {

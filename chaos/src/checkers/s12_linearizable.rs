@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_older_than_what_was_answered_before_is_found() {
+    fn a_read_older_than_an_earlier_response_violates_s12() {
         finds("S12", &read(false, 20, "succeeded"));
     }
 
@@ -117,12 +117,12 @@ mod tests {
     }
 
     #[test]
-    fn a_read_that_misses_an_end_is_found() {
+    fn reading_a_finished_graph_as_running_violates_s12() {
         finds("S12", &read(false, 30, "running"));
     }
 
     #[test]
-    fn a_stale_read_that_shows_what_its_index_does_not_is_found() {
+    fn a_stale_read_that_contradicts_its_index_violates_s12() {
         finds(
             "S12",
             &with(|sample| {
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_cancellation_of_a_graph_that_runs_afterwards_is_found_without_a_log() {
+    fn refusing_to_cancel_a_running_graph_violates_s12_even_without_events() {
         finds(
             "S12",
             &with(|sample| {
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn both_checks_look_at_all_graphs_of_a_sound_history() {
+    fn both_checks_cover_all_graphs_of_a_valid_history() {
         let agreement = compare(&with(|_| {})).expect("they agree");
         assert_eq!((agreement.graphs, agreement.witnessed), (3, 3));
     }

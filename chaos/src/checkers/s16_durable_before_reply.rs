@@ -40,7 +40,7 @@ mod tests {
     use crate::history::{Ballot, Claim};
 
     #[test]
-    fn a_vote_that_is_told_before_it_is_durable_is_found() {
+    fn granting_a_vote_before_it_is_durable_violates_s16() {
         finds("S16", &with(|sample| sample.add("queen-2", claim(2, Claim::Voted(Ballot { term: 7, candidate: 2 })))));
     }
 

@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queen_that_goes_on_after_a_failed_write_is_found() {
+    fn acknowledging_entries_after_a_failed_write_violates_s17() {
         finds(
             "S17",
             &with(|sample| {

@@ -81,17 +81,17 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_has_lost_its_end_is_found() {
+    fn starting_without_the_last_durable_entry_violates_s18() {
         finds("S18", &found(Some(BALLOT), 29));
     }
 
     #[test]
-    fn a_vote_that_is_gone_is_found() {
+    fn starting_without_the_durable_vote_violates_s18() {
         finds("S18", &found(None, 30));
     }
 
     #[test]
-    fn a_queen_that_refuses_a_whole_disk_is_found() {
+    fn refusing_an_undamaged_disk_violates_s18() {
         finds("S18", &with(|sample| sample.add("queen-3", disk(3, DiskStep::Refused { why: "damaged".into() }))));
     }
 }

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queen_that_lost_her_disk_and_votes_is_found() {
+    fn voting_after_losing_the_disk_violates_s19() {
         finds(
             "S19",
             &with(|sample| {

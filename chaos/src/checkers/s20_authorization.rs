@@ -30,7 +30,7 @@ mod tests {
     use crate::history::{ForagerSeen, HostileEnd, What};
 
     #[test]
-    fn noise_that_is_taken_for_good_is_found() {
+    fn an_accepted_hostile_message_violates_s20() {
         finds(
             "S20",
             &with(|sample| {

@@ -85,7 +85,7 @@ mod tests {
     use crate::history::AttemptStep;
 
     #[test]
-    fn a_result_that_is_gone_is_found() {
+    fn a_missing_result_violates_s21() {
         finds(
             "S21",
             &with(|sample| {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forager_that_forgets_what_nobody_confirmed_is_found() {
+    fn forgetting_an_unconfirmed_result_violates_s21() {
         finds(
             "S21",
             &with(|sample| {
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_result_of_another_is_found() {
+    fn a_wrong_result_violates_s21() {
         finds(
             "S21",
             &with(|sample| {

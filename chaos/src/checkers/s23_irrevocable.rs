@@ -39,7 +39,7 @@ mod tests {
     use crate::checkers::sample::{UNSEEN, finds, with};
 
     #[test]
-    fn a_start_that_nobody_decided_is_found() {
+    fn repeating_irrevocable_work_without_a_decision_violates_s23() {
         finds("S23", &with(|sample| sample.run_again("pay", UNSEEN)));
     }
 }

@@ -32,7 +32,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn a_forager_with_too_much_is_found() {
+    fn more_open_attempts_than_slots_violate_s25() {
         finds(
             "S25",
             &with(|sample| {
@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn a_class_with_too_much_is_found() {
+    fn exceeding_a_class_limit_violates_s25() {
         finds(
             "S25",
             &with(|sample| {

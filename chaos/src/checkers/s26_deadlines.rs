@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_before_its_moment_is_found() {
+    fn a_start_ahead_of_not_before_violates_s26() {
         finds(
             "S26",
             &with(|sample| {

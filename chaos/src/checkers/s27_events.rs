@@ -27,7 +27,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn an_entry_that_one_reader_does_not_get_is_found() {
+    fn a_reader_missing_an_entry_violates_s27() {
         finds(
             "S27",
             &with(|sample| {
@@ -37,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_come_again_are_found() {
+    fn a_repeated_entry_violates_s27() {
         finds(
             "S27",
             &with(|sample| {

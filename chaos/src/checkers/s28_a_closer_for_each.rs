@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_graph_that_ends_over_an_open_instance_is_found() {
+    fn finishing_a_graph_with_an_open_attempt_violates_s28() {
         finds(
             "S28",
             &with(|sample| {

@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_decision_or_another_verdict_does_not() {
+    fn a_refused_decision_or_another_verdict_does_not_replace_the_effect() {
         let refused = |op| What::Fail { op, status: 409, index: 0, problem: "conflict".into() };
         finds("S39", &with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
         finds("S39", &with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));

@@ -310,13 +310,13 @@ impl Sample {
 }
 
 #[test]
-fn a_sound_history_is_found_sound() {
+fn the_unchanged_sample_has_no_violations() {
     let violations = check_evidence(&with(|_| {}));
     assert!(violations.is_empty(), "{violations:?}");
 }
 
 #[test]
-fn a_history_is_the_same_after_it_was_written_and_read() {
+fn records_round_trip_through_json() {
     let evidence = with(|_| {});
     for record in &evidence.records {
         let line = serde_json::to_string(record).expect("it can be written");

@@ -312,7 +312,7 @@ impl World {
 }
 
 #[test]
-fn histories_without_a_fault_are_found_sound() {
+fn generated_histories_have_no_violations() {
     let mut kinds = BTreeMap::new();
     for seed in 0..60 {
         let evidence = History::of(seed).evidence();

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_that_touch_are_one() {
+    fn adjacent_ranges_are_merged() {
         let mut coverage = Coverage::default();
         for (after, upto) in [(10, 20), (0, 5), (5, 10), (30, 30), (40, 50)] {
             coverage.add(after, upto);

@@ -101,7 +101,7 @@ mod tests {
     const PAGE: &str = include_str!("../../PLANTED.md");
 
     #[test]
-    fn the_page_shows_the_catalogue_as_it_is() {
+    fn planted_md_matches_the_catalogue() {
         for Case { bug, layer, seeds } in CASES {
             let row = format!("| {bug} | {} | {} | {} | {seeds} |", bug.wrong(), bug.breaks(), layer.name());
             assert!(PAGE.contains(&row), "PLANTED.md lacks this row:\n{row}");
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn every_mistake_has_one_who_finds_it() {
+    fn every_planted_bug_has_a_case() {
         assert_eq!(CASES.map(|case| case.bug), Bug::ALL);
         assert!((1..).take(CASES.len()).all(|number| Bug::of_number(number).is_some()));
     }

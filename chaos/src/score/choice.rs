@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_days_show_everything() {
+    fn daily_rotation_covers_every_item() {
         let all = [1, 2, 3, 4, 5];
         assert_eq!(rotated(&all, 2, 0), [1, 2]);
         assert_eq!(rotated(&all, 2, 1), [3, 4]);
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_named_by_its_number() {
+    fn bugs_are_parsed_from_their_numbers() {
         assert_eq!(bug("M3"), Ok(Bug::SentBeforeCommit));
         assert!(bug("M0").is_err() && bug("x").is_err());
     }

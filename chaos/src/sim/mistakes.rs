@@ -41,7 +41,7 @@ mod tests {
     use crate::sim::run::run;
 
     #[test]
-    fn each_mistake_is_made_and_does_no_harm() {
+    fn each_operator_mistake_takes_effect_without_a_violation() {
         let mistakes = [Feature::OldCopy, Feature::ForeignCluster, Feature::WrongClocks, Feature::LateResubmission];
         let plan = Plan::with_features(1, Features::default().with(mistakes)).only(&[]);
         let finished = run(&plan).expect("it runs");

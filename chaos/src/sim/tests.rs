@@ -47,7 +47,7 @@ fn assert_sound(plan: &Plan, why: &str) {
 }
 
 #[test]
-fn a_seed_gives_the_same_bytes_twice() {
+fn same_seed_gives_an_identical_trace() {
     for seed in 1..=3 {
         let plan = short(seed);
         let (first, second) = (run(&plan).expect("it runs").trace, run(&plan).expect("it runs").trace);
@@ -77,7 +77,7 @@ fn the_workload_uses_every_workflow_feature() {
 }
 
 #[test]
-fn bursts_make_foragers_prefetch_and_return_what_gets_stuck() {
+fn bursts_make_foragers_prefetch_and_return_stuck_attempts() {
     let is_returned = (0..10).any(|seed| {
         let plan = short_with(seed, [Feature::AutoPrefetch]);
         assert_sound(&plan, &format!("seed {seed} has bursts"));
@@ -93,7 +93,7 @@ fn bursts_make_foragers_prefetch_and_return_what_gets_stuck() {
 }
 
 #[test]
-fn another_seed_gives_other_bytes() {
+fn different_seeds_give_different_traces() {
     let mut plan = short_with(1, []);
     plan.faults.truncate(1);
     let first = run(&plan).expect("it runs").trace;
@@ -102,7 +102,7 @@ fn another_seed_gives_other_bytes() {
 }
 
 #[test]
-fn a_disk_that_says_that_it_has_synced_and_has_not_is_found_out() {
+fn a_disk_that_acknowledges_unsynced_writes_is_caught() {
     let mut plan = short_with(1, []);
     let dark = |number: u64| Fault {
         number,
@@ -120,7 +120,7 @@ fn a_disk_that_says_that_it_has_synced_and_has_not_is_found_out() {
 }
 
 #[test]
-fn clocks_that_are_wrong_and_nobody_knows_are_found_out() {
+fn undeclared_clock_skew_is_caught() {
     let an_hour_ms = 3_600_000;
     let mut plan = short_with(1, []);
     let (at, lasts) = (Duration::from_millis(500), Duration::from_secs(6));
@@ -164,7 +164,7 @@ const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
 ];
 
 #[test]
-fn what_violated_something_once_does_no_more() {
+fn regression_seeds_have_no_violations() {
     for (seed, faults) in ONCE_VIOLATED {
         assert_sound(&Plan::with_fixed_settings(seed).only(faults), &format!("seed {seed} is mended"));
     }
@@ -218,7 +218,7 @@ fn ticking(life: &Life) -> Arc<AtomicU64> {
 }
 
 #[test]
-fn what_is_held_stands_still_while_time_goes_on_and_what_has_ended_never_runs_again() {
+fn paused_tasks_wait_for_resume_and_aborted_tasks_never_run_again() {
     simulated(async {
         let life = life("queen-1");
         let ticks = ticking(&life);
@@ -238,7 +238,7 @@ fn what_is_held_stands_still_while_time_goes_on_and_what_has_ended_never_runs_ag
 }
 
 #[test]
-fn who_turns_in_circles_while_time_stands_still_is_found_out() {
+fn a_busy_loop_that_stops_virtual_time_panics() {
     panics::listen(1);
     simulated(async {
         life("queen-1").spawn(Box::pin(async {
@@ -253,7 +253,7 @@ fn who_turns_in_circles_while_time_stands_still_is_found_out() {
 }
 
 #[test]
-fn a_suspended_machine_has_two_clocks_that_differ_and_a_set_clock_moves_neither() {
+fn suspension_affects_only_the_monotonic_clock_and_a_step_only_the_wall_clock() {
     simulated(async {
         let clocks = Clocks::new(Time::begin(), 0);
         let env = env(&life("queen-1"), &clocks);
@@ -271,7 +271,7 @@ const HERE: Host = Host(1);
 const THERE: Host = Host(2);
 
 #[test]
-fn what_is_sent_over_a_link_that_is_cut_arrives_in_order_when_it_heals_or_never() {
+fn healing_a_link_delivers_held_data_in_order_or_resets_the_connection() {
     simulated(async {
         let (mut arrived, mut broken) = (0, 0);
         for seed in 0..40 {
@@ -305,7 +305,7 @@ fn what_is_sent_over_a_link_that_is_cut_arrives_in_order_when_it_heals_or_never(
 }
 
 #[test]
-fn nobody_comes_through_a_cut_and_who_finds_nobody_is_told() {
+fn connect_is_refused_without_a_listener_and_hangs_if_the_host_is_unreachable() {
     simulated(async {
         let fabric = Fabric::new(Random::new(1));
         let (address, here) = (THERE.address(1), net(&fabric, HERE));
@@ -338,7 +338,7 @@ fn save(engine: &SimulatedEngine, vote: &[u8]) -> Arc<AtomicU64> {
 }
 
 #[test]
-fn what_is_not_synced_is_lost_with_the_power_and_a_stalled_disk_syncs_nothing() {
+fn a_stalled_disk_syncs_nothing_and_a_crash_can_lose_unsynced_writes() {
     simulated(async {
         let (health, life) = (Health::default(), life("queen-1"));
         let engine = SimulatedEngine::new(MemoryEngine::held(), diary(), health.clone(), life.clone(), PACE);
@@ -360,7 +360,7 @@ fn what_is_not_synced_is_lost_with_the_power_and_a_stalled_disk_syncs_nothing() 
 }
 
 #[test]
-fn a_disk_that_fails_ends_the_engine() {
+fn a_failed_sync_fails_the_engine_permanently() {
     simulated(async {
         let health = Health::default();
         let engine = SimulatedEngine::new(MemoryEngine::held(), diary(), health.clone(), life("queen-1"), PACE);
@@ -374,7 +374,7 @@ fn a_disk_that_fails_ends_the_engine() {
 }
 
 #[test]
-fn all_troubles_have_a_kind_that_is_counted() {
+fn coverage_check_lists_every_planned_fault_kind() {
     let kinds = super::nemesis::KINDS;
     let plans = (0..200).map(Plan::of);
     let troubles: Vec<Trouble> = plans.flat_map(|plan| plan.faults).map(|fault| fault.trouble).collect();

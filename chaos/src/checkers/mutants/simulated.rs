@@ -65,7 +65,7 @@ const NOT_FOUND: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn whatever_is_made_wrong_in_simulated_histories_is_found() {
+fn mutants_of_simulated_histories_are_caught() {
     let runs = SEEDS.map(sim::history).into_iter().chain([sim::history_with_snapshot()]);
     let histories: Vec<_> =
         runs.map(|evidence| History { records: evidence.records, ledger: evidence.ledger }).collect();
@@ -86,7 +86,7 @@ fn whatever_is_made_wrong_in_simulated_histories_is_found() {
 }
 
 #[test]
-fn whatever_is_made_wrong_across_restores_is_found() {
+fn mutants_of_histories_with_restores_are_caught() {
     let evidence = sim::restores::history();
     let violations = check_evidence(&evidence);
     assert!(violations.is_empty(), "{violations:?}");

@@ -54,7 +54,7 @@ mod tests {
     use crate::history::{Claim, DiskStep, EntryId, Span, What};
 
     #[test]
-    fn what_only_one_disk_holds_is_not_committed() {
+    fn committing_an_entry_on_only_one_disk_violates_s14() {
         finds(
             "S14",
             &with(|sample| {

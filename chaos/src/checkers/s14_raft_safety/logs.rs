@@ -67,7 +67,7 @@ mod tests {
     use crate::history::{DiskStep, Span, What};
 
     #[test]
-    fn another_entry_at_an_index_is_found() {
+    fn applying_different_entries_at_one_index_violates_s14() {
         finds(
             "S14",
             &with(|sample| {
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_that_agree_only_behind_a_difference_are_found() {
+    fn logs_that_differ_before_a_shared_entry_violate_s14() {
         finds(
             "S14",
             &with(|sample| {

@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_that_is_taken_back_is_found() {
+    fn a_decreasing_commit_index_violates_s14() {
         finds("S14", &with(|sample| sample.add("poll-1", What::Progress(progress(2, 20, 20)))));
     }
 }

@@ -167,12 +167,14 @@ pub(crate) fn history_with_snapshot() -> Evidence {
 fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(|| seeds.work()))));
     let (report, took, violated) = seeds.end();
+    if violated.is_none() || seeds.keep_going {
+        println!("{report}; {:.0} times real time\n{}", report.ratio(took), report.pairs);
+    }
     if let Some(violated) = violated {
         ensure!(!seeds.keep_going, "only {} seeds were clean", report.seeds);
         eprintln!("seed {} violates something; looking for fewer faults that do", violated.plan.seed);
         return Err(say(shrink(violated))?);
     }
-    println!("{report}; {:.0} times real time\n{}", report.ratio(took), report.pairs);
     let missing = report.missing(nemesis::KINDS);
     ensure!(seeds.all_slow || missing.is_empty(), "coverage missing: these faults never took effect: {missing:?}");
     let missing = report.missing_pairs();

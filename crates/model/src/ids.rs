@@ -41,12 +41,12 @@ number!(
     Incarnation(u64)
 );
 number!(
-    /// The Raft term as sent to foragers, with the generation in the upper 16 bits.
+    /// The Raft term as sent to foragers, plus the base of the latest restore.
     Epoch(u64)
 );
 number!(
-    /// The log index of the entry that made an assignment, with the generation in the upper 16 bits. It increases with
-    /// each attempt of an instance.
+    /// The log index of the entry that made an assignment, shifted above the base of the latest restore. It increases
+    /// with each attempt of an instance.
     Fence(u64)
 );
 number!(

@@ -83,7 +83,7 @@ fresh_deb() {
   ls -d /var/lib/antfarm/queen/log /etc/antfarm/queen/key.pem
 }
 
-# The steps of "Move an existing installation" in docs/install.md.
+# The steps of "Move an existing installation" in docs/upgrades.md.
 tarball_over_single_user() {
   useradd --system --no-create-home antfarm
   install antfarm/usr/bin/antfarm /usr/local/bin/

@@ -70,9 +70,10 @@ impl History {
         now: u64,
     ) -> Result<Self, StorageError> {
         let (file, records) = match JournalFile::open(Arc::clone(disk), path) {
-            Err(error @ StorageError::Damaged { .. }) => {
-                tracing::warn!(%error, "starting a new history of attempts");
-                disk.remove(path)?;
+            Err(StorageError::Damaged { what, .. }) => {
+                let kept = path.with_extension("damaged");
+                disk.rename(path, &kept)?;
+                tracing::warn!(damage = %what, kept = %kept.display(), "the history of attempts is damaged; starting a new one");
                 JournalFile::open(Arc::clone(disk), path)?
             }
             opened => opened?,

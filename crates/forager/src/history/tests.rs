@@ -97,4 +97,7 @@ fn a_gap_or_damage_moves_the_start_of_the_history() {
     assert_eq!(read_all(&open(&disk, Some(2), 60), 0, 99).1, [50, 50]);
     disk.open_file(Path::new(PATH)).and_then(|file| file.write_at(40, b"damage")).expect("it exists");
     assert_eq!(read_all(&open(&disk, Some(2), 70), 0, 99).1, [70, 70]);
+    let mut kept = [0; 6];
+    disk.open_file(Path::new("/f/history.damaged")).and_then(|file| file.read_at(40, &mut kept)).expect("it is kept");
+    assert_eq!(&kept, b"damage");
 }

@@ -169,7 +169,7 @@ pub enum Refusal {
     #[error("the instance needs no decision")]
     NothingToDecide,
     /// The decision does not name the attempt whose outcome is unknown.
-    #[error("the decision does not name the attempt whose outcome is unknown: check the node again")]
+    #[error("the decision does not name the attempt whose outcome is unknown: `antfarm node explain` shows its fence")]
     WrongFence,
     /// The previous attempt may still be running.
     #[error("the previous attempt may still be running: make sure that it has ended, then decide with --assume-ended")]

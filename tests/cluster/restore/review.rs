@@ -172,7 +172,11 @@ fn confirmed_results_are_reported_after_a_forager_restart_and_decided_in_bulk() 
     assert!(cluster.antfarm(&["cluster", "decide", "succeed"]).exits(0).stderr.contains(absent.name()));
     await_metrics(&cluster, [2.0, 3.0]);
     assert_eq!(decide_all(&cluster, &["succeed"]), ["paid pay"]);
-    assert_eq!(decide_all(&cluster, &["retry", "--assume-ended"]), ["unpaid pay", "held pay"]);
+    let explained = get(&cluster, "/v1/graphs/unpaid/nodes/pay/explain");
+    assert!(explained["change"].as_str().is_some_and(|text| text.contains("cluster review unpaid")), "{explained}");
+    let unchecked = cluster.antfarm(&["cluster", "decide", "retry", "--assume-ended"]).exits(4);
+    assert!(unchecked.stderr.contains("--reported none"), "the absent forager may have paid");
+    assert_eq!(decide_all(&cluster, &["retry", "--assume-ended", "--reported", "none"]), ["unpaid pay", "held pay"]);
     assert!(cluster.antfarm(&["graph", "resume", "--restored"]).exits(0).stderr.contains("held stays paused"));
     await_metrics(&cluster, [0.0, 0.0]);
 

@@ -71,6 +71,12 @@ pub(super) async fn show(
         view.explanation += "; this cluster has no foragers";
         view.change = view.change.map(|change| format!("{change}. {NO_FORAGERS}"));
     }
+    if let antfarm_scheduler::Reason::NeedsDecision { fence, .. } = explained.reason
+        && api.shared.replica.read(|state| state.precedes_restore(fence))
+    {
+        let review = format!("`antfarm cluster review {id}` shows what the foragers ran or still run");
+        view.change = view.change.map(|change| format!("{review}; then {change}"));
+    }
     if is_masked && state == InstanceState::Succeeded {
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());

@@ -26,8 +26,9 @@ const RESULT_CHARS: usize = 60;
 /// Decide many instances after a restore, with a preview
 ///
 /// Selects the instances that have needed a decision since the restore, by what the foragers reported about them. By default
-/// `succeed` takes those that succeeded, `fail` those that failed, and `retry` those that no forager reported. An instance
-/// whose program still runs is never selected. `succeed` records the reported result, or null, unless you pass --result.
+/// `succeed` takes those that succeeded, `fail` those that failed, and `retry` those that no forager reported, provided
+/// that no record is missing. An instance whose program still runs is never selected. `succeed` records the reported result,
+/// or null, unless you pass --result.
 ///
 /// Without --confirm, this changes nothing and prints the selection with a code. The code is valid only for that selection.
 #[derive(Debug, Args)]
@@ -81,6 +82,13 @@ impl Decide {
         let mut review =
             client.restore_review(&RestoreQuery { graph: graph.map(str::to_owned), foragers: None }).await?;
         warn_of_gaps(&review, console);
+        let has_gaps = review.foragers.iter().any(|forager| !forager.covers_backup);
+        if has_gaps && self.decision.verdict == Verdict::Retry && self.reported.is_empty() {
+            return Err(Stop::refused(
+                "an instance without a report may have run on those foragers: wait for them, or check the target and pass \
+                 `--reported none`",
+            ));
+        }
         review
             .undecided
             .retain(|one| node.is_none_or(|node| one.node == node || one.node.split('[').next() == Some(node)));

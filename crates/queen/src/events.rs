@@ -21,7 +21,7 @@ pub(crate) use document::Published;
 pub(crate) use ring::Gone;
 use ring::{Cursor, Ring};
 
-/// Number of events whose names are resolved per acquisition of the state lock. One entry can have a million events.
+/// Number of events that are counted per acquisition of the state lock. One entry can have a million events.
 const EVENTS_AT_ONCE: usize = 1_024;
 
 /// A cheap handle to the events of one queen.
@@ -139,27 +139,27 @@ impl EventReader {
 async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics: Metrics, history: Recorder) {
     let leadership = replica.leadership();
     loop {
-        match outcomes.next_with_time().await {
-            Ok((outcome, _)) if outcome.position.index <= events.head() => {}
-            Ok((outcome, at)) => {
+        match outcomes.next_with_subjects().await {
+            Ok((outcome, ..)) if outcome.position.index <= events.head() => {}
+            Ok((outcome, at, subjects)) => {
                 let leads = matches!(*leadership.borrow(), Leadership::Leading { .. });
-                let (mut published, mut author, mut ready) = (Vec::new(), None, ByClass::default());
+                let mut ready = ByClass::default();
                 for some in outcome.events.chunks(EVENTS_AT_ONCE) {
-                    published.extend(replica.read(|state| {
+                    replica.read(|state| {
                         ready = ByClass::new(|class| state.ready_count(class));
                         if leads {
                             count::count(state, some, &metrics);
                         }
-                        some.iter()
-                            .filter_map(|event| {
-                                if let Event::Author(next) = event {
-                                    author.clone_from(next);
-                                }
-                                Some(Published::new(state, outcome.position.index, event)?.by(author.clone()))
-                            })
-                            .collect::<Vec<_>>()
-                    }));
+                    });
                 }
+                let mut author = None;
+                let named = outcome.events.iter().filter_map(|event| {
+                    if let Event::Author(next) = event {
+                        author.clone_from(next);
+                    }
+                    Some(Published::new(&subjects, outcome.position.index, event)?.by(author.clone()))
+                });
+                let published = named.collect();
                 history.applied(&outcome, at, ready);
                 events.publish(outcome.position.index, published);
                 events.wake_waiters(&outcome);

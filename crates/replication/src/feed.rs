@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use antfarm_model::{Epoch, LogIndex, MemberId, WallTime};
-use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, State};
+use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, State, Subjects};
 use tokio::sync::{broadcast, watch};
 
 use crate::state_lock::StateLock;
@@ -25,7 +25,7 @@ pub(crate) struct Feed {
 
 #[derive(Debug, Clone)]
 enum Item {
-    Applied(Arc<Outcome>, WallTime),
+    Applied(Arc<Outcome>, WallTime, Arc<Subjects>),
     Installed(LogIndex),
 }
 
@@ -57,8 +57,13 @@ impl Outcomes {
 
     /// Like [`next`](Self::next), with the time that the leader stamped on the entry.
     pub async fn next_with_time(&mut self) -> Result<(Arc<Outcome>, WallTime), Gap> {
+        self.next_with_subjects().await.map(|(outcome, wall, _)| (outcome, wall))
+    }
+
+    /// Like [`next_with_time`](Self::next_with_time), with the graphs and foragers of the events as that entry left them.
+    pub async fn next_with_subjects(&mut self) -> Result<(Arc<Outcome>, WallTime, Arc<Subjects>), Gap> {
         match self.0.recv().await {
-            Ok(Item::Applied(outcome, wall)) => Ok((outcome, wall)),
+            Ok(Item::Applied(outcome, wall, subjects)) => Ok((outcome, wall, subjects)),
             Ok(Item::Installed(index)) => Err(Gap::Installed(index)),
             Err(broadcast::error::RecvError::Lagged(missed)) => Err(Gap::Lagged(missed)),
             Err(broadcast::error::RecvError::Closed) => Err(Gap::Stopped),
@@ -85,13 +90,13 @@ impl Feed {
 
     /// Applies an entry with its drafts and publishes the outcome. The caller frees the returned garbage.
     pub(crate) fn apply(&self, position: Position, entry: &Entry, drafts: &mut Drafts) -> (Arc<Outcome>, Garbage) {
-        let (outcome, garbage) = self.write(|state| {
+        let (subjects, outcome, garbage) = self.write(|state| {
             let outcome = state.apply_drafted(position, entry, drafts);
             trace_ready(&outcome); // under the lock, so it is logged before this entry's assignments are sent
-            (outcome, state.take_garbage())
+            (Subjects::of(state, &outcome.events), outcome, state.take_garbage())
         });
         let outcome = Arc::new(outcome);
-        self.tell(Item::Applied(outcome.clone(), entry.wall), position.index);
+        self.tell(Item::Applied(outcome.clone(), entry.wall, Arc::new(subjects)), position.index);
         (outcome, garbage)
     }
 

@@ -48,6 +48,7 @@ mod shared_map;
 mod snapshot;
 mod standing;
 mod state;
+mod subjects;
 mod tombstone;
 mod turns;
 
@@ -89,4 +90,5 @@ pub use shape::{GraphSpec, NodeSpec, Shape};
 pub use snapshot::{LoadError, Snapshot};
 pub use standing::{Standing, ToolStanding};
 pub use state::State;
+pub use subjects::Subjects;
 pub use tombstone::GraphSummary;

@@ -152,7 +152,7 @@ fn written<'a>(events: impl Iterator<Item = &'a Published>, graph: Option<&str>)
 #[cfg(test)]
 mod tests {
     use antfarm_model::{GraphNo, Name};
-    use antfarm_scheduler::{Event, State};
+    use antfarm_scheduler::{Event, Subjects};
 
     use super::*;
 
@@ -163,7 +163,7 @@ mod tests {
             Some(id) => Event::GraphRemoved { graph: GraphNo(1), id: name(id) },
             None => Event::Tool { name: name("t") },
         };
-        Published::new(&State::new(0), LogIndex(index), &event).expect("it needs nothing of the state")
+        Published::new(&Subjects::default(), LogIndex(index), &event).expect("it has its own names")
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use antfarm_api::{Change, DrillState, TokenState};
 use antfarm_model::{LogIndex, Name};
-use antfarm_scheduler::{AccessEvent, Event, RunOutcome, ScheduleEvent, State};
+use antfarm_scheduler::{AccessEvent, Event, RunOutcome, ScheduleEvent, Subjects};
 
 use crate::api::ToApi;
 
@@ -22,10 +22,10 @@ pub(crate) struct Published {
 }
 
 impl Published {
-    /// Resolves the event's names. Returns `None` for an author marker, or if the subject has been removed since.
-    pub(crate) fn new(state: &State, index: LogIndex, event: &Event) -> Option<Self> {
-        let graph = |graph| Some(&state.graph(graph)?.shape().graph().id);
-        let name = |forager| state.forager(forager).map(|forager| forager.name.clone());
+    /// Resolves the event's names. Returns `None` for an author marker, or if the same entry removed the subject.
+    pub(crate) fn new(subjects: &Subjects, index: LogIndex, event: &Event) -> Option<Self> {
+        let graph = |graph| Some(&subjects.graph(graph)?.graph().id);
+        let name = |forager| subjects.forager(forager).cloned();
         let (graph, node, forager) = match event {
             Event::Graph { graph: no, .. } => (Some(graph(*no)?), None, None),
             Event::GraphRemoved { id, .. } => (Some(id), None, None),
@@ -42,8 +42,7 @@ impl Published {
             Event::Author(_) => return None,
         };
         let node = node.and_then(|instances| {
-            // The state may be ahead of the event, so whether the node is expanded by now must not matter.
-            let shape = state.graph(instances.graph)?.shape();
+            let shape = subjects.graph(instances.graph)?;
             let node = shape.node(instances.node)?;
             Some((node.id.into(), node.array.is_some() || shape.expands(instances.node)))
         });

@@ -1,7 +1,9 @@
 //! Every change emits an event, in order. Equal changes to adjacent instances share one event.
 
-use antfarm_model::{CostClass, EffectClass, Elapsed, LogIndex, Span, WallTime};
-use antfarm_scheduler::{AttemptOutcome, Attempts, Command, Entry, Event, Instances, Position, RejectReason};
+use antfarm_model::{CostClass, EffectClass, Elapsed, FeatureLevel, LogIndex, Name, Span, WallTime};
+use antfarm_scheduler::{
+    AttemptOutcome, Attempts, Command, Entry, Event, ForagerState, Instances, Position, RejectReason, Subjects,
+};
 use expect_test::{Expect, expect};
 
 use crate::farm::Farm;
@@ -183,4 +185,16 @@ fn refused_commands_emit_no_events() {
         Command::End { forager, attempts, outcome: AttemptOutcome::Interrupted },
     ];
     assert_eq!(events(&mut farm, refused), []);
+}
+
+#[test]
+fn the_subjects_of_events_keep_their_names_after_they_are_removed() {
+    let mut farm = Farm::new();
+    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    let forager = farm.forager("gone", 1, &[]);
+    farm.one(Command::Lose { forager, incarnation: farm.incarnation(forager) }).expect("it is registered");
+    let subjects = Subjects::of(&farm.state, &[Event::Forager { forager, state: ForagerState::Lost }]);
+    farm.one(Command::RemoveForager { forager }).expect("it is lost");
+    assert!(farm.state.forager(forager).is_none());
+    assert_eq!(subjects.forager(forager).map(Name::as_str), Some("gone"));
 }

@@ -107,7 +107,7 @@ fn scanned_per_item(Template { record, control, .. }: &Template<'_, GraphRecord>
 
 impl State {
     /// Whether a new graph gets item keys. It keeps keys by index if one of its lists could otherwise run nowhere, because
-    /// only older foragers offer the tool.
+    /// only older foragers offer the tool. A forager whose level is not recorded yet does not count.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
         let lists =
             || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));
@@ -118,7 +118,10 @@ impl State {
             lists().filter(|used| used.effects != EffectClass::Pure).map(|used| used.tool).collect();
         tools.iter().all(|tool| {
             let offering = self.foragers().filter(|forager| !forager.lost && forager.tools.contains(tool));
-            offering.map(|forager| self.forager_level(forager.no)).max().is_none_or(|level| level >= FeatureLevel::V3)
+            offering
+                .filter_map(|forager| self.recorded_forager_level(forager.no))
+                .max()
+                .is_none_or(|level| level >= FeatureLevel::V3)
         })
     }
 }

@@ -13,11 +13,15 @@ use super::sessions::{ActiveSessions, Session};
 
 /// The foragers whose sessions have not been compared with the state. They wait here until the cluster is upgraded.
 #[derive(Default)]
-pub(super) struct Levels(BTreeSet<ForagerNo>);
+pub(super) struct Levels {
+    unchecked: BTreeSet<ForagerNo>,
+    /// The cluster's level at the last comparison.
+    cluster: Option<FeatureLevel>,
+}
 
 impl Levels {
     pub(super) fn check_later(&mut self, forager: ForagerNo) {
-        self.0.insert(forager);
+        self.unchecked.insert(forager);
     }
 
     pub(super) fn record(
@@ -27,10 +31,16 @@ impl Levels {
         connections: &mut Connections,
         proposals: &mut Proposals,
     ) {
-        if self.0.is_empty() || context.read(State::feature_level) < FeatureLevel::V2 {
+        if self.cluster != Some(FeatureLevel::LATEST) {
+            let cluster = Some(context.read(State::feature_level));
+            if std::mem::replace(&mut self.cluster, cluster) != cluster {
+                self.unchecked.extend(sessions.iter().map(|session| session.forager));
+            }
+        }
+        if self.cluster < Some(FeatureLevel::V2) {
             return;
         }
-        for forager in std::mem::take(&mut self.0) {
+        for forager in std::mem::take(&mut self.unchecked) {
             let Some(Session { id, incarnation, .. }) = sessions.of(forager) else { continue };
             let Some(connection) = connections.get_mut(id) else { continue };
             let mut commands = Vec::new();
@@ -39,7 +49,8 @@ impl Levels {
             }
             let (level, labels) = (connection.level(), &connection.labels);
             context.read(|state| {
-                if level != state.forager_level(forager) {
+                let implied = (state.feature_level() < FeatureLevel::V3).then_some(FeatureLevel::V1);
+                if state.recorded_forager_level(forager).or(implied) != Some(level) {
                     commands.push(Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level }));
                 }
                 if state.forager_labels(forager).map_or(!labels.is_empty(), |stored| stored != labels) {

@@ -122,7 +122,12 @@ impl State {
 
     /// The recorded protocol level of a forager.
     pub fn forager_level(&self, forager: ForagerNo) -> FeatureLevel {
-        self.core.leases.levels.get(&forager).copied().unwrap_or(FeatureLevel::V1)
+        self.recorded_forager_level(forager).unwrap_or(FeatureLevel::V1)
+    }
+
+    /// `None` between a forager's registration and the entry with its level. Below level 3, level 1 is never recorded.
+    pub fn recorded_forager_level(&self, forager: ForagerNo) -> Option<FeatureLevel> {
+        self.core.leases.levels.get(&forager).copied()
     }
 
     /// The recorded labels of a forager, if it has any.

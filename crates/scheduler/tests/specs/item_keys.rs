@@ -107,6 +107,15 @@ fn a_graph_keeps_keys_by_index_if_only_older_foragers_offer_its_tool() {
 }
 
 #[test]
+fn a_graph_submitted_before_a_foragers_level_is_recorded_gets_item_keys() {
+    let mut farm = with_tools(FeatureLevel::V3);
+    farm.forager("new", 8, &["read", "send"]);
+    farm.submit(GRAPH).expect("it is valid");
+    list(&mut farm, "[1, 2]");
+    assert!(graph(&farm).has_item_keys(SEND));
+}
+
+#[test]
 fn older_foragers_get_only_pure_tools_and_literal_lists() {
     for document in [GRAPH.replace("tool: send", "tool: read"), GRAPH.replace("{$ref: list}", "[1, 2], after: [list]")]
     {

@@ -125,9 +125,16 @@ impl History {
     pub(crate) fn started(&mut self, Assign { attempt, work, .. }: &Assign, now: u64) {
         let is_irrevocable = work.effects == EffectClass::Irrevocable;
         let args = work.args.as_str();
+        let args_digest = is_irrevocable.then(|| PastStart::digest(args));
         let args = is_irrevocable.then(|| args[..args.floor_char_boundary(PastStart::MAX_ARGS_BYTES)].into());
-        let start =
-            PastStart { at: now, graph: work.graph_id.clone(), node: work.node_id.clone(), array: work.array, args };
+        let start = PastStart {
+            at: now,
+            graph: work.graph_id.clone(),
+            node: work.node_id.clone(),
+            array: work.array,
+            args,
+            args_digest,
+        };
         self.must_sync |= is_irrevocable;
         self.note(Change::Started(PastAttempt {
             attempt: *attempt,

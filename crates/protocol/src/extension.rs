@@ -306,7 +306,7 @@ pub(crate) mod tests {
         for text in [
             r#"{"type":"forager.lease","epoch":7,"lease_ms":9990}"#,
             r#"{"type":"queen.history_read","request":5,"from":70,"before":9000,"after":null}"#,
-            r#"{"type":"forager.history_chunk","request":5,"irrevocable_since":1000,"others_since":1000,"attempts":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"effects":"irrevocable","start":{"at":2000,"graph":"payroll","node":"pay","array":false,"args":"[7]"},"end":{"at":3000,"outcome":"succeeded","result":"true"}}],"more":false}"#,
+            r#"{"type":"forager.history_chunk","request":5,"irrevocable_since":1000,"others_since":1000,"attempts":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"effects":"irrevocable","start":{"at":2000,"graph":"payroll","node":"pay","array":false,"args":"[7]","args_digest":"9f2c41d07be35a6688c0d1e4f7a3b529"},"end":{"at":3000,"outcome":"succeeded","result":"true"}}],"more":false}"#,
         ] {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
             assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V3).expect(text).encode(), text);

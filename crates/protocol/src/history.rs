@@ -66,11 +66,18 @@ pub struct PastStart {
     pub array: bool,
     /// For an irrevocable attempt, the first [`PastStart::MAX_ARGS_BYTES`] of its arguments.
     pub args: Option<Arc<str>>,
+    /// For an irrevocable attempt, the [`PastStart::digest`] of its arguments.
+    pub args_digest: Option<String>,
 }
 
 impl PastStart {
     /// The most bytes of arguments that are kept.
     pub const MAX_ARGS_BYTES: usize = 256;
+
+    /// Identifies arguments of any size, in 32 hexadecimal digits.
+    pub fn digest(args: &str) -> String {
+        format!("{:032x}", u128::from_be_bytes(antfarm_model::item_digest(args)))
+    }
 }
 
 /// How an attempt ended.

@@ -156,8 +156,7 @@ impl State {
 
     /// Whether a result of a closed attempt can still count, because its instance waits for a decision about it.
     pub fn accepts_late_result(&self, attempt: &AttemptId) -> bool {
-        let InstanceId { graph, node, .. } = attempt.instance;
-        let is_same_item = || self.graph(graph).is_some_and(|graph| graph.had_same_items(node, attempt.fence));
+        let is_same_item = || self.graph(attempt.instance.graph).is_some_and(|graph| graph.had_same_item(attempt));
         self.awaits_decision_about(attempt) && (is_same_item() || planted(Bug::ReportSettlesUnknownList))
     }
 

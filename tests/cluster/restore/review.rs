@@ -126,6 +126,40 @@ fn one_items_report_does_not_settle_a_list_that_the_backup_lacks() {
 }
 
 #[test]
+fn attempts_at_a_computed_list_are_matched_by_their_arguments() {
+    let cluster = start(Cluster::spec().foragers(1).slots(4).queen_settings(SHORT_LEASE));
+    let list = |names: [&str; 2]| {
+        cluster.scratch().write("items", &json!(names.map(|who| path(&cluster, who))).to_string());
+    };
+    let pay = json!({"tool": "pay", "for_each": {"$ref": "list"}, "args": {"$item": ""}});
+    cluster.submit(&json!({"id": "g", "nodes": {"list": step(&cluster, "list", "items", &[]), "pay": pay}}));
+    let await_state = |node: &str, state: &str| {
+        wait_until(state, SOON, || {
+            ensure!(cluster.get(&format!("/v1/graphs/g/nodes/{node}"))?.ok()?["state"] == state, "{node} differs");
+            Ok(())
+        });
+    };
+    await_state("list", "running");
+    let _ = cluster.antfarm(&["graph", "pause", "g"]).exits(0);
+    list(["ann", "bob"]);
+    await_state("list", "succeeded");
+    back_up(&cluster);
+    let _ = cluster.antfarm(&["graph", "cancel", "g"]).exits(0);
+    list(["ann", "cy"]);
+    let _ = cluster.antfarm(&["graph", "retry", "g", "--from", "list"]).exits(0);
+    await_count(&cluster, "ann.began", 1);
+    await_count(&cluster, "cy.began", 1);
+    restore(&cluster, &[]);
+    await_review(&cluster, |review| rows(&review["undecided"], &["reported"]) == ["running"; 2]);
+
+    allow(&cluster, &["ann", "cy"]);
+    let has_ended = |review: &Value| !rows(&review["attempts"], &["outcome"]).contains(&"running".to_owned());
+    let review = await_review(&cluster, has_ended);
+    assert_eq!(rows(&review["undecided"], &["node", "reported"]), ["pay[0] succeeded", "pay[1] unknown"]);
+    assert_eq!(decide_all(&cluster, &["succeed"]), ["g pay[0]"], "the payment to cy is not one to bob");
+}
+
+#[test]
 fn an_irrevocable_program_of_a_lost_graph_finishes_and_other_programs_are_cancelled() {
     let cluster = start(Cluster::spec().foragers(1).slots(2).queen_settings(SHORT_LEASE));
     assert!(cluster.antfarm(&["cluster", "review"]).exits(4).stderr.contains("never restored"));

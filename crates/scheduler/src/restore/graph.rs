@@ -2,9 +2,10 @@
 
 use antfarm_model::{Fence, NodeNo, WallTime};
 
+use super::Activation;
 use crate::graph_record::{GraphPhase, GraphRecord};
-use crate::instance::InstanceState;
-use crate::instances::InstanceId;
+use crate::instance::{ClosedAttempt, InstanceState};
+use crate::instances::{AttemptId, InstanceId};
 use crate::memory::allocated;
 use crate::shape::Scheduled;
 use crate::shared_map::SharedMap;
@@ -68,8 +69,18 @@ impl GraphRecord {
         self.shape.node(node).is_some() && self.shape.expands(node) && self.array_len(node).is_none()
     }
 
-    /// Whether an attempt with this fence had the items that the node has now, so that its index identifies an instance.
-    pub fn had_same_items(&self, node: NodeNo, fence: Fence) -> bool {
+    /// Whether the attempt is known to have had the item that its instance has now.
+    ///
+    /// After the backup, the previous cluster may have retried the graph and computed another list. So for a list that
+    /// comes from a result, the index identifies the item only in attempts that the instance has on record.
+    pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
+        let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Activation::UNKNOWN_FORAGER;
+        let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));
+        self.had_list_before(*node, *fence) && (self.expanded.get(node).is_none() || is_on_record())
+    }
+
+    /// Whether the node's present list, if it has one, is older than an attempt with this fence.
+    pub fn had_list_before(&self, node: NodeNo, fence: Fence) -> bool {
         let listed_at = self.restored.as_ref().and_then(|restored| restored.listed_at.get(&node));
         !self.lacks_list(node) && listed_at.is_none_or(|listed_at| fence >= *listed_at)
     }

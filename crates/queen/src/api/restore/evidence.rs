@@ -73,7 +73,17 @@ impl Evidence {
         (start, end): (Option<PastStart>, Option<PastEnd>),
     ) {
         let graph = state.graph(id.graph).filter(|graph| graph.shape().node(id.node).is_some());
-        let is_same_item = graph.is_some_and(|graph| graph.had_same_items(id.node, fence));
+        let is_same_item = graph.is_some_and(|graph| {
+            let has_same_arguments = |digest: &str| {
+                let now = graph.arguments_within(id.node, Some(id.index), state.args_limit());
+                now.is_ok_and(|now| PastStart::digest(&now) == digest)
+            };
+            let recorded = start.as_ref().and_then(|start| start.args_digest.as_deref());
+            graph.had_same_item(&AttemptId { instance: id, fence })
+                || (graph.had_list_before(id.node, fence)
+                    && id.index < graph.instance_count(id.node)
+                    && recorded.is_some_and(has_same_arguments))
+        });
         let instance = graph.and_then(|graph| graph.instance(id.node, id.index)).filter(|_| is_same_item);
         let closed = instance.and_then(|instance| instance.closed.iter().find(|closed| closed.fence == fence));
         let is_news = fence >= self.first_lost || end.is_none() || closed.is_some_and(|it| it.ending == Ending::Lost);

@@ -105,11 +105,25 @@ fn an_unknown_list_does_not_keep_its_graph_from_computing_it_under_max_parallel(
 }
 
 #[test]
-fn a_report_settles_its_own_item_of_a_list_in_the_backup() {
+fn a_report_settles_an_item_of_a_computed_list_only_if_the_backup_has_its_attempt() {
     let (mut old, forager) = running_at(FeatureLevel::V2, FOR_EACH);
     old.succeed(forager, old.open(forager)[0], "[1, 2, 3]").expect("it is open");
+    old.work();
+    let known = old.open(forager)[0];
     let mut farm = restored(&old, NOW, 0);
-    farm.succeed(forager, later(&old, "pay", 1), "2").expect("it had this item");
+    // The old cluster may have retried the graph, and given index 1 another item.
+    assert_eq!(farm.succeed(forager, later(&old, "pay", 1), "2"), Err(Refusal::UnknownAttempt));
+    let first_lost = old.state.fence(LogIndex(old.state.applied().index.0 + 1));
+    let at_first_lost = AttemptId { fence: first_lost, ..later(&old, "pay", 1) };
+    assert_eq!(farm.succeed(forager, at_first_lost, "2"), Err(Refusal::UnknownAttempt));
+    farm.succeed(forager, known, "1").expect("it had this item");
+    assert_eq!(states(&farm, "pay"), [Succeeded, NeedsDecision, NeedsDecision]);
+}
+
+#[test]
+fn any_report_settles_its_item_of_a_literal_list() {
+    let (old, mut farm, forager) = both("pay: {tool: pay, for_each: [1, 2, 3], args: {$item: ''}}");
+    farm.succeed(forager, later(&old, "pay", 1), "2").expect("a literal list never changes");
     assert_eq!(states(&farm, "pay"), [NeedsDecision, Succeeded, NeedsDecision]);
 }
 

@@ -67,11 +67,16 @@ pub(super) async fn show(
     let mut foragers = Vec::new();
     while let Some((name, record)) = records.next().await {
         foragers.push(record.view(&name, backup_at));
-        replica.read(|state| match record {
-            Record::History { attempts, .. } => attempts.into_iter().for_each(|past| evidence.add(state, &name, past)),
-            Record::OnlyRunning(attempts) => attempts.into_iter().for_each(|id| evidence.add_running(state, &name, id)),
+        match record {
+            // Matching an attempt can render its arguments, so the lock is released after each.
+            Record::History { attempts, .. } => {
+                attempts.into_iter().for_each(|past| replica.read(|state| evidence.add(state, &name, past)));
+            }
+            Record::OnlyRunning(attempts) => {
+                replica.read(|state| attempts.into_iter().for_each(|id| evidence.add_running(state, &name, id)));
+            }
             Record::Missing => {}
-        });
+        }
     }
     let (attempts, undecided, truncated) = evidence.finish();
     let truncated = truncated || paused_graphs.len() > RestoreReview::MAX_ITEMS;

@@ -208,4 +208,9 @@ mod tests {
     fn every_changing_route_is_linearizable_with_late_and_repeated_requests() {
         play_all(0..6).expect("seeds 0 to 5");
     }
+
+    #[test]
+    fn adding_a_member_is_not_reported_as_refused_when_a_removal_follows_at_once() {
+        play_all(50..51).expect("seed 50");
+    }
 }

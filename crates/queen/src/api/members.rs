@@ -95,9 +95,10 @@ impl Api {
         }
     }
 
+    /// Describes the member after a change that succeeded. Another request may have removed it since.
     fn answer(&self, id: MemberId, changed: Changed) -> Result<Response, Problem> {
         let members = self.shared.replica.status().members;
-        let status = members.get(&id).ok_or(ChangeError::WasRemoved(id))?;
+        let status = members.get(&id).ok_or_else(|| Problem::request_applied(&ChangeError::WasRemoved(id)))?;
         let document = ChangedMember {
             id: id.0,
             voter: status.voter,

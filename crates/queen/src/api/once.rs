@@ -194,8 +194,10 @@ impl Call {
         if self.parts.method == Method::DELETE {
             return StatusCode::NO_CONTENT.into_response();
         }
-        let detail = format!("the request took effect, but its result cannot be shown: {}", problem.detail);
-        Problem::new(Kind::RequestApplied, detail).into_response()
+        if problem.kind == Kind::RequestApplied {
+            return response;
+        }
+        Problem::request_applied(&problem.detail).into_response()
     }
 
     async fn record(&self, command: RequestCommand) -> Result<Reply, Problem> {

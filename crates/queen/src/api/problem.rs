@@ -63,6 +63,11 @@ impl Problem {
         Self::new(Kind::NoLeader, "this queen is not the leader, and nothing was changed: try another queen")
     }
 
+    /// The request succeeded, but its subject was removed before the response could describe it.
+    pub(super) fn request_applied(reason: &impl std::fmt::Display) -> Self {
+        Self::new(Kind::RequestApplied, format!("the request took effect, but its result cannot be shown: {reason}"))
+    }
+
     pub(super) fn outcome_unknown() -> Self {
         Self::new(
             Kind::OutcomeUnknown,

@@ -70,7 +70,9 @@ pub(super) async fn show(
         match record {
             // Matching an attempt can render its arguments, so the lock is released after each.
             Record::History { attempts, .. } => {
-                attempts.into_iter().for_each(|past| replica.read(|state| evidence.add(state, &name, past)));
+                for past in attempts {
+                    replica.read(|state| evidence.add(state, &name, past));
+                }
             }
             Record::OnlyRunning(attempts) => {
                 replica.read(|state| attempts.into_iter().for_each(|id| evidence.add_running(state, &name, id)));

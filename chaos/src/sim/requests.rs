@@ -213,4 +213,9 @@ mod tests {
     fn adding_a_member_is_not_reported_as_refused_when_a_removal_follows_at_once() {
         play_all(50..51).expect("seed 50");
     }
+
+    #[test]
+    fn below_level_3_a_retry_that_was_answered_without_effect_does_not_take_effect_later() {
+        play_all(56..57).expect("seed 56");
+    }
 }

@@ -3,7 +3,7 @@
 use http::Method;
 
 use crate::Operation;
-use crate::requests::{DrillRequest, RetryRequest};
+use crate::requests::DrillRequest;
 
 impl Operation {
     /// The operation for a method and a path, which may have a query.
@@ -36,7 +36,6 @@ impl Operation {
             | Self::PutMember | Self::RemoveMember | Self::RevokeForager | Self::UpgradeCluster
             // This changes no data, and a successful transfer often closes the connection before the response is sent.
             | Self::TransferLeadership => true,
-            Self::RetryGraph => serde_json::from_slice(body).is_ok_and(|retry: RetryRequest| retry.run.is_some()),
             Self::PutDrill => serde_json::from_slice(body).is_ok_and(|renewal: DrillRequest| renewal.plan.is_none()),
             _ => !self.takes_request_key(),
         }
@@ -58,8 +57,9 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_is_safe_to_repeat_only_if_it_names_its_run() {
-        assert!(Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 1}"#));
+    fn triggers_retries_and_definitions_are_not_safe_to_repeat() {
+        // During run 2 this succeeds without effect, but a copy that arrives after the run would start run 3.
+        assert!(!Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 2}"#));
         for operation in [Operation::TriggerSchedule, Operation::RetryGraph, Operation::PutTool] {
             assert!(!operation.is_safe_to_repeat(b"{}") && !operation.is_safe_to_repeat(b""), "{operation:?}");
         }

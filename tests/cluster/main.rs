@@ -1,13 +1,9 @@
 //! Black-box tests of the binary on real processes, with one file per guarantee.
 
 // Cargo runs test binaries one after another. In one binary, the waits of all suites overlap.
-#[path = "../busy/mod.rs"]
 mod busy;
-#[path = "../fence/mod.rs"]
 mod fence;
-#[path = "../hostile/mod.rs"]
 mod hostile;
-#[path = "../machines/mod.rs"]
 mod machines;
 
 mod addresses;

@@ -30,6 +30,12 @@ fn every_file_starts_with_a_module_comment() {
 }
 
 #[test]
+fn a_module_file_is_named_after_its_module() {
+    let wrong = files().iter().filter(|file| file.path.ends_with("/mod.rs"));
+    nothing_is_wrong("write name.rs beside name/", wrong.map(|file| file.path.clone()));
+}
+
+#[test]
 fn no_file_exceeds_the_line_limit() {
     let is_source =
         |file: &&File| file.is_rust() || (file.path.starts_with("dashboard/src/") && !file.path.ends_with(".d.ts"));

@@ -15,7 +15,7 @@ fi
 mount -t tmpfs -o mode=755 tmpfs /run
 cp "$packages"/antfarm_*.deb /run/antfarm.deb
 tar --extract --directory /run --file "$packages"/antfarm-*.tar.gz
-install -m 0755 "$here/../../machines/site/systemctl.sh" /run/systemctl
+install -m 0755 "$here/../machines/site/systemctl.sh" /run/systemctl
 cp "$here/antfarm-0.1.0.service" /run/old.service
 cd /run
 for directory in etc usr var; do

@@ -26,7 +26,7 @@ use trial::{Run, Trial};
 /// measures from the leader applying the entry that makes a node ready to a forager calling its tool, on
 /// CLOCK_MONOTONIC.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../help/bench-latency.txt"))]
+#[command(after_long_help = include_str!("help/bench-latency.txt"))]
 pub(super) struct Latency {
     /// Nodes per second
     #[arg(long, value_name = "N", default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(10..=100_000))]

@@ -30,7 +30,7 @@ const BESIDE: Size = Size { nodes: 10_000, foragers: 8, graphs: 1, tools: 1, his
 /// tools and finished nodes grow. Also measures memory per open node and the cost of snapshots and submissions. Uses no
 /// network, disk or replication.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../help/bench-core.txt"))]
+#[command(after_long_help = include_str!("help/bench-core.txt"))]
 pub(super) struct Core {
     /// Number of runs
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..=1_000))]

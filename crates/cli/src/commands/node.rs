@@ -17,7 +17,7 @@ use crate::exit::Exit;
 
 /// Inspect a node, read its logs, or resolve an unknown outcome
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/node.txt"))]
+#[command(after_long_help = include_str!("../help/node.txt"))]
 pub(crate) struct Node {
     #[command(subcommand)]
     command: Command,

@@ -20,7 +20,7 @@ use crate::exit::Exit;
 /// A schedule is stored in the cluster and submits its graph at the times of a cron expression or an interval. Each
 /// time creates at most one graph, through any failover. Schedules need feature level 2.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/schedule.txt"))]
+#[command(after_long_help = include_str!("../help/schedule.txt"))]
 pub(crate) struct Schedule {
     #[command(subcommand)]
     command: Command,
@@ -42,7 +42,7 @@ enum Command {
 ///
 /// Queued runs are skipped, and graphs that have started continue. Triggers and backfills still work.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/schedule-pause.txt"))]
+#[command(after_long_help = include_str!("../help/schedule-pause.txt"))]
 struct Pause {
     /// The schedule
     id: String,
@@ -53,7 +53,7 @@ struct Pause {
 /// The times that passed during the pause are recorded as skipped. Use `antfarm schedule backfill` to run them.
 /// The previous cluster may have run those that are marked `restored`, so check before you backfill them.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/schedule-resume.txt"))]
+#[command(after_long_help = include_str!("../help/schedule-resume.txt"))]
 #[group(required = true, multiple = false)]
 struct Resume {
     /// The schedule
@@ -67,7 +67,7 @@ struct Resume {
 ///
 /// Removes the schedule, its queued runs and its history. Graphs that have started continue.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/schedule-delete.txt"))]
+#[command(after_long_help = include_str!("../help/schedule-delete.txt"))]
 struct Delete {
     /// The schedule
     id: String,

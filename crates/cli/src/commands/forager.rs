@@ -16,7 +16,7 @@ pub(crate) use list::all;
 
 /// Run, inspect and drain foragers
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/forager.txt"))]
+#[command(after_long_help = include_str!("../help/forager.txt"))]
 pub(crate) struct Forager {
     #[command(subcommand)]
     command: Command,

@@ -25,7 +25,7 @@ const MOST_PREFETCH: u32 = 2;
 /// graphs of no-op nodes, and measures from the first byte of the first submission to a linearizable read that shows
 /// the last graph succeeded. Foragers count tool calls to check that each instance ran exactly once.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../help/bench-schedule.txt"))]
+#[command(after_long_help = include_str!("help/bench-schedule.txt"))]
 pub(crate) struct Schedule {
     /// How the nodes are submitted
     #[arg(long, value_enum, default_value = "array")]

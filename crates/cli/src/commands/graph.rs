@@ -17,7 +17,7 @@ use crate::exit::Exit;
 
 /// Inspect, wait for and control graphs
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/graph.txt"))]
+#[command(after_long_help = include_str!("../help/graph.txt"))]
 pub(crate) struct Graph {
     #[command(subcommand)]
     command: Command,

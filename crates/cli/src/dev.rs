@@ -44,7 +44,7 @@ use scheduling::{SchedulingArgs, check_requires};
 ///
 /// With --exec, it submits the graphs, waits for them, prints a summary and stops the cluster.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../help/dev.txt"))]
+#[command(after_long_help = include_str!("help/dev.txt"))]
 pub(crate) struct Dev {
     /// Number of queens
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]

@@ -50,12 +50,12 @@ pub use tool_limits::{MAX_LIMIT, tool_limits};
 pub use tree::{Key, Position, Tree, Value};
 
 /// The JSON Schema (draft 7) of a graph document, for editors. It accepts some graphs that [`graph_with`] rejects.
-pub const GRAPH_SCHEMA: &str = include_str!("../../graph.schema.json");
+pub const GRAPH_SCHEMA: &str = include_str!("../graph.schema.json");
 
 /// The JSON Schema (draft 7) of a schedule file, which contains [`GRAPH_SCHEMA`].
 pub fn schedule_schema() -> String {
     let parse = |text: &str| text.parse::<serde_json::Value>().expect("the schemas are JSON");
-    let (mut schema, mut graph) = (parse(include_str!("../../schedule.schema.json")), parse(GRAPH_SCHEMA));
+    let (mut schema, mut graph) = (parse(include_str!("../schedule.schema.json")), parse(GRAPH_SCHEMA));
     let fields = graph.as_object_mut().expect("a schema is an object");
     fields.remove("$schema");
     schema["definitions"] = fields.remove("definitions").expect("the graph schema has definitions");

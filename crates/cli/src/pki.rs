@@ -23,7 +23,7 @@ use crate::exit::Exit;
 /// These commands work offline, on the directory that `antfarm cluster init` wrote. Copy the changed files to their
 /// hosts afterwards. Running queens and foragers load them within seconds.
 #[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../help/pki.txt"))]
+#[command(after_long_help = include_str!("help/pki.txt"))]
 pub(crate) struct Pki {
     #[command(subcommand)]
     command: Command,

@@ -156,6 +156,15 @@ fn clocks_tasks_and_sockets_come_from_env_and_net() {
 }
 
 #[test]
+fn the_rest_of_the_queen_does_not_import_its_api() {
+    let queen = packages().into_iter().find(|package| package.name == "queen").expect("it is in the workspace");
+    let may_import = ["crates/queen/src/api", "crates/queen/src/queen.rs"];
+    let mut wrong = named_in(&queen, &["crate::api", "super::api"]);
+    wrong.retain(|place| !may_import.iter().any(|path| place.starts_with(path)));
+    nothing_is_wrong("only the startup code may use the API module", wrong);
+}
+
+#[test]
 fn only_cli_has_a_binary_that_ships() {
     let with_binaries: Vec<String> = packages()
         .into_iter()

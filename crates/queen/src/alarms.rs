@@ -21,7 +21,6 @@ use antfarm_model::{CostClass, MemberId};
 
 use self::peers::Peer;
 use self::work::Work;
-use crate::api::Api;
 use crate::shared::Shared;
 
 /// The current alarms, as one queen knows them.
@@ -39,8 +38,7 @@ struct Board {
 
 /// Keeps the alarms up to date. Never returns.
 pub(crate) async fn run(shared: Shared) {
-    let api = Api::new(shared.clone());
-    tokio::join!(monitor::run(&shared, &api), peers::run(&shared, &api), work::run(&shared));
+    tokio::join!(monitor::run(&shared), peers::run(&shared), work::run(&shared));
 }
 
 impl Alarms {

@@ -1,61 +1,12 @@
 //! The HTTP API that every queen serves to clients, dashboards and metrics scrapers.
 //!
-//! `antfarm-api` defines the routes and types. `routes.rs` maps each route to its handler, and `leader.rs` forwards
-//! requests to the leader. Every error is a [`Problem`](problem::Problem), sent as a problem document.
+//! `antfarm-api` defines the routes and types. `resources/` has their handlers, and `http/` what all of them share.
+//! Every error is a [`Problem`](http::problem::Problem), sent as a problem document.
 
-mod ask;
-mod attempts;
-mod authenticate;
-mod authorize;
-mod backup;
-mod body;
-mod cluster;
-mod convert;
-mod dashboard;
-mod dated;
-mod decide;
-mod digest;
-mod drills;
-mod events;
-mod explain;
-mod faults;
-mod forager_session;
-mod foragers;
-mod forward;
 #[cfg(test)]
 mod fuzz;
-mod graphs;
-mod health;
-mod leader;
-mod locks;
-mod logs;
-mod members;
-mod nodes;
-mod once;
-mod origin;
-mod overview;
-mod peers;
-mod picture;
-mod problem;
-mod propose;
-mod refusal;
-mod rejection;
-mod restore;
-mod resubmit;
-mod results;
-mod resume;
-mod retry;
-mod routes;
-mod schedules;
-mod server;
-mod structure;
-mod submit;
-mod timeline;
-mod tokens;
-mod tools;
-mod upgrade;
-mod upload;
-mod wording;
+mod http;
+mod resources;
 
 use std::sync::Arc;
 
@@ -67,11 +18,11 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use tokio::sync::Semaphore;
 
+use self::http::{authenticate, authorize, locks, once};
+use self::resources::cluster::{backup, digest};
 use crate::shared::Shared;
 
-pub(crate) use convert::ToApi;
-pub(crate) use peers::Report;
-pub(crate) use server::serve;
+pub(crate) use http::server::serve;
 
 /// Total size of the request bodies held in memory, in KiB. Beyond it, requests with bodies are refused.
 const MAX_BODIES_KIB: usize = 256 << 10;

@@ -13,7 +13,7 @@ use antfarm_replication::Leadership;
 use antfarm_scheduler::{Event, InstanceState, Outcome};
 use tokio::time::timeout;
 
-use crate::api::{Api, ToApi};
+use crate::convert::ToApi;
 use crate::shared::Shared;
 
 const MAX_LEADERS: usize = 100;
@@ -103,10 +103,10 @@ impl Recorder {
 
 /// Records each new leader. Runs until the replica stops.
 pub(crate) async fn follow_leaders(shared: Shared) {
-    let (api, mut leadership) = (Api::new(shared.clone()), shared.replica.leadership());
+    let mut leadership = shared.replica.leadership();
     loop {
         let status = shared.replica.status();
-        let leader = api.confirmed_leader(&status);
+        let leader = shared.confirmed_leader(&status);
         // The status can lag behind the leadership.
         let is_current = match *leadership.borrow_and_update() {
             Leadership::Leading { term } => leader == Some(status.member) && term == status.term,

@@ -7,16 +7,19 @@ mod alarms;
 mod api;
 mod capacity;
 mod config;
+mod convert;
 mod events;
 mod faults;
 mod history;
 mod leader;
 mod metrics;
+mod peers;
 mod proposal_queue;
 mod queen;
 mod sessions;
 mod settings;
 mod shared;
+mod status;
 
 pub use config::{
     EngineKind, InitialMember, InvalidConfig, LeaseConfig, LimitsConfig, Placement, QueenConfig, QueenOptions,

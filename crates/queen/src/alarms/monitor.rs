@@ -9,7 +9,6 @@ use antfarm_storage::SyncTimes;
 use antfarm_tls::Tls;
 
 use super::rules::{self, Observations};
-use crate::api::Api;
 use crate::settings;
 use crate::shared::Shared;
 
@@ -31,13 +30,13 @@ struct Monitor {
     unreplicated_for: Duration,
 }
 
-pub(super) async fn run(shared: &Shared, api: &Api) {
+pub(super) async fn run(shared: &Shared) {
     let mut monitor = Monitor::default();
     monitor.seen.member = shared.config.id.0;
     loop {
         let status = shared.replica.status();
         monitor.observe_members(shared, &status);
-        monitor.observe_progress(shared, api, &status);
+        monitor.observe_progress(shared, &status);
         monitor.observe_resources(shared);
         monitor.observe_certificates(shared);
         monitor.observe_settings(shared, &status);
@@ -63,7 +62,7 @@ impl Monitor {
         }
     }
 
-    fn observe_progress(&mut self, shared: &Shared, api: &Api, status: &ReplicaStatus) {
+    fn observe_progress(&mut self, shared: &Shared, status: &ReplicaStatus) {
         let seen = &mut self.seen;
         seen.expected_delay = shared.config.raft.election_timeout_max.to_std() + shared.replica.latency().commit();
         // Only the leader knows of entries that it cannot replicate, and whether a quorum responds.
@@ -75,8 +74,8 @@ impl Monitor {
         seen.pending_entries = last.saturating_sub(applied.0);
         count(&mut seen.pending_for, seen.pending_entries > 0 && !has_advanced);
         let has_leader = match status.leader {
-            Some(leader) if leader == status.member => api.is_confirmed_leader() && shared.metrics.is_leading(),
-            Some(leader) => api.is_in_touch() && theirs.is_none_or(|theirs| theirs.leader == Some(leader.0)),
+            Some(leader) if leader == status.member => shared.is_confirmed_leader() && shared.metrics.is_leading(),
+            Some(leader) => shared.is_in_touch() && theirs.is_none_or(|theirs| theirs.leader == Some(leader.0)),
             None => false,
         };
         count(&mut seen.leaderless_for, !has_leader && status.members.contains_key(&status.member));

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::rules::UNREACHABLE_AFTER;
-use crate::api::{Api, Report};
+use crate::peers::Report;
 use crate::shared::Shared;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ pub(super) struct Peer {
 }
 
 /// Polls each member independently, so that an unresponsive one does not delay the others.
-pub(super) async fn run(shared: &Shared, api: &Api) {
+pub(super) async fn run(shared: &Shared) {
     let mut changes = shared.replica.members();
     loop {
         let mut members = changes.borrow_and_update().clone();
@@ -43,7 +43,7 @@ pub(super) async fn run(shared: &Shared, api: &Api) {
             members.contains_key(id)
         });
         let polls = async {
-            join_all(members.iter().map(|(id, member)| poll(shared, api, *id, &member.http))).await;
+            join_all(members.iter().map(|(id, member)| poll(shared, *id, &member.http))).await;
             std::future::pending::<()>().await;
         };
         tokio::select! {
@@ -54,13 +54,13 @@ pub(super) async fn run(shared: &Shared, api: &Api) {
     }
 }
 
-async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
+async fn poll(shared: &Shared, id: MemberId, address: &str) {
     // When the member last responded. After a gap, this queen merges the member's history, which may have more records.
     let mut responded_at: Option<Duration> = None;
     loop {
         let (began, applied_bytes) = (shared.env.monotonic(), shared.capacity.applied_bytes());
         let committed = shared.replica.status().commit_index.0;
-        let report = api.request_report(id, address, TIMEOUT).await;
+        let report = shared.request_report(id, address, TIMEOUT).await;
         // Capped, so that a pause of this process does not count against the peer.
         let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
         let mut peer = shared.alarms.board().peers.get(&id).cloned().unwrap_or_default();
@@ -73,7 +73,7 @@ async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
             shared.capacity.report(id, report.status.resources, applied_bytes);
             // Different versions may compute different digests of the same state.
             if report.status.version == env!("CARGO_PKG_VERSION") {
-                peer.compare(&api.checkpoints(), &report.status.checkpoints);
+                peer.compare(&shared.checkpoints(), &report.status.checkpoints);
             }
             (peer.report, peer.silent_for) = (Some(report), Duration::ZERO);
         } else {
@@ -84,7 +84,7 @@ async fn poll(shared: &Shared, api: &Api, id: MemberId, address: &str) {
             }
         }
         shared.alarms.board().peers.insert(id, peer);
-        if is_back && let Some(history) = api.request_history(address, TIMEOUT).await {
+        if is_back && let Some(history) = shared.request_history(address, TIMEOUT).await {
             shared.history.merge(history);
         }
         sleep(INTERVAL.saturating_sub(took)).await;

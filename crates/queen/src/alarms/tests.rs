@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::peers::Peer;
 use super::rules::{Observations, evaluate};
-use crate::api::Report;
+use crate::peers::Report;
 
 /// The alarms of queen 1 of three, as `name member`, followed by `!` if critical.
 #[track_caller]

@@ -7,8 +7,9 @@ use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Manifest, WallTime, document};
 use serde_json::Value;
 
-use super::ask::json;
-use super::{submit, tools};
+use crate::api::http::extract::json;
+use crate::api::resources::graphs::submit;
+use crate::api::resources::tools;
 use crate::config::QueenConfig;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");

@@ -4,7 +4,7 @@ use antfarm_api::{Change, DrillState, TokenState};
 use antfarm_model::{LogIndex, Name};
 use antfarm_scheduler::{AccessEvent, Event, RunOutcome, ScheduleEvent, Subjects};
 
-use crate::api::ToApi;
+use crate::convert::ToApi;
 
 /// An event with its names resolved, so that it can be sent even after its graph or forager is removed.
 #[derive(Debug, PartialEq, Eq)]

@@ -1,0 +1,84 @@
+//! Reads request bodies, limiting the size of each and the memory of all together.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::{HeaderMap, header};
+use bytes::{Bytes, BytesMut};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, timeout_at};
+
+use super::problem::{Kind, Problem};
+use crate::api::Api;
+
+/// How long a client may stop sending a body before the request fails.
+const BODY_WITHIN: Duration = Duration::from_mins(1);
+
+/// Each byte that arrives extends the deadline by this much, so a body must keep up about 60 KB/s.
+const TIME_PER_BYTE: Duration = Duration::from_micros(16);
+
+const KIB: usize = 1 << 10;
+
+/// A complete body, with its share of the memory budget for all bodies.
+pub(crate) struct HeldBody {
+    pub(crate) bytes: Bytes,
+    _share: OwnedSemaphorePermit,
+}
+
+impl Api {
+    /// Reads a body of at most `limit` bytes.
+    pub(crate) async fn read_body(&self, headers: &HeaderMap, body: Body, limit: u64) -> Result<HeldBody, Problem> {
+        let stated = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
+        if stated.is_some_and(|stated| stated > limit) {
+            return Err(too_large(limit));
+        }
+        self.collect(body, limit).await
+    }
+
+    /// Reserves memory as the bytes arrive, so that a large `Content-Length` alone cannot use up the budget.
+    async fn collect(&self, body: Body, limit: u64) -> Result<HeldBody, Problem> {
+        let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
+        let mut share = self.share(1)?;
+        let mut bytes = BytesMut::new();
+        let mut deadline = Instant::now() + BODY_WITHIN;
+        let too_slow =
+            |_| Problem::bad_request(format!("the body stalled or arrived too slowly for {} s", BODY_WITHIN.as_secs()));
+        while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(too_slow)? {
+            let frame = frame.map_err(|error| match error.downcast_ref::<LengthLimitError>() {
+                Some(_) => too_large(limit),
+                None => Problem::bad_request(format!("the body was interrupted: {error}")),
+            })?;
+            let Ok(part) = frame.into_data() else { continue }; // trailers are ignored
+            deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
+            deadline = deadline.min(Instant::now() + BODY_WITHIN);
+            bytes.extend_from_slice(&part);
+            let missing = bytes.len().div_ceil(KIB).saturating_sub(share.num_permits());
+            share.merge(self.share(missing)?);
+            if missing > 0 && self.bodies_exceed_memory() {
+                return Err(Problem::overloaded(
+                    "request bodies take too much of this queen's memory; retry, or send less",
+                ));
+            }
+        }
+        Ok(HeldBody { bytes: bytes.freeze(), _share: share })
+    }
+
+    /// Whether all bodies together take more than an eighth of this process's memory.
+    fn bodies_exceed_memory(&self) -> bool {
+        let held = (crate::api::MAX_BODIES_KIB - self.bodies.available_permits()) * KIB;
+        self.shared.capacity.memory_bytes().is_some_and(|memory| held as u64 > memory / 8)
+    }
+
+    fn share(&self, kib: usize) -> Result<OwnedSemaphorePermit, Problem> {
+        let share = self.bodies.clone().try_acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX));
+        share.map_err(|_| Problem::overloaded("too many large bodies are being read: try again in a moment"))
+    }
+}
+
+fn too_large(limit: u64) -> Problem {
+    Problem::new(
+        Kind::TooLarge,
+        format!("the body must be at most {limit} bytes: split it, or raise the queens' limit"),
+    )
+}

@@ -1,0 +1,99 @@
+//! Forwards a request to the leader, and waits until the leader responds, is deposed or fails a health probe.
+
+use std::time::Duration;
+
+use antfarm_model::MemberId;
+use antfarm_replication::Leadership;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::{HeaderName, HeaderValue};
+use axum::response::Response;
+use tokio::time::sleep;
+
+use super::problem::NOT_LEADING;
+use crate::api::Api;
+use crate::peers::{readdressed, remove_those_of_a_connection};
+
+/// On forwarded requests: the id of the forwarding member. Such a request is never forwarded again.
+pub(crate) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwarded");
+
+/// On forwarded responses: the leader's HTTP address, which the client can use directly.
+const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER);
+
+/// How long a connection to another queen may take on a fast network.
+const CONNECT_WITHIN: Duration = Duration::from_millis(300);
+
+/// Interval between health probes of a leader whose response is pending.
+const PROBE_EVERY: Duration = Duration::from_millis(300);
+
+/// Timeout of a health probe on a fast network.
+const PROBE_WITHIN: Duration = Duration::from_millis(250);
+
+/// A forwarded request got no usable response.
+pub(crate) struct Lost {
+    /// Whether the leader may have received the request and acted on it.
+    pub(crate) may_have_arrived: bool,
+}
+
+const NOT_SENT: Lost = Lost { may_have_arrived: false };
+const SENT: Lost = Lost { may_have_arrived: true };
+
+impl Api {
+    /// Forwards a request to the leader. If `repeats` is false, the request cannot be resent, so this keeps waiting
+    /// even for a deposed leader as long as it passes its health probes.
+    pub(crate) async fn forward(
+        &self,
+        leader: MemberId,
+        mut request: Request,
+        repeats: bool,
+    ) -> Result<Response, Lost> {
+        let address = self.http_address(leader).ok_or(NOT_SENT)?;
+        let own = HeaderValue::from(self.shared.config.id.0);
+        request.headers_mut().insert(FORWARDED, own);
+        let mut sender = tokio::select! {
+            biased;
+            sender = self.shared.reach(&address) => sender.ok_or(NOT_SENT)?,
+            () = self.deposed(leader) => return Err(NOT_SENT),
+            () = self.shared.replica.peer_timeout(leader, CONNECT_WITHIN) => return Err(NOT_SENT),
+        };
+        let request = readdressed(request, &address).ok_or(NOT_SENT)?;
+        let response = tokio::select! {
+            response = sender.send_request(request) => response.map_err(|_| SENT)?,
+            () = self.deposed(leader), if repeats => return Err(SENT),
+            () = self.silent(&address) => return Err(SENT),
+        };
+        if response.headers().contains_key(NOT_LEADING) {
+            return Err(NOT_SENT);
+        }
+        let (mut parts, body) = response.into_parts();
+        remove_those_of_a_connection(&mut parts.headers);
+        if let Ok(address) = HeaderValue::from_str(&address) {
+            parts.headers.insert(LEADER, address);
+        }
+        Ok(Response::from_parts(parts, Body::new(body)))
+    }
+
+    async fn deposed(&self, leader: MemberId) {
+        let mut leadership = self.shared.replica.leadership();
+        let still = Leadership::Following { leader: Some(leader) };
+        let _ = leadership.wait_for(|now| *now != still).await; // an error means that the replica stopped
+    }
+
+    /// Returns when a health probe fails. A paused process keeps its connections open, so only a probe detects it.
+    async fn silent(&self, address: &str) {
+        loop {
+            sleep(PROBE_EVERY).await;
+            if self.shared.ask(address, "/healthz", PROBE_WITHIN).await.is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Whether a member responds to a health probe.
+    pub(crate) async fn is_alive(&self, member: MemberId) -> bool {
+        match self.http_address(member) {
+            Some(address) => self.shared.ask(&address, "/healthz", PROBE_WITHIN).await.is_some(),
+            None => false,
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! Runs a request on this queen if it leads, and otherwise forwards it to the leader.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use antfarm_api::{Operation, RequestKey, headers};
+use antfarm_model::{Limits, MemberId};
+use antfarm_planted::{Bug, planted};
+use antfarm_replication::Leadership;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use tokio::time::{Instant, timeout};
+
+use super::forward::{FORWARDED, Lost};
+use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, concerns_one_copy};
+use crate::api::Api;
+
+/// How long to wait for a leader, plus the time of a failover at the measured latency. This covers many elections, and
+/// a client that then tries the other queens for 2 s still has its response within 4 s.
+const FIND_WITHIN: Duration = Duration::from_millis(1_200);
+
+/// The bounds of the pause between tries, which is a quarter of the time waited so far. A change of leadership ends the
+/// pause. A new leader needs a few milliseconds to confirm its leadership.
+const LOOK_AGAIN: Duration = Duration::from_millis(3);
+const LOOK_AGAIN_MOST: Duration = Duration::from_millis(50);
+
+/// What a leader confirms before it runs a handler.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Certainty {
+    /// It has applied everything that was committed. For handlers that read the state.
+    Current,
+    /// A quorum responded recently. For handlers that only propose.
+    Quorum,
+}
+
+/// Whether a request may be sent again after a copy that may have arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Resend {
+    /// It has a key.
+    Keyed,
+    /// A late copy of a success is harmless.
+    Harmless,
+    /// It may once this queen has given it a key.
+    NeedKey,
+    /// It may not.
+    Never,
+}
+
+/// A request on its way to the leader.
+struct Delivery<'a> {
+    parts: Parts,
+    body: &'a Bytes,
+    resend: Resend,
+    began: Instant,
+    /// Whether it is a write, and a copy that got no response may have arrived.
+    may_take_effect: bool,
+    /// The leader that last failed to respond.
+    silent_leader: Option<MemberId>,
+    /// The position of its key, if this queen supplied the key.
+    own_position: Option<u64>,
+}
+
+/// How the leader runs a route.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Care {
+    pub(crate) certainty: Certainty,
+    /// The longest body, in bytes.
+    pub(crate) body_bytes: fn(Limits) -> u64,
+}
+
+/// Middleware that runs the handler on the leader, or on this queen for a stale read.
+pub(crate) async fn at_leader(
+    State((api, operation, care)): State<(Api, Operation, Care)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
+    if asks_for_stale(&request) {
+        return Ok(next.run(request).await);
+    }
+    let (parts, body) = request.into_parts();
+    let held = api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await?;
+    let resend = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
+        Resend::Keyed
+    } else if operation.takes_request_key() && api.request_position().is_some() {
+        Resend::NeedKey
+    } else if operation.is_safe_to_repeat(&held.bytes) || planted(Bug::RepeatedWithoutId) {
+        Resend::Harmless
+    } else {
+        Resend::Never
+    };
+    let (api, next) = (&api, &next);
+    let answer_here = |request| async move {
+        let mut response = next.clone().run(request).await;
+        if let Some(position) = api.request_position() {
+            response.headers_mut().insert(headers::POSITION, position.into());
+        }
+        response
+    };
+    Ok(api.have_answered(parts, &held.bytes, (care.certainty, resend), answer_here).await)
+}
+
+fn asks_for_stale(request: &Request) -> bool {
+    let query = request.uri().query().unwrap_or_default();
+    request.method() == Method::GET && query.split('&').any(|part| part == "consistency=stale")
+}
+
+impl Api {
+    /// Responds with `answer_here` if this queen leads, and otherwise forwards the request.
+    pub(crate) async fn have_answered<F: Future<Output = Response>>(
+        &self,
+        parts: Parts,
+        body: &Bytes,
+        (certainty, resend): (Certainty, Resend),
+        answer_here: impl Fn(Request) -> F,
+    ) -> Response {
+        let is_forwarded = parts.headers.contains_key(FORWARDED);
+        let mut leadership = self.shared.replica.leadership();
+        let began = Instant::now();
+        let mut delivery =
+            Delivery { parts, body, resend, began, may_take_effect: false, silent_leader: None, own_position: None };
+        loop {
+            let now = *leadership.borrow_and_update();
+            let response = match now {
+                Leadership::Leading { .. } if self.is_certain(certainty).await => {
+                    let response = answer_here(delivery.request()).await;
+                    (is_forwarded || !response.headers().contains_key(NOT_LEADING)).then_some(response)
+                }
+                Leadership::Following { leader: Some(leader) } if !is_forwarded => {
+                    self.send_to(leader, &mut delivery).await
+                }
+                Leadership::Leading { .. } | Leadership::Following { .. } => None,
+            };
+            if let Some(response) = response {
+                return if delivery.is_misleading(&response) { lost_copy() } else { response };
+            }
+            if is_forwarded {
+                return Problem::no_leader().into_response();
+            }
+            let within = self.find_within();
+            if began.elapsed() >= within {
+                return no_quorum(within, delivery.may_take_effect).into_response();
+            }
+            let pause = (began.elapsed() / 4).clamp(LOOK_AGAIN, LOOK_AGAIN_MOST);
+            let _ = timeout(pause, leadership.changed()).await; // either way, look again
+        }
+    }
+
+    /// Forwards the request. `None` if there was no response and it may be sent again.
+    async fn send_to(&self, leader: MemberId, delivery: &mut Delivery<'_>) -> Option<Response> {
+        // Do not send another copy to a leader that was silent, until it passes a health check.
+        if delivery.silent_leader == Some(leader) && !self.is_alive(leader).await {
+            return None;
+        }
+        if delivery.resend == Resend::NeedKey && delivery.own_position.is_none() {
+            delivery.set_key(&self.new_key(self.request_position().unwrap_or_default()));
+        }
+        loop {
+            let response = match self.forward(leader, delivery.request(), delivery.resend != Resend::Never).await {
+                Ok(response) => response,
+                Err(Lost { may_have_arrived: true }) if delivery.resend == Resend::Never => return Some(lost_copy()),
+                Err(Lost { may_have_arrived }) => {
+                    delivery.may_take_effect |=
+                        may_have_arrived && ![Method::GET, Method::HEAD].contains(&delivery.parts.method);
+                    delivery.silent_leader = Some(leader);
+                    return None;
+                }
+            };
+            match delivery.fresh_position(&response) {
+                Some(position) if delivery.began.elapsed() < self.find_within() => {
+                    delivery.set_key(&self.new_key(position));
+                }
+                Some(_) | None => return Some(response),
+            }
+        }
+    }
+
+    fn find_within(&self) -> Duration {
+        FIND_WITHIN + self.shared.replica.latency().failover()
+    }
+
+    async fn is_certain(&self, certainty: Certainty) -> bool {
+        if planted(Bug::LocalReads) {
+            return true;
+        }
+        let acked = self.shared.replica.quorum_acked();
+        let fresh =
+            self.shared.config.raft.election_timeout_max.to_std() + 2 * self.shared.replica.latency().round_trip;
+        if certainty == Certainty::Quorum && acked.is_some_and(|ago| ago < fresh) && self.knows_revocations() {
+            return true;
+        }
+        let mut read = pin!(self.shared.replica.read_index());
+        loop {
+            match timeout(self.find_within(), &mut read).await {
+                Ok(read) => return read.is_ok(),
+                Err(_) if self.shared.may_commit() => {}
+                Err(_) => return false,
+            }
+        }
+    }
+
+    /// Whether this leader has applied every token revocation that an earlier one acknowledged, or checks no tokens.
+    fn knows_revocations(&self) -> bool {
+        let replica = &self.shared.replica;
+        !self.shared.options.auth_enabled || {
+            let term = replica.read(|state| state.applied().term);
+            *replica.leadership().borrow() == Leadership::Leading { term }
+        }
+    }
+
+    /// The address of a member's API.
+    pub(crate) fn http_address(&self, member: MemberId) -> Option<String> {
+        let members = self.shared.replica.status().members;
+        members.get(&member).map(|status| status.member.http.clone())
+    }
+}
+
+impl Delivery<'_> {
+    fn request(&self) -> Request {
+        Request::from_parts(self.parts.clone(), Body::from(self.body.clone()))
+    }
+
+    fn set_key(&mut self, key: &RequestKey) {
+        self.own_position = key.position();
+        let value = HeaderValue::from_str(key.as_str()).expect("a key is ASCII");
+        self.parts.headers.insert(headers::IDEMPOTENCY_KEY, value);
+    }
+
+    /// The leader's position, if this queen lags so far that its own key was too old and no copy can take effect.
+    fn fresh_position(&self, response: &Response) -> Option<u64> {
+        let own = self.own_position.filter(|_| !self.may_take_effect && response.headers().contains_key(EXPIRED))?;
+        response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok().filter(|position| own < *position)
+    }
+
+    /// Whether this error would hide that an earlier copy may take effect. Without a key, every error would.
+    fn is_misleading(&self, response: &Response) -> bool {
+        let is_unkeyed_refusal = self.resend == Resend::Harmless && response.status().is_client_error();
+        self.may_take_effect && (is_unkeyed_refusal || concerns_one_copy(response))
+    }
+}
+
+fn lost_copy_detail() -> String {
+    format!("the request was sent to a leader that did not respond, so it {}", antfarm_api::Problem::MAY_TAKE_EFFECT)
+}
+
+fn lost_copy() -> Response {
+    Problem::new(Kind::OutcomeUnknown, lost_copy_detail()).into_response()
+}
+
+fn no_quorum(within: Duration, was_sent: bool) -> Problem {
+    let meaning = if was_sent { lost_copy_detail() } else { "this try changed nothing".to_owned() };
+    let within = within.as_millis();
+    Problem::new(
+        Kind::NoQuorum,
+        format!(
+            "no leader with a majority of the queens was found within {within} ms, and {meaning}: check that a majority \
+             runs and is reachable, then try again"
+        ),
+    )
+}

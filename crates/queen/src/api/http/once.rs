@@ -1,0 +1,211 @@
+//! Runs a changing request on the leader so that it takes effect at most once, and every copy gets the same answer.
+//!
+//! ```text
+//! remembered? ──yes──► the stored error, or the handler with the stored reply in place of its proposal
+//!     └──no──► handler ──► its proposal was applied, which remembered the request ──► respond
+//!                  └──► otherwise log the answer first, so that a late copy cannot succeed after a refusal
+//! ```
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use antfarm_api::{InvalidRequestKey, Operation, RequestKey, headers};
+use antfarm_model::Epoch;
+use antfarm_planted::{Bug, planted};
+use antfarm_scheduler::{
+    Command, Refusal, Reply, Request as Identified, RequestAnswer, RequestCommand, RequestError, State as Scheduler,
+};
+use axum::body::{Body, to_bytes};
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, MethodRouter, on};
+use bytes::Bytes;
+
+use super::problem::{Kind, Problem};
+use crate::api::{Api, MAX_INLINE_BYTES};
+
+/// How the handler of a change runs.
+#[derive(Clone)]
+pub(crate) enum Handling {
+    /// Its proposal is guarded by the request's id, if there is one. The flag is set once the proposal was applied.
+    New(Option<Identified>, Arc<AtomicBool>),
+    /// It changes something outside the state. The request's first copy started in this epoch.
+    Started(Epoch),
+    /// It changes nothing and describes this earlier success.
+    Repeated(Reply),
+}
+
+/// One copy of a request.
+struct Call {
+    api: Api,
+    operation: Operation,
+    handler: MethodRouter<Api>,
+    parts: Parts,
+    body: Bytes,
+}
+
+/// Wraps the handler of a changing operation.
+pub(crate) fn at_most_once(operation: Operation, handler: MethodRouter<Api>) -> MethodRouter<Api> {
+    let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
+    on(method, async move |State(api): State<Api>, request: Request| {
+        let (parts, body) = request.into_parts();
+        // `at_leader` has read the body within its limit.
+        let body = to_bytes(body, usize::MAX).await.map_err(|error| Problem::bad_request(error.to_string()))?;
+        Call { api, operation, handler, parts, body }.respond().await
+    })
+}
+
+/// The key in a request's headers.
+fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
+    let mut values = headers.get_all(headers::IDEMPOTENCY_KEY).iter();
+    let Some(value) = values.next() else { return Ok(None) };
+    if values.next().is_some() {
+        return Err(Problem::bad_request("the Idempotency-Key header is given twice"));
+    }
+    let key = value.to_str().map_err(|_| InvalidRequestKey::Characters).and_then(str::parse);
+    key.map(Some).map_err(|error| Problem::bad_request(error.to_string()))
+}
+
+impl Api {
+    /// The key that the cluster will remember, if the request has one. Below feature level 3, only a key with a position
+    /// counts: this queen lags, or the key is from another cluster and must be refused.
+    pub(crate) fn effective_key(&self, headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
+        let key = request_key(headers);
+        if self.request_position().is_some() {
+            return key;
+        }
+        Ok(key.ok().flatten().filter(|key| key.position().is_some()))
+    }
+
+    pub(crate) fn request_position(&self) -> Option<u64> {
+        self.shared.replica.read(Scheduler::request_position)
+    }
+
+    pub(crate) fn new_key(&self, position: u64) -> RequestKey {
+        RequestKey::at(position, [self.shared.env.random(), self.shared.env.random()])
+    }
+
+    /// The reply to the first copy of the request being handled, if that succeeded.
+    pub(crate) fn earlier_reply(&self) -> Option<Reply> {
+        if let Some(Handling::Repeated(reply)) = &self.handling { Some(reply.clone()) } else { None }
+    }
+
+    /// Whether the first copy of the request being handled started under an earlier leader.
+    pub(crate) fn started_in_earlier_epoch(&self) -> bool {
+        let current = self.shared.replica.read(|state| state.epoch(state.applied().term));
+        matches!(self.handling, Some(Handling::Started(epoch)) if epoch < current)
+    }
+}
+
+impl Call {
+    async fn respond(self) -> Result<Response, Problem> {
+        let applied = Arc::new(AtomicBool::new(false));
+        let Some(request) = self.identify().await? else {
+            let response = self.run(Handling::New(None, Arc::clone(&applied))).await;
+            return Ok(if applied.load(Ordering::Relaxed) { self.after_success(response) } else { response });
+        };
+        let _turn =
+            if self.is_outside_the_state() { Some(self.api.request_locks.lock(request.id).await) } else { None };
+        if let Some(earlier) = self.repeat(&request).await? {
+            return Ok(earlier);
+        }
+        let handling = if self.is_outside_the_state() {
+            let started = self.record(RequestCommand::Start(request)).await;
+            let Some(RequestAnswer::Started(epoch)) = self.remembered(&request)?.filter(|_| started.is_ok()) else {
+                return self.repeat(&request).await?.ok_or(started.err().unwrap_or_else(Problem::outcome_unknown));
+            };
+            Handling::Started(epoch)
+        } else {
+            Handling::New(Some(request), Arc::clone(&applied))
+        };
+        let response = self.run(handling).await;
+        if applied.load(Ordering::Relaxed) {
+            return Ok(self.after_success(response));
+        }
+        self.finish(request, response).await
+    }
+
+    /// Logs an answer that no applied command has recorded. If another copy was faster, its answer counts.
+    async fn finish(&self, request: Identified, response: Response) -> Result<Response, Problem> {
+        if let Some(earlier) = self.repeat(&request).await? {
+            return Ok(earlier);
+        }
+        let error = match response.extensions().get::<Problem>() {
+            None if response.status().is_success() => None,
+            Some(problem) if problem.kind.is_conclusive() && !planted(Bug::RefusalsNotRemembered) => {
+                let detail = &problem.detail[..problem.detail.floor_char_boundary(RequestError::MAX_DETAIL_BYTES)];
+                Some(Arc::new(RequestError { kind: problem.kind.as_str().into(), detail: detail.into() }))
+            }
+            Some(_) | None => return Ok(response),
+        };
+        let has_succeeded = error.is_none();
+        match self.record(RequestCommand::Finish { request, error }).await {
+            Ok(_) => Ok(response),
+            // The change is made, and may have cost this queen its leadership. `Start` holds off late copies.
+            Err(_) if has_succeeded && self.is_outside_the_state() => Ok(response),
+            Err(problem) => self.repeat(&request).await?.ok_or(problem),
+        }
+    }
+
+    async fn identify(&self) -> Result<Option<Identified>, Problem> {
+        let api = &self.api;
+        // Even a request that is sent only once must stop late copies of earlier ones from starting again.
+        let supplied = || api.request_position().filter(|_| self.is_outside_the_state()).map(|at| api.new_key(at));
+        let Some(key) = api.effective_key(&self.parts.headers)?.or_else(supplied) else { return Ok(None) };
+        let token = api.caller.as_ref().map(|caller| caller.name.clone());
+        let target = self.parts.uri.path_and_query().map_or("", |target| target.as_str());
+        let (line, body) = (format!("{} {target}", self.parts.method), self.body.clone());
+        let hash = move || Identified::new(key.position(), token.as_ref(), key.as_str(), [line.as_bytes(), &body]);
+        Ok(Some(if self.body.len() <= MAX_INLINE_BYTES { hash() } else { api.shared.env.blocking(hash).await }))
+    }
+
+    /// Whether Raft makes the change, and not a command.
+    fn is_outside_the_state(&self) -> bool {
+        use Operation::{MoveMember, PutMember, RemoveMember, TransferLeadership};
+        matches!(self.operation, PutMember | MoveMember | RemoveMember | TransferLeadership)
+    }
+
+    fn remembered(&self, request: &Identified) -> Result<Option<RequestAnswer>, Refusal> {
+        self.api.shared.replica.read(|state| state.request(request).map(Option::<&RequestAnswer>::cloned))
+    }
+
+    /// The response to a request that already has its answer.
+    async fn repeat(&self, request: &Identified) -> Result<Option<Response>, Problem> {
+        let mut response = match self.remembered(request)? {
+            None | Some(RequestAnswer::Started(_)) => return Ok(None),
+            Some(RequestAnswer::Succeeded(reply)) => self.after_success(self.run(Handling::Repeated(reply)).await),
+            Some(RequestAnswer::Failed(error)) => {
+                Problem::new(Kind::from_name(&error.kind), &*error.detail).into_response()
+            }
+        };
+        self.api.shared.metrics.request_repeated();
+        response.headers_mut().insert(headers::REPEATED, HeaderValue::from_static("true"));
+        Ok(Some(response))
+    }
+
+    /// A request that took effect must not look refused because its subject has been removed since.
+    fn after_success(&self, response: Response) -> Response {
+        let Some(problem) = response.extensions().get::<Problem>().filter(|problem| problem.kind.is_conclusive())
+        else {
+            return response;
+        };
+        if self.parts.method == Method::DELETE {
+            return StatusCode::NO_CONTENT.into_response();
+        }
+        if problem.kind == Kind::RequestApplied {
+            return response;
+        }
+        Problem::request_applied(&problem.detail).into_response()
+    }
+
+    async fn record(&self, command: RequestCommand) -> Result<Reply, Problem> {
+        self.api.propose_unguarded(vec![Command::Request(Box::new(command))]).await
+    }
+
+    async fn run(&self, handling: Handling) -> Response {
+        let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
+        Api { handling: Some(handling), ..self.api.clone() }.call(self.handler.clone(), request).await
+    }
+}

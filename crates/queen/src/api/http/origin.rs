@@ -1,0 +1,129 @@
+//! Refuses requests that a web page makes through a visitor's browser.
+//!
+//! A page on another site sends its own `Origin`. A page whose DNS name was rebound to this queen has a matching
+//! `Origin`, but sends that name as `Host`. The only other origins that pass are those of the members, so that a
+//! dashboard can continue on another queen.
+
+use std::net::IpAddr;
+
+use axum::extract::{Request, State};
+use axum::http::header::{self, HOST, ORIGIN};
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+
+use super::problem::{Kind, Problem};
+use crate::api::Api;
+
+/// The response to a browser's preflight request, which never has a token.
+const PREFLIGHT: [(HeaderName, &str); 3] = [
+    (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
+    (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, idempotency-key"),
+    (header::ACCESS_CONTROL_MAX_AGE, "600"),
+];
+
+/// Middleware for every route, including the WebSocket upgrade.
+pub(crate) async fn refuse_foreign(
+    State(api): State<Api>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
+    let headers = request.headers_mut();
+    // Browsers always send `Host`; HTTP/1.0 health checks may not.
+    if !headers.get_all(HOST).iter().all(|host| host.to_str().is_ok_and(|host| api.allows_host(host))) {
+        return Err(Problem::new(Kind::Forbidden, "the Host header is not in this queen's allowed_hosts"));
+    }
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok());
+    let is_own = |origin: &&HeaderValue| origin.to_str().ok().zip(host).is_some_and(|(a, b)| is_same_origin(a, b));
+    let others: Vec<HeaderValue> = headers.get_all(ORIGIN).iter().filter(|origin| !is_own(origin)).cloned().collect();
+    if !others.iter().all(|origin| origin.to_str().is_ok_and(|origin| api.is_origin_of_a_member(origin))) {
+        let detail = "cross-origin requests are not allowed: omit the Origin header, or make it match the Host header \
+                      or a member's address";
+        return Err(Problem::new(Kind::Forbidden, detail));
+    }
+    // Forwarding replaces `Host`, so the leader would reject this origin as foreign.
+    headers.remove(ORIGIN);
+    let Some(origin) = others.into_iter().next() else { return Ok(next.run(request).await) };
+    let mut response = if request.method() == Method::OPTIONS {
+        (StatusCode::NO_CONTENT, PREFLIGHT).into_response()
+    } else {
+        next.run(request).await
+    };
+    response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    response.headers_mut().append(header::VARY, HeaderValue::from_static("origin"));
+    Ok(response)
+}
+
+impl Api {
+    fn is_origin_of_a_member(&self, origin: &str) -> bool {
+        let members = self.shared.replica.members();
+        members.borrow().values().any(|member| is_origin_of(origin, self.scheme(), &member.http))
+    }
+
+    fn allows_host(&self, host: &str) -> bool {
+        let (allowed, config, name) = (&self.shared.options.allowed_hosts, &self.shared.config, name_of(host));
+        let matches = |other: &str| name_of(other).eq_ignore_ascii_case(name);
+        allowed.is_empty()
+            || name.parse::<IpAddr>().is_ok() // an address cannot be rebound
+            || allowed.iter().any(|other| matches(other))
+            || matches(config.advertised_http())
+            || self.http_address(config.id).is_some_and(|own| matches(&own))
+    }
+}
+
+/// Compares host and port. The scheme is ignored, because a proxy may terminate TLS.
+fn is_same_origin(origin: &str, host: &str) -> bool {
+    let (authority, default_port) = match origin.split_once("://") {
+        Some(("http" | "ws", authority)) => (authority, ":80"),
+        Some(("https" | "wss", authority)) => (authority, ":443"),
+        Some(_) => return false,
+        // Some WebSocket libraries omit the scheme. Browsers do so only in `null`, which any page can cause.
+        None => return origin != "null" && name_of(origin).eq_ignore_ascii_case(name_of(host)),
+    };
+    let authority = authority.trim_end_matches('/').trim_end_matches(default_port);
+    authority.eq_ignore_ascii_case(host.trim_end_matches(default_port))
+}
+
+/// Whether `origin` is the API at `address`. A loopback address is also known as `localhost`.
+fn is_origin_of(origin: &str, scheme: &str, address: &str) -> bool {
+    let is_loopback = name_of(address).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    let alias = address.rsplit_once(':').filter(|_| is_loopback).map(|(_, port)| format!("localhost:{port}"));
+    origin.split_once("://").is_some_and(|(used, _)| used == scheme)
+        && (is_same_origin(origin, address) || alias.is_some_and(|alias| is_same_origin(origin, &alias)))
+}
+
+/// Strips the port, IPv6 brackets and a final dot.
+fn name_of(authority: &str) -> &str {
+    let with_port = authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+    with_port.map_or(authority, |(name, _)| name).trim_start_matches('[').trim_end_matches([']', '.'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_origin_must_name_the_same_host_and_port() {
+        for origin in ["http://q:7101", "https://Q:7101", "ws://q:7101/", "q:7101", "q"] {
+            assert!(is_same_origin(origin, "q:7101"), "{origin}");
+        }
+        for origin in
+            ["null", "", "http://q", "http://q:3000", "http://q.example:7101", "http://q:7101@x", "file://q:7101"]
+        {
+            assert!(!is_same_origin(origin, "q:7101"), "{origin}");
+        }
+        assert!(is_same_origin("https://q", "q:443") && is_same_origin("http://[::1]:80", "[::1]"));
+        assert!(!is_same_origin("http://q", "q:443") && !is_same_origin("null", "null:7101"));
+    }
+
+    #[test]
+    fn the_origin_of_a_member_has_its_scheme_host_and_port() {
+        assert!(is_origin_of("https://q:7101", "https", "q:7101"));
+        assert!(is_origin_of("http://localhost:7101", "http", "127.0.0.1:7101"));
+        for origin in
+            ["http://q:7101", "wss://q:7101", "https://q:7102", "https://localhost:7101", "q:7101", "q", "null"]
+        {
+            assert!(!is_origin_of(origin, "https", "q:7101"), "{origin}");
+        }
+    }
+}

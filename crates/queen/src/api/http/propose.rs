@@ -1,0 +1,82 @@
+//! Proposals with a bound on the wait: a leader without a quorum must say so.
+
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use antfarm_model::{MemberId, Name};
+use antfarm_scheduler::{AccessCommand, Command, Reply, RequestCommand};
+use tokio::time::{Instant, timeout};
+
+use super::once::Handling;
+use super::problem::Problem;
+use crate::api::Api;
+
+/// How often the quorum is looked at while a proposal is under way.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// The longest wait for a proposal while the quorum responds but no entry is applied.
+const PROPOSE_WITHIN: Duration = Duration::from_secs(30);
+
+impl Api {
+    /// Proposes the one command of the request being handled.
+    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
+        self.propose_together(self.attributed(command)).await
+    }
+
+    fn attributed(&self, command: Command) -> Vec<Command> {
+        let author = self.caller.as_ref().map(|caller| Command::Access(AccessCommand::Author(caller.name.clone())));
+        author.into_iter().chain([command]).collect()
+    }
+
+    /// Records in the log that the caller made a change that is not a command. Does nothing without a caller, or at
+    /// feature level 1.
+    pub(crate) async fn announce(&self, action: &'static str, member: Option<MemberId>) -> Result<(), Problem> {
+        let action = Name::new(action).expect("actions are names");
+        let command = Command::Access(AccessCommand::Announce { action, member });
+        if self.caller.is_some() && self.shared.replica.read(|state| state.permits(&command).is_ok()) {
+            self.propose_unguarded(self.attributed(command)).await?;
+        }
+        Ok(())
+    }
+
+    /// Proposes all commands of the request being handled in one entry, and returns the answer to the last. A handler does
+    /// this at most once, because it uses up the request's id.
+    pub(crate) async fn propose_together(&self, mut commands: Vec<Command>) -> Result<Reply, Problem> {
+        match &self.handling {
+            None | Some(Handling::Started(_)) => self.propose_unguarded(commands).await,
+            Some(Handling::Repeated(reply)) => Ok(reply.clone()),
+            Some(Handling::New(request, applied)) => {
+                if let Some(request) = *request {
+                    let count = u8::try_from(commands.len()).expect("a request has few commands");
+                    commands.insert(0, Command::Request(Box::new(RequestCommand::Guard { request, commands: count })));
+                }
+                let reply = self.propose_unguarded(commands).await?;
+                applied.store(true, Ordering::Relaxed);
+                Ok(reply)
+            }
+        }
+    }
+
+    /// Like [`propose_together`](Self::propose_together), for commands that every copy of a request may apply.
+    pub(crate) async fn propose_unguarded(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
+        let mut asked = pin!(self.shared.proposal_queue.propose(commands));
+        let mut deadline = Instant::now() + PROPOSE_WITHIN;
+        let applied = self.shared.replica.applied();
+        let mut last_applied = *applied.borrow();
+        let mut answers = loop {
+            // The queue is bounded and in order, so each applied entry brings this proposal closer.
+            let now_applied = *applied.borrow();
+            if std::mem::replace(&mut last_applied, now_applied) != now_applied {
+                deadline = Instant::now() + PROPOSE_WITHIN;
+            }
+            match timeout(LOOK_EVERY, &mut asked).await {
+                Ok(answers) => break answers?,
+                Err(_) if Instant::now() < deadline && self.shared.may_commit() => {}
+                Err(_) => return Err(Problem::outcome_unknown()),
+            }
+        };
+        let answer = answers.pop().ok_or_else(Problem::outcome_unknown)?;
+        Ok(answer?)
+    }
+}

@@ -1,0 +1,57 @@
+//! Streams a backup from a copy-on-write snapshot of the state.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use antfarm_api::requests::NoQuery;
+use antfarm_model::WallTime;
+use antfarm_replication::backup;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use futures_util::stream;
+use tokio::sync::mpsc;
+
+use crate::api::Api;
+use crate::api::http::extract::Asked;
+use crate::api::http::problem::{Kind, Problem};
+
+/// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
+pub(crate) const MAX_BACKUPS: usize = 2;
+
+/// A backup is aborted if the client reads nothing for this long. The truncated backup has no checksum.
+const SEND_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Number of encoded chunks buffered for the client.
+const CHUNKS_AHEAD: usize = 2;
+
+pub(crate) async fn get(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Response, Problem> {
+    let permit = api.backups.clone().try_acquire_owned();
+    let permit =
+        permit.map_err(|_| Problem::overloaded("too many backups are in progress; try again when one ends"))?;
+    let snapshot = api.shared.replica.read(antfarm_scheduler::State::snapshot);
+    let index = snapshot.position().index;
+    if index.0 == 0 {
+        return Err(Problem::new(Kind::NotReady, "this queen has no state yet: try another queen"));
+    }
+    let (env, cluster) = (api.shared.env.clone(), api.shared.config.cluster_id.clone());
+    let (sender, mut chunks) = mpsc::channel(CHUNKS_AHEAD);
+    api.shared.env.spawn(async move {
+        let mut is_complete = true;
+        for chunk in backup::encode(cluster, WallTime(env.wall_ms()), &snapshot) {
+            if sender.send_timeout(chunk, SEND_TIMEOUT).await.is_err() {
+                is_complete = false;
+                break;
+            }
+            tokio::task::yield_now().await;
+        }
+        drop((sender, permit));
+        tracing::info!(%index, is_complete, "backup sent");
+        // This may be the last reference to large graphs, so drop it on a blocking thread.
+        env.blocking(move || drop(snapshot)).await;
+    });
+    let body = stream::poll_fn(move |context| chunks.poll_recv(context).map(|chunk| chunk.map(Ok::<_, Infallible>)));
+    let headers = [(header::CONTENT_TYPE, "application/octet-stream"), (header::CACHE_CONTROL, "no-store")];
+    Ok((headers, Body::from_stream(body)).into_response())
+}

@@ -1,0 +1,183 @@
+//! Matches the attempts that foragers report with the instances that need a decision.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antfarm_api::Reported;
+use antfarm_api::views::{JsonText, LostAttempt, RestoreReview, UndecidedInstance};
+use antfarm_model::{EffectClass, Fence, GraphNo, Name, NodeNo, WallTime};
+use antfarm_protocol::{PastAttempt, PastEnd, PastOutcome, PastStart};
+use antfarm_scheduler::{Activation, AttemptId, Ending, FailureKind, GraphRecord, InstanceId, State};
+
+use crate::convert::ToApi;
+
+/// If an instance has several attempts, the one that comes last here describes it.
+const PRECEDENCE: [Reported; 7] = [
+    Reported::None,
+    Reported::Failed,
+    Reported::Unknown,
+    Reported::Cancelled,
+    Reported::Interrupted,
+    Reported::Succeeded,
+    Reported::Running,
+];
+
+pub(super) struct Evidence {
+    base: Fence,
+    first_lost: Fence,
+    only_graph: Option<String>,
+    /// Keyed in the order of the response, so that the least important attempts are dropped first.
+    attempts: BTreeMap<(bool, Fence, InstanceId), LostAttempt>,
+    undecided: BTreeMap<InstanceId, Undecided>,
+    /// Nodes with an attempt at an item of another list. It could have been any of their items.
+    unmatched: BTreeMap<(GraphNo, NodeNo), Reported>,
+    truncated: bool,
+}
+
+struct Undecided {
+    view: UndecidedInstance,
+    /// The fences of its unproven attempts that the state knows, until a forager reports them.
+    unreported: BTreeSet<Fence>,
+}
+
+impl Evidence {
+    pub(super) fn new(graphs: &[GraphRecord], base: Fence, first_lost: Fence, only_graph: Option<String>) -> Self {
+        let of_graph =
+            |graph| GraphRecord::undecided(graph).filter_map(move |id| Some((id, undecided(graph, id, base)?)));
+        let mut all = graphs.iter().flat_map(of_graph);
+        let undecided = all.by_ref().take(RestoreReview::MAX_ITEMS).collect();
+        let (attempts, unmatched) = Default::default();
+        Self { base, first_lost, only_graph, attempts, undecided, unmatched, truncated: all.next().is_some() }
+    }
+
+    pub(super) fn add(
+        &mut self,
+        state: &State,
+        forager: &Name,
+        PastAttempt { attempt, effects, start, end }: PastAttempt,
+    ) {
+        let instance = InstanceId { graph: attempt.graph, node: attempt.node, index: attempt.index };
+        self.insert(state, forager, AttemptId { instance, fence: attempt.fence }, Some(effects), (start, end));
+    }
+
+    /// Adds an attempt of a forager that keeps no history.
+    pub(super) fn add_running(&mut self, state: &State, forager: &Name, id: AttemptId) {
+        self.insert(state, forager, id, None, (None, None));
+    }
+
+    fn insert(
+        &mut self,
+        state: &State,
+        forager: &Name,
+        AttemptId { instance: id, fence }: AttemptId,
+        effects: Option<EffectClass>,
+        (start, end): (Option<PastStart>, Option<PastEnd>),
+    ) {
+        let graph = state.graph(id.graph).filter(|graph| graph.shape().node(id.node).is_some());
+        let is_same_item = graph.is_some_and(|graph| {
+            let has_same_arguments = |digest: &str| {
+                let now = graph.arguments_within(id.node, Some(id.index), state.args_limit());
+                now.is_ok_and(|now| PastStart::digest(&now) == digest)
+            };
+            let recorded = start.as_ref().and_then(|start| start.args_digest.as_deref());
+            graph.had_same_item(&AttemptId { instance: id, fence })
+                || (graph.had_list_before(id.node, fence)
+                    && id.index < graph.instance_count(id.node)
+                    && recorded.is_some_and(has_same_arguments))
+        });
+        let instance = graph.and_then(|graph| graph.instance(id.node, id.index)).filter(|_| is_same_item);
+        let closed = instance.and_then(|instance| instance.closed.iter().find(|closed| closed.fence == fence));
+        let is_news = fence >= self.first_lost || end.is_none() || closed.is_some_and(|it| it.ending == Ending::Lost);
+        let (graph_id, node) = names(graph, id, start.as_ref());
+        if fence >= self.base || !is_news || self.only_graph.as_ref().is_some_and(|only| *only != graph_id) {
+            return;
+        }
+        let outcome = end.as_ref().map_or(Reported::Running, |end| reported(end.outcome));
+        if instance.is_none() && graph.is_some() {
+            let doubt = if outcome == Reported::Running { outcome } else { Reported::Unknown };
+            let of_node = self.unmatched.entry((id.graph, id.node)).or_insert(doubt);
+            *of_node = strongest(*of_node, doubt);
+        } else if let Some(Undecided { view, unreported }) = self.undecided.get_mut(&id) {
+            unreported.remove(&fence);
+            view.reported = strongest(view.reported, outcome);
+            let result = end.as_ref().and_then(|end| serde_json::from_str::<JsonText>(end.result.as_ref()?).ok());
+            view.result = result.or(view.result.take());
+        }
+        let effects = effects.or_else(|| graph.map(|graph| graph.shape().tool(id.node).effects));
+        let attempt = LostAttempt {
+            graph: graph_id,
+            node,
+            fence: fence.0,
+            forager: forager.to_string(),
+            effects: effects.map(|effects| antfarm_api::EffectClass::from_name(effects.as_str())),
+            outcome,
+            started_at: start.as_ref().map(|start| WallTime(start.at).to_string()),
+            ended_at: end.map(|end| WallTime(end.at).to_string()),
+            args: start.and_then(|start| start.args).map(|args| args.to_string()),
+            graph_known: graph.is_some(),
+            instance_state: graph.zip(instance).map(|(graph, instance)| graph.state_of(instance).to_api()),
+        };
+        self.attempts.insert((effects != Some(EffectClass::Irrevocable), fence, id), attempt);
+        if self.attempts.len() > RestoreReview::MAX_ITEMS {
+            self.attempts.pop_last();
+            self.truncated = true;
+        }
+    }
+
+    /// The attempts, the undecided instances, and whether any are left out.
+    pub(super) fn finish(self) -> (Vec<LostAttempt>, Vec<UndecidedInstance>, bool) {
+        let undecided = self.undecided.into_iter().map(|(id, Undecided { mut view, unreported })| {
+            let doubts =
+                [self.unmatched.get(&(id.graph, id.node)).copied(), unreported.first().map(|_| Reported::Unknown)];
+            view.reported = doubts.into_iter().flatten().fold(view.reported, strongest);
+            view
+        });
+        (self.attempts.into_values().collect(), undecided.collect(), self.truncated)
+    }
+}
+
+/// `None` if the decision is about an attempt of the new cluster.
+fn undecided(graph: &GraphRecord, id: InstanceId, base: Fence) -> Option<Undecided> {
+    let closed = &graph.instance(id.node, id.index)?.closed;
+    let fence = closed.last().map(|last| last.fence).filter(|fence| *fence < base)?;
+    let real = closed.iter().filter(|one| one.forager != Activation::UNKNOWN_FORAGER && one.decided.is_none());
+    let (proven, unproven): (Vec<_>, Vec<_>) = real.partition(|one| one.ending.is_proven());
+    // The backup itself can hold an attempt that was interrupted or timed out.
+    let is_doubtful =
+        proven.iter().any(|one| one.ending.fate_unknown() || one.ending == Ending::Failed(FailureKind::Signal));
+    let (graph_id, node) = names(Some(graph), id, None);
+    let view = UndecidedInstance {
+        graph: graph_id,
+        node,
+        fence: fence.0,
+        reported: if is_doubtful { Reported::Unknown } else { Reported::None },
+        result: None,
+        list_unknown: graph.lacks_list(id.node),
+    };
+    Some(Undecided { view, unreported: unproven.iter().map(|one| one.fence).collect() })
+}
+
+/// The graph id and the instance's name, from the assignment or else from the state.
+fn names(graph: Option<&GraphRecord>, id: InstanceId, start: Option<&PastStart>) -> (String, String) {
+    let of_state = graph.and_then(|graph| {
+        let node = graph.shape().node(id.node)?.id.to_owned();
+        Some((graph.shape().graph().id.to_string(), node, graph.array_len(id.node).is_some()))
+    });
+    let of_start = start.map(|start| (start.graph.to_string(), start.node.to_string(), start.array));
+    let (graph, node, array) =
+        of_start.or(of_state).unwrap_or_else(|| (format!("#{}", id.graph), format!("#{}", id.node), true));
+    (graph, if array { format!("{node}[{}]", id.index) } else { node })
+}
+
+fn reported(outcome: PastOutcome) -> Reported {
+    match outcome {
+        PastOutcome::Succeeded => Reported::Succeeded,
+        PastOutcome::Failed => Reported::Failed,
+        PastOutcome::Cancelled => Reported::Cancelled,
+        PastOutcome::Interrupted => Reported::Interrupted,
+        PastOutcome::Unknown => Reported::Unknown,
+    }
+}
+
+fn strongest(one: Reported, other: Reported) -> Reported {
+    std::cmp::max_by_key(one, other, |reported| PRECEDENCE.iter().position(|listed| listed == reported))
+}

@@ -1,0 +1,86 @@
+//! Collects the status of this queen and of the other members.
+
+use std::time::Duration;
+
+use antfarm_api::Role;
+use antfarm_api::views::{LocalStatus, MemberVersion, MemberView};
+use antfarm_model::MemberId;
+use antfarm_replication::{MemberStatus, ReplicaStatus};
+use futures_util::future::join_all;
+
+use crate::api::Api;
+
+/// How long `cluster status` waits for a member on a fast network. It is extended on a slow one.
+const TIMEOUT: Duration = Duration::from_millis(300);
+
+impl Api {
+    pub(crate) fn local_status(&self, status: &ReplicaStatus) -> LocalStatus {
+        LocalStatus {
+            id: status.member.0,
+            leader: status
+                .leader
+                .filter(|leader| *leader != status.member || self.shared.is_confirmed_leader())
+                .map(|leader| leader.0),
+            term: status.term,
+            last_log_index: status.last_index.0,
+            commit_index: status.commit_index.0,
+            applied_index: status.applied_index.0,
+            wall_ms: self.shared.env.wall_ms(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            max_feature_level: self.shared.replica.max_level().0,
+            alarms: self.shared.alarms.own(),
+            settings: self.shared.settings.configured(),
+            resources: self.shared.capacity.resources(status.member),
+            checkpoints: self.shared.checkpoints(),
+        }
+    }
+
+    /// Requests the status of all members concurrently, and returns their views and versions.
+    pub(crate) async fn member_views(&self, status: &ReplicaStatus) -> (Vec<MemberView>, Vec<MemberVersion>) {
+        let views = status.members.iter().map(async |(id, member)| {
+            let (said, skew) = if *id == status.member {
+                (Some(self.local_status(status)), Some(0))
+            } else {
+                let report = self.shared.request_report(*id, &member.member.http, TIMEOUT).await;
+                report.map(|report| (report.status, report.skew_ms)).unzip()
+            };
+            let view = member_view(status, *id, member, said.as_ref(), skew);
+            let version = said.map(|said| MemberVersion {
+                id: said.id,
+                version: said.version,
+                max_feature_level: said.max_feature_level,
+            });
+            (view, version)
+        });
+        let (views, versions): (Vec<_>, Vec<_>) = join_all(views).await.into_iter().unzip();
+        (views, versions.into_iter().flatten().collect())
+    }
+}
+
+fn member_view(
+    status: &ReplicaStatus,
+    id: MemberId,
+    member: &MemberStatus,
+    said: Option<&LocalStatus>,
+    clock_skew_ms: Option<i64>,
+) -> MemberView {
+    // A restarted member remembers the last leader, which may have stepped down, so check that leader's own report.
+    let leads = status.leader == Some(id) && said.is_none_or(|said| said.leader == Some(id.0));
+    let role = match (leads, member.voter) {
+        (true, _) => Role::Leader,
+        (false, true) => Role::Follower,
+        (false, false) => Role::Learner,
+    };
+    MemberView {
+        id: id.0,
+        role: role.into(),
+        voter: member.voter,
+        http: member.member.http.clone(),
+        raft: member.member.raft.clone(),
+        term: said.map(|said| said.term),
+        last_log_index: said.map(|said| said.last_log_index).or(member.matched_index.map(|index| index.0)),
+        applied_index: said.map(|said| said.applied_index),
+        reachable: said.is_some(),
+        clock_skew_ms,
+    }
+}

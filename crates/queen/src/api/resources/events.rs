@@ -1,0 +1,183 @@
+//! The event stream: server-sent events in log order, resumable by log index at any queen.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use antfarm_api::requests::EventsQuery;
+use antfarm_model::LogIndex;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderName, header};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::stream;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, timeout_at};
+
+use crate::api::Api;
+use crate::api::http::extract::Asked;
+use crate::api::http::problem::{Kind, Problem};
+use crate::events::{EventReader, Gone, Published};
+
+/// Interval between keep-alive messages on an idle stream. Each carries the stream's position.
+const ALIVE_EVERY: Duration = Duration::from_secs(1);
+
+/// The `retry` field of the stream: how long a client waits before it reconnects.
+const COME_BACK_AFTER_MS: u64 = 500;
+
+const LAST_EVENT_ID: HeaderName = HeaderName::from_static(antfarm_api::headers::LAST_EVENT_ID);
+
+/// The state of one client's event stream.
+struct Streaming {
+    api: Api,
+    reader: EventReader,
+    graph: Option<String>,
+    /// Every event up to this log index was sent or filtered out.
+    position: LogIndex,
+    /// When the next keep-alive is due, unless an event is sent first.
+    alive_at: Instant,
+    /// The first message. It has the start position, so that a client can resume even before it receives an event.
+    greeting: Option<String>,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// Streams the events after `Last-Event-ID` or `?since=`, or by default after the latest entry.
+pub(crate) async fn stream(
+    State(api): State<Api>,
+    headers: HeaderMap,
+    Asked(from): Asked<EventsQuery>,
+) -> Result<Response, Problem> {
+    let permit = api.event_streams.clone().try_acquire_owned();
+    let permit =
+        permit.map_err(|_| Problem::overloaded("too many event streams are open on this queen: try another queen"))?;
+    let since =
+        match headers.get(LAST_EVENT_ID) {
+            Some(last) => Some(last.to_str().ok().and_then(|last| last.parse().ok()).ok_or_else(|| {
+                Problem::bad_request("Last-Event-ID must be the id of an event, which is a log index")
+            })?),
+            None => from.since,
+        };
+    if !api.shared.is_in_touch() {
+        return Err(Problem::new(
+            Kind::NotReady,
+            "this queen has lost contact with the others and would miss events: try another queen",
+        ));
+    }
+    let since = since.map_or_else(|| api.shared.events.head(), LogIndex);
+    let reader = api.shared.events.after(since).map_err(|Gone { oldest }| {
+        Problem::new(
+            Kind::Gone,
+            format!(
+                "events after {since} are not available on this queen: read the current state, then reconnect with \
+                 since={oldest}"
+            ),
+        )
+    })?;
+    let greeting = format!("retry: {COME_BACK_AFTER_MS}\nid: {since}\n\n");
+    let streaming = Streaming {
+        api,
+        reader,
+        graph: from.graph,
+        position: since,
+        alive_at: Instant::now() + ALIVE_EVERY,
+        greeting: Some(greeting),
+        _permit: permit,
+    };
+    let body = Body::from_stream(stream::unfold(streaming, async |mut streaming| {
+        let text = streaming.next().await?;
+        Some((Ok::<_, std::convert::Infallible>(Bytes::from(text)), streaming))
+    }));
+    let headers = [(header::CONTENT_TYPE, "text/event-stream"), (header::CACHE_CONTROL, "no-store")];
+    Ok((headers, body).into_response())
+}
+
+impl Streaming {
+    /// Returns the next chunk. Returns `None`, which ends the stream, if the next events were evicted, this queen has
+    /// lost contact with the cluster, or the caller's token has become invalid.
+    async fn next(&mut self) -> Option<String> {
+        if let Some(greeting) = self.greeting.take() {
+            return Some(greeting);
+        }
+        let text = self.news().await?;
+        self.api.check_caller().ok()?;
+        self.alive_at = Instant::now() + ALIVE_EVERY;
+        Some(text)
+    }
+
+    async fn news(&mut self) -> Option<String> {
+        while self.api.shared.is_in_touch() {
+            let head = self.api.shared.events.head();
+            match timeout_at(self.alive_at, self.reader.next()).await {
+                Ok(Ok(events)) => {
+                    let text = written(events.iter().map(AsRef::as_ref), self.graph.as_deref());
+                    self.has_passed(events.last().map_or(head, |last| last.index));
+                    if !text.is_empty() {
+                        return Some(text);
+                    }
+                }
+                Ok(Err(Gone { .. })) => return None,
+                // No event has arrived since `head` was read, so the stream has covered everything up to it.
+                Err(_) => self.has_passed(head),
+            }
+            // Filtered events of other graphs must not suppress the keep-alive.
+            if Instant::now() >= self.alive_at {
+                return Some(format!(": alive\nid: {}\n\n", self.position));
+            }
+        }
+        None
+    }
+
+    /// Advances the position. It never moves back, although a lagging queen can be behind its client.
+    fn has_passed(&mut self, index: LogIndex) {
+        self.position = self.position.max(index);
+    }
+}
+
+/// Formats events as server-sent events. Only the last event of a log entry carries the id, so a client that
+/// disconnects in the middle of an entry receives all of it again.
+fn written<'a>(events: impl Iterator<Item = &'a Published>, graph: Option<&str>) -> String {
+    let is_wanted =
+        |event: &&Published| graph.is_none_or(|wanted| event.graph.as_ref().is_some_and(|id| id.as_str() == wanted));
+    let mut text = String::new();
+    let mut events = events.filter(is_wanted).peekable();
+    while let Some(event) = events.next() {
+        if events.peek().is_none_or(|next| next.index != event.index) {
+            let _ = writeln!(text, "id: {}", event.index); // writing to a String cannot fail
+        }
+        let _ = write!(text, "data: {}\n\n", event.json());
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::{GraphNo, Name};
+    use antfarm_scheduler::{Event, Subjects};
+
+    use super::*;
+
+    /// A `GraphRemoved` event for `graph`, or else a `Tool` event.
+    fn event(index: u64, graph: Option<&str>) -> Published {
+        let name = |name| Name::new(name).expect("a name");
+        let event = match graph {
+            Some(id) => Event::GraphRemoved { graph: GraphNo(1), id: name(id) },
+            None => Event::Tool { name: name("t") },
+        };
+        Published::new(&Subjects::default(), LogIndex(index), &event).expect("it has its own names")
+    }
+
+    #[test]
+    fn only_the_last_event_of_an_entry_carries_its_id() {
+        let events = [event(7, None), event(7, Some("g")), event(9, Some("h"))];
+        let [tool, g, h] = events.each_ref().map(Published::json);
+        assert_eq!(written(events.iter(), None), format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n"));
+        assert_eq!(tool, r#"{"index":7,"type":"tool","tool":"t"}"#);
+    }
+
+    #[test]
+    fn a_graph_filter_drops_all_other_events() {
+        let events = [event(7, Some("g")), event(7, Some("h")), event(8, None)];
+        assert_eq!(written(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", events[0].json()));
+        assert_eq!(written(events.iter(), Some("x")), "");
+    }
+}

@@ -1,0 +1,212 @@
+//! Routes that list, show, drain, undrain, remove and revoke foragers.
+
+pub(crate) mod session;
+
+use antfarm_api::ForagerState;
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{
+    BackoffView, ByClass, ForagerDetails, ForagerDetailsPage, ForagerView, HeldView, QuarantineView, RevokedForager,
+    RevokedForagerList, ToolQuarantineView,
+};
+use antfarm_model::{Elapsed, ForagerNo, Name};
+use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Stamp, Standing, State as Scheduler};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+
+use crate::api::Api;
+use crate::api::http::extract::{Asked, page_limit};
+use crate::api::http::problem::Problem;
+use crate::convert::{ToApi, label_map, moment};
+
+/// Maximum number of open attempts listed for a forager.
+const MAX_ATTEMPTS: usize = 1_000;
+
+/// Lists foragers in registration order. The `after` cursor is a forager name.
+pub(crate) async fn list(
+    State(api): State<Api>,
+    Asked(page): Asked<Page>,
+) -> Result<Json<ForagerDetailsPage>, Problem> {
+    let limit = page_limit(&page)?;
+    let hearing = api.hearing();
+    let (foragers, next) = api.shared.replica.read(|state| {
+        let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
+            Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
+            None => Box::new(state.foragers()),
+        };
+        let wanted = |forager: &&Forager| {
+            page.state.as_deref().is_none_or(|wanted| wanted == shown_state(state, forager).as_str())
+        };
+        let mut foragers = all.filter(wanted);
+        let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
+        let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
+        Ok::<_, Problem>((shown.into_iter().map(|forager| details(state, forager, hearing.as_ref())).collect(), next))
+    })?;
+    Ok(Json(ForagerDetailsPage { foragers, next }))
+}
+
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Json<ForagerDetails>, Problem> {
+    api.forager_view(&name).map(Json)
+}
+
+pub(crate) async fn drain(
+    state: State<Api>,
+    name: Path<String>,
+    query: Asked<NoQuery>,
+) -> Result<Json<ForagerDetails>, Problem> {
+    change(state, name, query, |forager| Command::Drain { forager }).await
+}
+
+pub(crate) async fn undrain(
+    state: State<Api>,
+    name: Path<String>,
+    query: Asked<NoQuery>,
+) -> Result<Json<ForagerDetails>, Problem> {
+    change(state, name, query, |forager| Command::Undrain { forager }).await
+}
+
+pub(crate) async fn remove(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<StatusCode, Problem> {
+    let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
+    api.propose(Command::RemoveForager { forager }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(crate) async fn revoke(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Json<RevokedForager>, Problem> {
+    let name = Name::new(&name).map_err(|error| Problem::bad_request(format!("invalid forager name: {error}")))?;
+    api.propose(Command::Access(AccessCommand::RevokeForager(name.clone()))).await?;
+    let view = api.shared.replica.read(|state| state.revoked_foragers().get_key_value(&name).map(revoked_view));
+    view.map(Json).ok_or_else(Problem::outcome_unknown)
+}
+
+pub(crate) async fn list_revoked(State(api): State<Api>, _: Asked<NoQuery>) -> Json<RevokedForagerList> {
+    let revoked = api.shared.replica.read(|state| state.revoked_foragers().iter().map(revoked_view).collect());
+    Json(RevokedForagerList { revoked })
+}
+
+async fn change(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+    command: fn(ForagerNo) -> Command,
+) -> Result<Json<ForagerDetails>, Problem> {
+    let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
+    api.propose(command(forager)).await?;
+    api.forager_view(&name).map(Json)
+}
+
+impl Api {
+    fn forager_view(&self, name: &str) -> Result<ForagerDetails, Problem> {
+        let hearing = self.hearing();
+        self.shared.replica.read(|state| {
+            let forager = find(state, name)?;
+            let attempts = forager.attempts().take(MAX_ATTEMPTS).map(|(id, attempt)| {
+                let shape = state.graph(id.instance.graph).map(antfarm_scheduler::GraphRecord::shape);
+                let node = shape.and_then(|shape| shape.node(id.instance.node));
+                HeldView {
+                    graph: shape.map(|shape| shape.graph().id.to_string()).unwrap_or_default(),
+                    node: node.map(|node| node.id.to_string()).unwrap_or_default(),
+                    index: id.instance.index,
+                    fence: id.fence.0,
+                    started: attempt.started_at.is_some(),
+                    cancelled: attempt.cancel.is_some(),
+                }
+            });
+            let mut details = details(state, forager, hearing.as_ref());
+            details.forager.attempts = Some(attempts.collect());
+            Ok(details)
+        })
+    }
+
+    /// The forager liveness and the time that the leader task last published. `None` on a follower.
+    pub(crate) fn hearing(&self) -> Option<(Liveness, Now)> {
+        self.shared.liveness.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
+    }
+}
+
+fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
+    state.forager_named(name).ok_or_else(|| {
+        if state.is_forager_revoked(name) {
+            return Problem::not_found(format!("the forager name {name} is revoked, and not registered"));
+        }
+        Problem::not_found(format!(
+            "no forager {name:?} has registered, or it was removed: `antfarm forager list` shows the registered ones"
+        ))
+    })
+}
+
+fn details(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerDetails {
+    ForagerDetails { forager: view(state, forager, hearing), labels: label_map(state.forager_labels(forager.no)) }
+}
+
+pub(crate) fn shown_state(state: &Scheduler, forager: &Forager) -> ForagerState {
+    if state.is_forager_revoked(forager.name.as_str()) {
+        ForagerState::Revoked
+    } else {
+        state.forager_state(forager).to_api()
+    }
+}
+
+fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
+    RevokedForager { name: name.to_string(), revoked_at: moment(*at), revoked_by: by.as_ref().map(Name::to_string) }
+}
+
+fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerView {
+    let elapsed = hearing.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
+    let standing = &forager.standing;
+    let contact = hearing.and_then(|(liveness, now)| Some((liveness.contacts.get(&forager.no)?, now)));
+    let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
+    ForagerView {
+        name: forager.name.to_string(),
+        state: shown_state(state, forager).into(),
+        incarnation: forager.incarnation.0,
+        slots: forager.slots,
+        free_slots: if forager.lost || state.is_forager_revoked(forager.name.as_str()) {
+            0
+        } else {
+            forager.slots.saturating_sub(forager.open_count())
+        },
+        class_slots: ByClass::new(|class| forager.class_slots[class.index()]),
+        prefetch: forager.prefetch,
+        open_attempts: ByClass::new(|class| forager.open[class.index()].len() as u64),
+        tools: tools.collect(),
+        draining: forager.draining,
+        rejects: standing.rejects,
+        quarantine: standing.quarantined_until.map(|until| QuarantineView {
+            left_ms: until.since(elapsed).0,
+            reason: standing.last_reject.map(|reason| reason.to_api().into()),
+        }),
+        tool_quarantines: tool_quarantines(state, standing, elapsed),
+        backoffs: backoffs(state, standing, elapsed),
+        heard_ms_ago: contact.map(|(contact, now)| now.elapsed.since(contact.heard_at).0),
+        attempts: None,
+    }
+}
+
+fn tool_quarantines(state: &Scheduler, standing: &Standing, now: Elapsed) -> Vec<ToolQuarantineView> {
+    let quarantined = standing.tools().filter_map(|(tool, standing)| {
+        let left_ms = standing.quarantined_until?.since(now).0;
+        Some(ToolQuarantineView { tool: state.tool_name(tool)?.to_string(), left_ms, failures: standing.failures })
+    });
+    quarantined.collect()
+}
+
+fn backoffs(state: &Scheduler, standing: &Standing, now: Elapsed) -> Vec<BackoffView> {
+    let waiting = standing.backoffs(now).filter_map(|(graph, node, until)| {
+        let shape = state.graph(graph)?.shape();
+        let (graph, node) = (shape.graph().id.to_string(), shape.node(node)?.id.to_string());
+        Some(BackoffView { graph, node, left_ms: until.since(now).0 })
+    });
+    waiting.collect()
+}

@@ -1,0 +1,29 @@
+//! Opens a forager's WebSocket, once its certificate has been checked.
+
+use antfarm_env::Peer;
+use antfarm_model::TokenRole;
+use axum::Extension;
+use axum::extract::{State, WebSocketUpgrade};
+use axum::http::HeaderMap;
+use axum::response::{IntoResponse, Response};
+
+use crate::api::Api;
+use crate::api::http::problem::{Kind, Problem};
+use crate::sessions::{self, PermittedName};
+
+pub(crate) async fn open(
+    State(api): State<Api>,
+    peer: Option<Extension<Peer>>,
+    headers: HeaderMap,
+    upgrade: WebSocketUpgrade,
+) -> Response {
+    let may_operate = !api.shared.options.auth_enabled
+        || api.authenticate(&headers).await.is_ok_and(|caller| caller.role >= TokenRole::Operate);
+    match PermittedName::of(peer.as_deref(), may_operate) {
+        Ok(name) => sessions::upgrade(api.shared.clone(), &headers, name, upgrade),
+        Err(cause) => {
+            tracing::warn!(from = peer.as_ref().map(|peer| &peer.address), cause, "refused a forager");
+            Problem::new(Kind::Forbidden, cause).into_response()
+        }
+    }
+}

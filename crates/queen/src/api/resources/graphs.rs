@@ -1,0 +1,162 @@
+//! Routes that list, show, wait for, cancel, pause and delete graphs.
+
+pub(crate) mod resubmit;
+pub(crate) mod resume;
+pub(crate) mod retry;
+pub(crate) mod snapshot;
+pub(crate) mod structure;
+pub(crate) mod submit;
+pub(crate) mod timeline;
+pub(crate) mod upload;
+
+use std::time::Duration;
+
+use antfarm_api::GraphState;
+use antfarm_api::requests::{GraphQuery, NoQuery, Order};
+use antfarm_api::views::{GraphDetails, GraphPage, GraphReport, GraphView};
+use antfarm_model::{GraphNo, Span};
+use antfarm_scheduler::{Command, Drill, GraphRecord};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::{StatusCode, Uri};
+use tokio::time::timeout;
+
+use self::snapshot::{Picture, graph_view, no_such_graph};
+use crate::api::Api;
+use crate::api::http::extract::{Asked, graph_query, page_limit, state_filter};
+use crate::api::http::indexed::Dated;
+use crate::api::http::problem::Problem;
+use crate::convert::ToApi;
+
+/// Maximum time that one request waits for a graph to finish.
+pub(crate) const MAX_WAIT: Span = Span::from_secs(60);
+
+/// Maximum number of graphs scanned for one page.
+const MAX_SEARCHED: usize = 10_000;
+
+/// Lists graphs by submission time. The `after` cursor is a graph's sequence number.
+pub(crate) async fn list(State(api): State<Api>, uri: Uri) -> Result<Json<GraphPage>, Problem> {
+    let (page, filter) = graph_query(&uri)?;
+    let limit = page_limit(&page)?;
+    let wanted = state_filter(&page, GraphState::ALL)?;
+    let after = page.after.as_deref().map(str::parse::<u64>).transpose();
+    let after = after.map_err(|_| Problem::bad_request("after must be the `next` value of the previous page"))?;
+    let search = filter.search.unwrap_or_default();
+    let (graphs, next) = api.shared.replica.read(|state| {
+        let candidates: Box<dyn Iterator<Item = &GraphRecord>> = match filter.order {
+            Order::Oldest => Box::new(state.graphs_from(GraphNo(after.unwrap_or(0).saturating_add(1)))),
+            Order::Newest => Box::new(state.graphs_before(GraphNo(after.unwrap_or(u64::MAX))).rev()),
+        };
+        let (mut graphs, mut last) = (Vec::new(), None);
+        for (searched, graph) in candidates.enumerate() {
+            if graphs.len() == limit || searched == MAX_SEARCHED {
+                return (graphs, last);
+            }
+            last = Some(graph.no);
+            if wanted.is_none_or(|wanted| wanted == graph.state().to_api())
+                && contains_ignoring_case(graph.shape().graph().id.as_str(), &search)
+            {
+                graphs.push(graph_view(graph));
+            }
+        }
+        (graphs, None)
+    });
+    Ok(Json(GraphPage { graphs, next: next.map(|last| last.0.to_string()) }))
+}
+
+fn contains_ignoring_case(id: &str, part: &str) -> bool {
+    part.is_empty() || id.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
+}
+
+/// Returns a graph. With `?wait=30s`, first waits up to that long for it to finish.
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    Asked(query): Asked<GraphQuery>,
+) -> Result<Dated<GraphReport>, Problem> {
+    let picture = api.picture(&id)?;
+    if let Some(wait) = query.wait.filter(|_| picture.graph.finished_at.is_none()) {
+        api.wait_for_end(picture.graph.no, wait_time(&wait)?).await;
+    }
+    let picture = api.picture(&id)?;
+    let (at, run, max_parallel) = (picture.at, picture.graph.run(), picture.graph.shape().max_parallel());
+    let (graph, masked_results) = api.look(picture, |picture| (picture.graph_view(), picture.masked_results())).await;
+    let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
+    let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
+    view.masked_results = masked_results;
+    Ok(Dated { at, view })
+}
+
+pub(crate) async fn cancel(
+    state: State<Api>,
+    id: Path<String>,
+    query: Asked<NoQuery>,
+) -> Result<Dated<GraphView>, Problem> {
+    change(state, id, query, |graph| Command::CancelGraph { graph }).await
+}
+
+pub(crate) async fn pause(
+    state: State<Api>,
+    id: Path<String>,
+    query: Asked<NoQuery>,
+) -> Result<Dated<GraphView>, Problem> {
+    change(state, id, query, |graph| Command::PauseGraph { graph }).await
+}
+
+/// Removes a finished graph. Its id stays reserved for the deduplication window.
+pub(crate) async fn delete(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<StatusCode, Problem> {
+    let graph = api.graph_number(&id)?;
+    let is_canary = api.shared.replica.read(|state| state.drill().is_some_and(|drill| drill.id.owns(&id)));
+    let dedupe_window =
+        if is_canary { Drill::DEDUPE_WINDOW } else { api.shared.settings.current().policy.dedupe_window };
+    api.propose(Command::RemoveGraph { graph, dedupe_window }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn change(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+    command: fn(GraphNo) -> Command,
+) -> Result<Dated<GraphView>, Problem> {
+    let graph = api.graph_number(&id)?;
+    api.propose(command(graph)).await?;
+    api.graph_view(&id).await
+}
+
+impl Api {
+    pub(crate) async fn graph_view(&self, id: &str) -> Result<Dated<GraphView>, Problem> {
+        let picture = self.picture(id)?;
+        let at = picture.at;
+        Ok(Dated { at, view: self.look(picture, Picture::graph_view).await })
+    }
+
+    pub(crate) fn graph_number(&self, id: &str) -> Result<GraphNo, Problem> {
+        let number = self.shared.replica.read(|state| state.graph_named(id).map(|graph| graph.no));
+        number.ok_or_else(|| no_such_graph(id))
+    }
+
+    async fn wait_for_end(&self, graph: GraphNo, within: Duration) {
+        let until_ended = async {
+            loop {
+                let mut ended = self.shared.events.watch_graph(graph);
+                let runs =
+                    self.shared.replica.read(|state| state.graph(graph).is_some_and(|one| one.finished_at.is_none()));
+                if !runs {
+                    return;
+                }
+                let _ = ended.changed().await; // the loop checks the state after any wakeup
+            }
+        };
+        let _ = timeout(within, until_ended).await; // the caller reads the graph either way
+    }
+}
+
+fn wait_time(text: &str) -> Result<Duration, Problem> {
+    let span: Span = text.parse().map_err(|error| Problem::bad_request(format!("wait: {error}")))?;
+    Ok(span.min(MAX_WAIT).to_std())
+}

@@ -1,0 +1,40 @@
+//! Answers the resubmission of a graph that has ended and been removed.
+
+use antfarm_api::views::{GraphView, WarningView};
+use antfarm_model::{Name, Workflow};
+use antfarm_replication::Replica;
+
+use super::snapshot::summary_view;
+use crate::api::Api;
+use crate::api::http::indexed::Dated;
+use crate::api::http::problem::Problem;
+
+/// Whether an identical graph was submitted and removed. It will not run again, so its tools need no manifests.
+pub(crate) fn was_removed(replica: &Replica, workflow: &Workflow) -> bool {
+    let removed = replica.read(|state| state.removed_graph(&workflow.graph.id).map(|summary| summary.digest));
+    removed.is_some_and(|digest| digest == workflow.digest())
+}
+
+impl Api {
+    /// The response to an accepted submission: the graph with these warnings, or its final state if it has been removed.
+    pub(crate) async fn submitted_view(
+        &self,
+        id: &str,
+        warnings: Vec<WarningView>,
+    ) -> Result<Dated<GraphView>, Problem> {
+        match self.graph_view(id).await {
+            Ok(Dated { at, view }) => Ok(Dated { at, view: GraphView { warnings, ..view } }),
+            Err(not_found) => self.removed_view(id).ok_or(not_found),
+        }
+    }
+
+    fn removed_view(&self, id: &str) -> Option<Dated<GraphView>> {
+        let id = Name::new(id).ok()?;
+        let message = "this graph has already ended and been removed; its nodes and results are no longer available";
+        let warnings = vec![WarningView { path: "id".to_owned(), message: message.to_owned() }];
+        self.shared.replica.read(|state| {
+            let view = GraphView { warnings, ..summary_view(&id, state.removed_graph(&id)?) };
+            Some(Dated { at: state.applied().index, view })
+        })
+    }
+}

@@ -1,0 +1,29 @@
+//! Resumes a paused graph. After a restore, the request may have to waive or expire deadlines that have passed.
+
+use antfarm_api::Deadlines;
+use antfarm_api::requests::ResumeQuery;
+use antfarm_api::views::GraphView;
+use antfarm_scheduler::{Command, PassedDeadlines, RestoreCommand};
+use axum::extract::{Path, State};
+
+use crate::api::Api;
+use crate::api::http::extract::Asked;
+use crate::api::http::indexed::Dated;
+use crate::api::http::problem::Problem;
+
+pub(crate) async fn post(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    Asked(query): Asked<ResumeQuery>,
+) -> Result<Dated<GraphView>, Problem> {
+    let graph = api.graph_number(&id)?;
+    let resume = |deadlines| Command::Restore(RestoreCommand::Resume { graph, deadlines });
+    let command = match query.deadlines {
+        None => Command::ResumeGraph { graph },
+        Some(Deadlines::Waive) => resume(PassedDeadlines::Waive),
+        Some(Deadlines::Expire) => resume(PassedDeadlines::Expire),
+        Some(_) => return Err(Problem::bad_request("deadlines must be waive or expire")),
+    };
+    api.propose(command).await?;
+    api.graph_view(&id).await
+}

@@ -1,0 +1,283 @@
+//! A snapshot of one graph, from which handlers build views without holding the state lock.
+
+use std::collections::BTreeMap;
+
+use antfarm_api::views::{
+    CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeView, Requirements, TroubleView,
+};
+use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
+use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState, State};
+
+use crate::api::Api;
+use crate::api::http::problem::Problem;
+use crate::api::resources::nodes::wording::for_display;
+use crate::convert::{ToApi, hex, label_map, moment};
+
+/// Views of graphs with more instances than this are built on a blocking thread.
+const MAX_INLINE: u32 = 20_000;
+
+/// Maximum number of dependencies listed for a node.
+const MAX_NEEDS: usize = 100;
+
+/// Maximum number of failed, expired or undecided instances listed for a graph.
+const MAX_TROUBLES: usize = 5;
+
+/// Maximum number of instances with a masked result listed for a graph.
+const MAX_MASKED: usize = 5;
+
+/// A snapshot of one graph. Taking one costs O(instances / 256).
+pub(crate) struct Picture {
+    pub(crate) graph: GraphRecord,
+    /// The last log index applied to the snapshot.
+    pub(crate) at: LogIndex,
+    foragers: BTreeMap<ForagerNo, Name>,
+    args_limit: usize,
+}
+
+/// A node of a graph, or one instance of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Place {
+    pub(crate) node: NodeNo,
+    /// `None` for a whole array node.
+    pub(crate) index: Option<u32>,
+}
+
+impl Api {
+    /// Takes a snapshot of the graph with this id.
+    pub(crate) fn picture(&self, id: &str) -> Result<Picture, Problem> {
+        self.shared.replica.read(|state| Picture::of(state, id))
+    }
+
+    /// Runs `f` on a snapshot. Uses a blocking thread for a large graph, so that other requests are not delayed.
+    pub(crate) async fn look<T: Send + 'static>(
+        &self,
+        picture: Picture,
+        f: impl FnOnce(&Picture) -> T + Send + 'static,
+    ) -> T {
+        if picture.graph.counts().total() <= MAX_INLINE {
+            f(&picture)
+        } else {
+            self.shared.env.blocking(move || f(&picture)).await
+        }
+    }
+}
+
+impl Picture {
+    pub(crate) fn of(state: &State, id: &str) -> Result<Self, Problem> {
+        let graph = state.graph_named(id).ok_or_else(|| no_such_graph(id))?.clone();
+        let foragers = state.foragers().map(|forager| (forager.no, forager.name.clone())).collect();
+        Ok(Self { graph, at: state.applied().index, foragers, args_limit: state.args_limit() })
+    }
+
+    /// Resolves a node or instance name from a request path, such as `fan` or `fan[3]`.
+    pub(crate) fn place(&self, text: &str) -> Result<Place, Problem> {
+        let name: InstanceName = text.parse().map_err(|error| Problem::bad_request(format!("{text:?}: {error}")))?;
+        let shape = self.graph.shape();
+        let graph = &shape.graph().id;
+        let node = shape.node_named(name.node.as_str());
+        let node = node.ok_or_else(|| {
+            Problem::not_found(format!(
+                "the graph {graph} has no node {}: `antfarm graph show {graph} --nodes` lists them",
+                name.node
+            ))
+        })?;
+        match (self.graph.array_len(node), name.index) {
+            (None, None) => Ok(Place { node, index: Some(0) }),
+            (None, Some(_)) if shape.control(node).is_some_and(|control| control.for_each.is_some()) => {
+                Err(Problem::not_found(format!("the for_each list of {} is empty or not known yet", name.node)))
+            }
+            (None, Some(_)) => Err(Problem::not_found(format!("{} is not an array: leave the index out", name.node))),
+            (Some(count), Some(index)) if index >= count => Err(Problem::not_found(format!(
+                "{} has {count} instances, numbered from 0: there is no {text}",
+                name.node
+            ))),
+            (Some(_), index) => Ok(Place { node, index }),
+        }
+    }
+
+    /// Resolves a name from a request path to one instance. Fails for a whole array node.
+    pub(crate) fn instance_id(&self, text: &str) -> Result<InstanceId, Problem> {
+        let place = self.place(text)?;
+        match place.index {
+            Some(index) => Ok(InstanceId { graph: self.graph.no, node: place.node, index }),
+            None => Err(Problem::bad_request(format!("{text} is an array: name one instance, such as {text}[0]"))),
+        }
+    }
+
+    /// All instances in order.
+    pub(crate) fn instances(&self) -> impl Iterator<Item = (Place, &Instance)> {
+        self.graph.shape().nodes().flat_map(move |(node, _)| {
+            (0..self.graph.instance_count(node))
+                .filter_map(move |index| Some((Place { node, index: Some(index) }, self.graph.instance(node, index)?)))
+        })
+    }
+
+    /// The place of a whole node: no index for an array node, and index 0 otherwise.
+    pub(crate) fn whole(&self, node: NodeNo) -> Place {
+        Place { node, index: self.graph.array_len(node).is_none().then_some(0) }
+    }
+
+    /// The display name of a node or instance, such as `fan[3]`.
+    pub(crate) fn name(&self, place: Place) -> String {
+        let Some(spec) = self.graph.shape().node(place.node) else { return "?".into() };
+        match (self.graph.array_len(place.node), place.index) {
+            (Some(_), Some(index)) => format!("{}[{index}]", spec.id),
+            (Some(_) | None, _) => spec.id.to_owned(),
+        }
+    }
+
+    /// The name of a forager, or its number if it has been removed from the registry.
+    pub(crate) fn forager(&self, number: ForagerNo) -> String {
+        if number == antfarm_scheduler::Activation::UNKNOWN_FORAGER {
+            return "(unknown)".to_owned();
+        }
+        self.foragers.get(&number).map_or_else(|| format!("#{} (forgotten)", number.0), ToString::to_string)
+    }
+
+    pub(crate) fn node_view(&self, place: Place) -> NodeView {
+        let shape = self.graph.shape();
+        let spec = shape.node(place.node).expect("a place is made of a node's name");
+        let tool = shape.tool(place.node);
+        let (state, instances) = self.states(place);
+        let instance = place.index.and_then(|index| self.graph.instance(place.node, index));
+        let open = instance.and_then(|instance| instance.open.last());
+        NodeView {
+            graph: shape.graph().id.to_string(),
+            id: self.name(place),
+            node: spec.id.to_string(),
+            index: self.graph.array_len(place.node).and(place.index),
+            tool: spec.tool.to_string(),
+            class: tool.class.to_api().into(),
+            effects: tool.effects.to_api().into(),
+            state: state.to_api().into(),
+            instances,
+            attempts: instance.map_or(0, |instance| instance.attempts),
+            failures: instance.map_or(0, |instance| instance.failures),
+            forager: open.map(|open| self.forager(open.forager)),
+            fence: open.map(|open| open.fence.0),
+            deadline: spec.deadline.map(moment),
+            not_before: spec.not_before.map(moment),
+            timeout: shape.timeout(place.node).to_string(),
+            retries: shape.retries(place.node),
+            pin: spec.pin.map(ToString::to_string),
+            reason: instance
+                .filter(|one| one.state != InstanceState::Succeeded)
+                .and_then(|one| one.text.as_deref().map(for_display)),
+            needs: None,
+            needs_count: None,
+            args: None,
+            result: None,
+        }
+    }
+
+    /// Like `node_view`, with dependencies, arguments and result.
+    pub(crate) fn detailed_node_view(&self, place: Place) -> NodeView {
+        let spec = self.graph.shape().node(place.node).expect("a place is made of a node's name");
+        let needs: Vec<Dependency> = spec.needs().collect();
+        let names = needs.iter().take(MAX_NEEDS).map(|of| self.name(Place { node: of.node, index: of.index }));
+        let args = self
+            .graph
+            .arguments_within(
+                place.node,
+                place.index.filter(|_| self.graph.array_len(place.node).is_some()),
+                self.args_limit,
+            )
+            .ok()
+            .map(Into::into);
+        let result = place.index.and_then(|index| self.graph.instance(place.node, index)?.result().cloned());
+        NodeView {
+            needs: Some(names.collect()),
+            needs_count: Some(needs.len()),
+            args: Some(args.map_or_else(JsonText::null, JsonText::shared)),
+            result: Some(result.map_or_else(JsonText::null, JsonText::shared)),
+            ..self.node_view(place)
+        }
+    }
+
+    pub(crate) fn node_details(&self, place: Place) -> NodeDetails {
+        let requires = label_map(self.graph.shape().requires(place.node).map(AsRef::as_ref));
+        NodeDetails { node: self.detailed_node_view(place), requirements: Requirements { requires } }
+    }
+
+    /// The state of a node or instance. For a whole array node, also the instance counts by state.
+    pub(crate) fn states(&self, place: Place) -> (InstanceState, Option<CountsView>) {
+        let state_of = |index| self.graph.instance(place.node, index).map(|one| self.graph.state_of(one));
+        if let Some(index) = place.index {
+            return (state_of(index).unwrap_or_default(), None);
+        }
+        let mut counts = CountsView::default();
+        let number = self.graph.instance_count(place.node);
+        (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
+        let least_far = LEAST_FAR_FIRST.into_iter().find(|state| counts.of(state.to_api()) > 0);
+        (least_far.unwrap_or_default(), Some(counts))
+    }
+
+    pub(crate) fn masked_results(&self) -> Option<MaskedResults> {
+        let count = self.graph.masked_results();
+        let masked = self.instances().filter(|(_, one)| one.has_masked_result()).take(count.min(MAX_MASKED));
+        (count > 0).then(|| MaskedResults { count, first: masked.map(|(place, _)| self.name(place)).collect() })
+    }
+
+    pub(crate) fn graph_view(&self) -> GraphView {
+        let mut view = graph_view(&self.graph);
+        if TROUBLED.iter().any(|state| view.nodes.of(state.to_api()) > 0) {
+            let troubled = self.instances().filter(|(_, one)| TROUBLED.contains(&one.state)).take(MAX_TROUBLES);
+            let trouble = |(place, one): (Place, &Instance)| TroubleView {
+                id: self.name(place),
+                state: one.state.to_api().into(),
+                reason: one.text.as_deref().map(for_display),
+            };
+            view.troubles = troubled.map(trouble).collect();
+        }
+        view
+    }
+}
+
+pub(crate) fn no_such_graph(id: &str) -> Problem {
+    Problem::not_found(format!(
+        "there is no graph {id:?}: it was never submitted, or has been removed; `antfarm graph list` shows the existing \
+         ones"
+    ))
+}
+
+/// The instance states that a graph's `troubles` field lists.
+const TROUBLED: [InstanceState; 3] = [InstanceState::Failed, InstanceState::Expired, InstanceState::NeedsDecision];
+
+/// An array node reports the first of these states that any instance has: active states, then failures, then success.
+const LEAST_FAR_FIRST: [InstanceState; 10] = [
+    InstanceState::Running,
+    InstanceState::Assigned,
+    InstanceState::Ready,
+    InstanceState::Waiting,
+    InstanceState::NeedsDecision,
+    InstanceState::Failed,
+    InstanceState::Expired,
+    InstanceState::Cancelled,
+    InstanceState::Skipped,
+    InstanceState::Succeeded,
+];
+
+/// A graph's view without `troubles`, which needs no scan of its instances.
+pub(crate) fn graph_view(graph: &GraphRecord) -> GraphView {
+    summary_view(&graph.shape().graph().id, &graph.summary())
+}
+
+pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
+    let (counts, mut nodes) = (graph.counts, CountsView::default());
+    for state in InstanceState::ALL {
+        nodes.count(state.to_api(), counts.of(state));
+    }
+    GraphView {
+        id: id.to_string(),
+        state: graph.state.to_api().into(),
+        submitted_at: moment(graph.submitted_at),
+        finished_at: graph.finished_at.map(moment),
+        nodes,
+        number: graph.no.0,
+        digest: hex(&graph.digest),
+        on_failure: graph.on_failure.to_api().into(),
+        on_deadline: graph.on_deadline.to_api().into(),
+        troubles: Vec::new(),
+        warnings: Vec::new(),
+    }
+}

@@ -1,0 +1,62 @@
+//! Routes that return a graph's nodes and edges, and the states of its nodes.
+
+use antfarm_api::requests::NoQuery;
+use antfarm_api::views::{Progress, StateRange, Structure, StructureNode};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse, Response};
+
+use super::snapshot::Picture;
+use crate::api::Api;
+use crate::api::http::extract::Asked;
+use crate::api::http::indexed::Dated;
+use crate::api::http::problem::Problem;
+use crate::convert::ToApi;
+
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Response, Problem> {
+    let picture = api.picture(&id)?;
+    // A small graph can have many edges, so this never runs on the async runtime.
+    Ok(api.shared.env.blocking(move || Json(structure(&picture)).into_response()).await)
+}
+
+pub(crate) async fn progress(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Dated<Progress>, Problem> {
+    let picture = api.picture(&id)?;
+    let (at, number) = (picture.at, picture.graph.no.0);
+    Ok(Dated { at, view: Progress { number, ranges: api.look(picture, ranges).await } })
+}
+
+fn structure(picture: &Picture) -> Structure {
+    let shape = picture.graph.shape();
+    let (mut nodes, mut edges_left, mut omits_edges) = (Vec::new(), Structure::MAX_EDGES, false);
+    for (_, spec) in shape.nodes().take(Structure::MAX_NODES) {
+        let mut needs: Vec<u32> = if omits_edges { Vec::new() } else { spec.needs().map(|of| of.node.0).collect() };
+        needs.dedup();
+        needs.retain(|position| (*position as usize) < Structure::MAX_NODES);
+        omits_edges |= needs.len() > edges_left;
+        needs.truncate(edges_left);
+        edges_left -= needs.len();
+        nodes.push(StructureNode { id: spec.id.to_owned(), tool: spec.tool.to_string(), needs });
+    }
+    Structure { number: picture.graph.no.0, total_nodes: shape.node_count() as u64, nodes, omits_edges }
+}
+
+fn ranges(picture: &Picture) -> Vec<StateRange> {
+    let mut ranges: Vec<StateRange> = Vec::new();
+    for (node, _) in picture.graph.shape().nodes().take(Structure::MAX_NODES) {
+        let (state, instances) = picture.states(picture.whole(node));
+        let state = state.to_api();
+        match ranges.last_mut() {
+            Some(last) if last.state == state && last.instances.is_none() && instances.is_none() => last.nodes += 1,
+            Some(_) | None => ranges.push(StateRange { state, nodes: 1, instances }),
+        }
+    }
+    ranges
+}

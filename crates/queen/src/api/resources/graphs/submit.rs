@@ -1,0 +1,281 @@
+//! A graph is submitted: read with all its faults, then proposed, whole or in parts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_api::views::{CountsView, WarningView};
+use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
+use antfarm_model::{Fault, Graph, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime, Workflow};
+use antfarm_planted::{Bug, planted};
+use antfarm_scheduler::{ForagerState, GraphSource};
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+
+use super::resubmit::was_removed;
+use super::upload::turn;
+use crate::api::http::extract::Asked;
+use crate::api::http::problem::{Kind, Problem};
+use crate::api::{Api, MAX_INLINE_BYTES};
+use crate::capacity::watermarks::{Demand, rounded};
+
+/// What a graph's bytes may take of an entry: the rest is for what travels with them.
+const SHARE_OF_AN_ENTRY: usize = 2;
+
+/// The most sets of required labels that a submission compares with the foragers.
+const MAX_CHECKED_REQUIREMENTS: usize = 16;
+
+/// 201 for a new graph, 200 for the same one again.
+pub(crate) async fn submit(
+    State(api): State<Api>,
+    headers: HeaderMap,
+    Asked(query): Asked<Vec<(String, String)>>,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    let limits = api.shared.settings.current().limits;
+    let options = read_options(&headers, query)?;
+    if !api.shared.capacity.can_parse(&body) {
+        let (member, size) = (api.shared.config.id, rounded(body.len() as u64));
+        let detail = format!(
+            "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
+        );
+        return Err(Problem::new(Kind::OutOfCapacity, detail));
+    }
+    let known = api.known_tools();
+    let now =
+        api.hearing().map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
+    let read = {
+        let (body, replica) = (body.clone(), api.shared.replica.clone());
+        move || read(&body, &options, &limits, &known, now, &|graph| was_removed(&replica, graph))
+    };
+    let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
+    let read = if is_small { read() } else { api.read_large(read).await? };
+    let Readable { id, bytes, demand, mut warnings, run_node, requirements } = read.map_err(Problem::invalid)?;
+    warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
+    warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
+    drop(body);
+    let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY);
+    let new = if planted(Bug::AckBeforeCommit) {
+        let Ok(new) = tokio::time::timeout(Duration::from_millis(100), commit).await else {
+            return Ok(uncommitted(&id));
+        };
+        new?
+    } else {
+        commit.await?
+    };
+    let warning = |Fault { path, message, .. }| WarningView { path, message };
+    let warnings = warnings.into_iter().map(warning).collect();
+    let view = api.submitted_view(&id, warnings).await?;
+    let status = if new { StatusCode::CREATED } else { StatusCode::OK };
+    Ok((status, [(header::LOCATION, format!("/v1/graphs/{id}"))], view).into_response())
+}
+
+/// Takes the format from `Content-Type`, and `id` and `param.NAME` from the query.
+fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<ReadOptions, Problem> {
+    let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
+    for (key, value) in query {
+        let is_repeated = if let Some(name) = key.strip_prefix("param.") {
+            options.params.insert(name.to_owned(), value).is_some()
+        } else if key == "id" {
+            let id = Name::new(&value).map_err(|why| Problem::bad_request(format!("invalid id: {why}")))?;
+            options.id.replace(id).is_some()
+        } else {
+            return Err(Problem::bad_request(format!(
+                "unknown query parameter `{key}`, expected `id` or `param.NAME`"
+            )));
+        };
+        if is_repeated {
+            return Err(Problem::bad_request(format!("the query parameter `{key}` is given twice")));
+        }
+    }
+    Ok(options)
+}
+
+/// The response of [`Bug::AckBeforeCommit`].
+fn uncommitted(id: &str) -> Response {
+    let view = serde_json::json!({
+        "id": id, "state": "running", "submitted_at": WallTime(0).to_string(), "nodes": CountsView::default(),
+        "number": 0, "digest": "", "on_failure": "fail_graph", "on_deadline": "fail_graph",
+    });
+    (StatusCode::CREATED, axum::Json(view)).into_response()
+}
+
+impl Api {
+    pub(crate) fn known_tools(&self) -> Vec<String> {
+        self.shared.replica.read(|state| state.manifests().map(|tool| tool.name.to_string()).collect())
+    }
+
+    /// A warning if `node` would wait because no forager allows shell commands.
+    pub(crate) fn shell_warning(&self, node: &Name) -> Option<Fault> {
+        let is_offered = self.shared.replica.read(|state| {
+            let is_shell = |tool: &ToolNo| state.tool_name(*tool).is_some_and(|name| name.as_str() == SHELL_TOOL);
+            let mut present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
+            present.any(|forager| forager.tools.iter().any(is_shell))
+        });
+        let message = "no forager allows shell commands, so the node waits; set `allow_shell = true` on a forager, or use \
+                       `antfarm dev --allow-shell`";
+        (!is_offered).then(|| Fault { path: format!("nodes.{node}.run"), position: None, message: message.to_owned() })
+    }
+
+    /// A warning if `node` would wait because no forager has the labels that it requires.
+    fn label_warning(&self, node: &Name, requires: &Labels) -> Option<Fault> {
+        let is_met = self.shared.replica.read(|state| {
+            let present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
+            let mut all = present.filter_map(|forager| state.forager_labels(forager.no));
+            all.any(|labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value)))
+        });
+        let message = "no forager has these labels, so the node waits; `antfarm forager list` shows their labels";
+        (!is_met).then(|| Fault { path: format!("nodes.{node}.requires"), position: None, message: message.to_owned() })
+    }
+
+    /// Reads a large graph when it is its turn, on a thread that may be held up.
+    pub(crate) async fn read_large<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Problem> {
+        let turn = turn(&self.large_graphs).await?;
+        // The turn ends with the reading, also when the client does not wait for it.
+        let read = move || (read(), drop(turn)).0;
+        Ok(self.shared.env.blocking(read).await)
+    }
+}
+
+/// A graph that can be proposed.
+pub(crate) struct Readable {
+    id: String,
+    /// Its bytes for the log.
+    bytes: Vec<u8>,
+    demand: Demand,
+    /// What speaks against it all the same.
+    warnings: Vec<Fault>,
+    /// The first node with `run`.
+    run_node: Option<Name>,
+    /// Sets of required labels, each with the first node that has it.
+    requirements: BTreeMap<Arc<Labels>, Name>,
+}
+
+/// A graph; or everything that is wrong with it, unknown tools among it.
+pub(crate) fn read(
+    body: &[u8],
+    options: &ReadOptions,
+    limits: &Limits,
+    known: &[String],
+    now: WallTime,
+    was_removed: &dyn Fn(&Workflow) -> bool,
+) -> Result<Readable, Vec<Fault>> {
+    let parsed = document::graph_with(body, limits, options);
+    let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
+    match parsed {
+        Ok(workflow) if uses_only(&workflow.graph, known) || was_removed(&workflow) => {
+            let bytes = GraphSource::encode_workflow(&workflow);
+            let demand = Demand::of_graph(&workflow.graph, bytes.len());
+            let run_node = workflow.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
+            let run_node = run_node.map(|node| node.id.clone());
+            let mut requirements = BTreeMap::new();
+            for (node, labels) in &workflow.constraints.requires {
+                if requirements.len() < MAX_CHECKED_REQUIREMENTS {
+                    let id = &workflow.graph.nodes[node.0 as usize].id;
+                    requirements.entry(Arc::clone(labels)).or_insert_with(|| id.clone());
+                }
+            }
+            Ok(Readable {
+                id: workflow.graph.id.to_string(),
+                bytes,
+                demand,
+                warnings: workflow.warnings(now),
+                run_node,
+                requirements,
+            })
+        }
+        Ok(Workflow { graph, .. }) => {
+            let located = tree().map(|tree| unknown_in_tree(&tree, known)).filter(|faults| !faults.is_empty());
+            Err(located.unwrap_or_else(|| unknown_in_graph(&graph, known)))
+        }
+        Err(mut faults) => {
+            faults.extend(tree().map(|tree| unknown_in_tree(&tree, known)).unwrap_or_default());
+            faults.sort_by_key(|fault| (fault.position.is_none(), fault.position));
+            Err(faults)
+        }
+    }
+}
+
+fn uses_only(graph: &Graph, known: &[String]) -> bool {
+    graph.nodes.iter().all(|node| is_known(node.tool.as_str(), known))
+}
+
+/// `known` is in order. For the shell tool, `apply` decides by the feature level.
+fn is_known(tool: &str, known: &[String]) -> bool {
+    tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
+}
+
+pub(crate) fn unknown_in_graph(graph: &Graph, known: &[String]) -> Vec<Fault> {
+    let unknown = graph.nodes.iter().filter(|node| !is_known(node.tool.as_str(), known));
+    unknown.take(document::MAX_FAULTS).map(|node| fault(node.id.as_str(), None, node.tool.as_str(), known)).collect()
+}
+
+/// As above, with the places in the text.
+pub(crate) fn unknown_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    for (id, node) in entries(tree).filter(|(key, _)| *key == "nodes").flat_map(|(_, nodes)| entries(nodes)) {
+        for (_, tool) in entries(node).filter(|(key, _)| *key == "tool") {
+            if let Value::String(name) = &tool.value
+                && !is_known(name, known)
+                && faults.len() < document::MAX_FAULTS
+            {
+                faults.push(fault(id, Some(tool.position), name, known));
+            }
+        }
+    }
+    faults
+}
+
+fn entries<'t>(tree: &'t Tree<'_>) -> impl Iterator<Item = (&'t str, &'t Tree<'t>)> {
+    let entries = if let Value::Map(entries) = &tree.value { entries.as_slice() } else { &[] };
+    entries.iter().map(|(key, value)| (key.text.as_ref(), value))
+}
+
+fn fault(node: &str, position: Option<(u32, u32)>, tool: &str, known: &[String]) -> Fault {
+    let meant = document::did_you_mean(tool, known.iter().map(String::as_str));
+    let message =
+        format!("the tool {tool} has no manifest: declare it with `antfarm tool apply`, or correct the name{meant}");
+    Fault { path: format!("nodes.{node}.tool"), position, message }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn faults(body: &str, is_ndjson: bool) -> Vec<String> {
+        let known = ["echo".to_owned(), "sleep".to_owned()];
+        let options = ReadOptions::new(if is_ndjson { Format::Ndjson } else { Format::Detect });
+        match read(body.as_bytes(), &options, &Limits::default(), &known, WallTime(0), &|_| false) {
+            Ok(_) => Vec::new(),
+            Err(faults) => faults.iter().map(ToString::to_string).collect(),
+        }
+    }
+
+    #[test]
+    fn known_tools_are_no_fault() {
+        assert!(faults(r#"{"id": "g", "nodes": {"a": {"tool": "echo"}}}"#, false).is_empty());
+        assert!(faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"sleep\"}\n", true).is_empty());
+    }
+
+    #[test]
+    fn unknown_tools_are_told_with_the_other_faults_by_place() {
+        let told = faults("id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [c]}\n", false);
+        assert_eq!(told.len(), 2, "{told:?}");
+        assert!(told[0].starts_with("3:13: nodes.a.tool: the tool ecko has no manifest"), "{told:?}");
+        assert!(told[0].ends_with("correct the name; did you mean \"echo\"?"), "{told:?}");
+        assert!(told[1].starts_with("4:27: nodes.b.after[0]"), "{told:?}");
+    }
+
+    #[test]
+    fn unknown_tools_of_many_lines_are_told_too() {
+        let told = faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"x\"}\n", true);
+        assert_eq!(told.len(), 1, "{told:?}");
+        assert!(told[0].starts_with("nodes.a.tool: the tool x has no manifest"), "{told:?}");
+    }
+}

@@ -1,0 +1,83 @@
+//! Health, readiness and metrics routes.
+
+use std::time::Duration;
+
+use antfarm_replication::Leadership;
+use axum::extract::State;
+use axum::http::header;
+use axum::response::IntoResponse;
+use tokio::time::timeout;
+
+use crate::api::Api;
+use crate::api::http::problem::{Kind, Problem};
+
+/// How long a readiness check waits for this queen to apply the committed entries.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
+
+/// Succeeds while the process runs.
+pub(crate) async fn alive() -> &'static str {
+    "alive\n"
+}
+
+/// Succeeds if this queen knows a leader, has applied what was committed, and commits are not stalled.
+///
+/// Other alarms do not count. A shortage affects all queens at once, and clients must still reach one to delete graphs.
+pub(crate) async fn ready(State(api): State<Api>) -> Result<&'static str, Problem> {
+    let not_ready = |detail: String| Problem::new(Kind::NotReady, detail);
+    let replica = &api.shared.replica;
+    let leadership = *replica.leadership().borrow();
+    let leads = match leadership {
+        Leadership::Leading { .. } => true,
+        Leadership::Following { leader: Some(_) } if api.shared.is_in_touch() => false,
+        Leadership::Following { leader: Some(_) } => {
+            return Err(not_ready("this queen has had no recent contact with the leader".into()));
+        }
+        Leadership::Following { leader: None } if !api.is_member() => {
+            return Err(not_ready(format!(
+                "this queen is not a member of the cluster yet: `antfarm cluster add --id {} --http {} --raft {}` \
+                 adds it",
+                api.shared.config.id,
+                api.shared.config.advertised_http(),
+                api.shared.config.advertised_raft(),
+            )));
+        }
+        Leadership::Following { leader: None } => {
+            return Err(not_ready(
+                "this queen knows no leader: an election is in progress, or a majority is unavailable".into(),
+            ));
+        }
+    };
+    if leads && !api.shared.is_confirmed_leader() {
+        return Err(not_ready("this queen is the leader, but no majority has responded recently".into()));
+    }
+    if let Some(alarm) = api.shared.alarms.stall() {
+        return Err(not_ready(format!("commits are stalled: {}", alarm.message)));
+    }
+    let committed = replica.status().commit_index;
+    let mut applied = replica.applied();
+    let within = CATCH_UP_WITHIN + 2 * replica.latency().commit();
+    let caught_up = timeout(within, applied.wait_for(|applied| *applied >= committed)).await.is_ok();
+    if caught_up {
+        Ok("ready\n")
+    } else {
+        let applied = replica.read(|state| state.applied().index);
+        Err(not_ready(format!("this queen has applied {applied} of {committed} committed entries: it is catching up")))
+    }
+}
+
+impl Api {
+    /// Whether this queen is an initial member, or has been added to the cluster that it joins.
+    fn is_member(&self) -> bool {
+        let joins = !self.shared.config.join.is_empty();
+        !joins || self.shared.replica.status().members.contains_key(&self.shared.config.id)
+    }
+}
+
+/// Returns the metrics in the Prometheus text format.
+pub(crate) async fn metrics(State(api): State<Api>) -> impl IntoResponse {
+    let shared = &api.shared;
+    let (snapshot, indexes) = shared.replica.read(|state| (state.snapshot(), state.index_bytes()));
+    let state_bytes = shared.env.blocking(move || snapshot.bytes()).await + indexes;
+    let text = shared.metrics.render(shared, state_bytes);
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
+}

@@ -1,0 +1,82 @@
+//! Records an operator's decision about an instance whose outcome is unknown.
+
+use std::sync::Arc;
+
+use antfarm_api::Verdict as Requested;
+use antfarm_api::requests::{DecideRequest, NoQuery};
+use antfarm_api::views::{DecidedNode, JsonText};
+use antfarm_model::Fence;
+use antfarm_scheduler::{Command, Decision, Reply, Verdict};
+use axum::Json;
+use axum::extract::{Path, State};
+use bytes::Bytes;
+
+use crate::api::Api;
+use crate::api::http::extract::{Asked, json};
+use crate::api::http::problem::Problem;
+use crate::config::Size;
+
+/// Maximum size of a decision's `by` and `why` fields.
+const MAX_TEXT_BYTES: usize = 1_024;
+
+/// Resolves an instance in `needs_decision`.
+pub(crate) async fn post(
+    State(api): State<Api>,
+    Path((id, node)): Path<(String, String)>,
+    _: Asked<NoQuery>,
+    body: Bytes,
+) -> Result<Json<DecidedNode>, Problem> {
+    let request: DecideRequest = json(&body)?;
+    let picture = api.picture(&id)?;
+    let (place, instance) = (picture.place(&node)?, picture.instance_id(&node)?);
+    drop(picture);
+    let verdict = match (request.verdict, request.result) {
+        (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
+        (Requested::Fail, None) => Verdict::Fail,
+        (Requested::Succeed, result) => {
+            let result = result.as_ref().map_or("null", JsonText::as_str);
+            let limit = Size(api.shared.settings.current().limits.result_bytes.into());
+            if result.len() as u64 > limit.0 {
+                return Err(Problem::bad_request(format!(
+                    "result has {} bytes; at most {limit} are accepted",
+                    result.len()
+                )));
+            }
+            Verdict::Succeed { result: result.into() }
+        }
+        (Requested::Retry | Requested::Fail, Some(_)) => {
+            return Err(Problem::bad_request("result is only allowed with the verdict succeed"));
+        }
+        _ => return Err(Problem::bad_request("verdict must be retry, succeed or fail")),
+    };
+    let decision = Decision {
+        instance,
+        fence: Fence(request.fence),
+        verdict,
+        by: api.decider(&request.by)?,
+        why: short("why", &request.why, "no reason was given")?,
+    };
+    let reply = api.propose(Command::Decide(decision)).await?;
+    let picture = api.picture(&id)?;
+    Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: picture.detailed_node_view(place) }))
+}
+
+impl Api {
+    /// A client can claim any name, so the record also names its token.
+    fn decider(&self, claimed: &str) -> Result<Arc<str>, Problem> {
+        let by = short("by", claimed, "somebody")?;
+        Ok(match &self.caller {
+            Some(caller) if claimed.is_empty() => format!("token {}", caller.name).into(),
+            Some(caller) => format!("{by} (token {})", caller.name).into(),
+            None => by,
+        })
+    }
+}
+
+fn short(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
+    match text.len() {
+        0 => Ok(otherwise.into()),
+        1..=MAX_TEXT_BYTES => Ok(text.into()),
+        long => Err(Problem::bad_request(format!("{name} has {long} bytes; at most {MAX_TEXT_BYTES} are accepted"))),
+    }
+}

@@ -1,0 +1,106 @@
+//! Explains why an instance is in its current state, using the leader's liveness data.
+
+use antfarm_api::Reason;
+use antfarm_api::requests::NoQuery;
+use antfarm_api::views::{ExplanationView, ObstacleView};
+use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
+use axum::Json;
+use axum::extract::{Path, State};
+
+use super::wording::for_display;
+use crate::api::Api;
+use crate::api::http::extract::Asked;
+use crate::api::http::problem::Problem;
+use crate::api::resources::graphs::snapshot::Place;
+use crate::convert::{ToApi, moment};
+
+const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
+    queens that all restarted without their data";
+
+const MASKED: &str = "; masking replaced a secret in its result with ***, and later nodes get that changed result";
+
+const AVOID_MASKING: &str = "if the result was not meant to hold the secret, use a secret that does not occur in ordinary \
+    output; to fail such attempts, set `on_masked = \"fail\"` for the tool";
+
+/// Explains an instance. For a whole array node, picks the first unfinished instance, or else the first that failed or
+/// expired, or else the first with a masked result.
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path((id, node)): Path<(String, String)>,
+    _: Asked<NoQuery>,
+) -> Result<Json<ExplanationView>, Problem> {
+    let picture = api.picture(&id)?;
+    let place = picture.place(&node)?;
+    let (liveness, now) = api.hearing().ok_or_else(Problem::no_leader)?;
+    let (instance, name, found, is_masked) = api
+        .look(picture, move |picture| {
+            let graph = &picture.graph;
+            let index = place.index.unwrap_or_else(|| {
+                let instances = (0..).map_while(|index| graph.instance(place.node, index));
+                most_relevant(instances.map(|one| (graph.state_of(one), one.has_masked_result())))
+            });
+            let instance = InstanceId { graph: graph.no, node: place.node, index };
+            let state = graph.instance(place.node, index).map(|one| graph.state_of(one));
+            let name = picture.name(Place { index: Some(index), ..place });
+            let is_masked = graph.instance(place.node, index).is_some_and(Instance::has_masked_result);
+            (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked)
+        })
+        .await;
+    let policy = api.shared.settings.current().policy;
+    let found = found.or_else(|| {
+        api.shared.replica.read(|state| {
+            let explained = explain(state, &liveness, &policy, now, instance)?;
+            let (graph, one) = state.instance(instance)?;
+            Some((explained, graph.state_of(one)))
+        })
+    });
+    let (explained, state) = found.ok_or_else(|| Problem::not_found("the graph was just removed"))?;
+    let foragers = explained.reason.obstacles().into_iter().map(|(name, obstacle)| view(name.to_string(), obstacle));
+    let mut view = ExplanationView {
+        id: name,
+        state: state.to_api().into(),
+        reason: explained.reason.to_api().into(),
+        explanation: for_display(&explained.to_string()),
+        change: explained.change(),
+        deadline: explained.deadline.map(moment),
+        foragers: foragers.collect(),
+    };
+    if explained.reason.to_api() == Reason::NoForagerWithTool
+        && api.shared.replica.read(|state| state.foragers().next().is_none())
+    {
+        view.explanation += "; this cluster has no foragers";
+        view.change = view.change.map(|change| format!("{change}. {NO_FORAGERS}"));
+    }
+    if let antfarm_scheduler::Reason::NeedsDecision { fence, .. } = explained.reason
+        && api.shared.replica.read(|state| state.precedes_restore(fence))
+    {
+        let review = format!("`antfarm cluster review {id}` shows what the foragers ran or still run");
+        view.change = view.change.map(|change| format!("{review}; then {change}"));
+    }
+    if is_masked && state == InstanceState::Succeeded {
+        view.explanation += MASKED;
+        view.change = Some(AVOID_MASKING.to_owned());
+    }
+    if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
+        view.reason = Reason::OutOfCapacity.into();
+        view.explanation = format!("assignments are on hold: {shortage}");
+        view.change = Some(format!("assignments resume when you {}", shortage.remedy()));
+    }
+    Ok(Json(view))
+}
+
+fn most_relevant(states: impl Iterator<Item = (InstanceState, bool)>) -> u32 {
+    let (mut failed, mut masked) = (None, None);
+    for ((state, is_masked), index) in states.zip(0..) {
+        if !state.is_final() {
+            return index;
+        }
+        failed = failed.or(matches!(state, InstanceState::Failed | InstanceState::Expired).then_some(index));
+        masked = masked.or(is_masked.then_some(index));
+    }
+    failed.or(masked).unwrap_or(0)
+}
+
+fn view(name: String, obstacle: Obstacle) -> ObstacleView {
+    ObstacleView { name, obstacle: obstacle.to_api().into(), left_ms: obstacle.left().map(|left| left.0) }
+}

@@ -1,0 +1,91 @@
+//! Routes that return the result of an instance or array node, and list a graph's results.
+
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{JsonText, ResultPage, ResultView};
+use antfarm_scheduler::InstanceState;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+
+use crate::api::Api;
+use crate::api::http::extract::{Asked, page_limit};
+use crate::api::http::problem::Problem;
+use crate::api::resources::graphs::snapshot::{Picture, Place};
+
+/// Maximum total size of the results in a page or an array's list. The first result of a page may exceed it.
+const MAX_BYTES: usize = 8 << 20;
+
+/// Returns a result unchanged. For a whole array node, returns a list of the results in index order.
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path((id, node)): Path<(String, String)>,
+    _: Asked<NoQuery>,
+) -> Result<Response, Problem> {
+    let picture = api.picture(&id)?;
+    let place = picture.place(&node)?;
+    let json = api.look(picture, move |picture| result(picture, place)).await?;
+    Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
+}
+
+fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
+    let one = |index| {
+        let instance = picture.graph.instance(place.node, index);
+        let result = instance.and_then(|instance| instance.result());
+        result.ok_or_else(|| {
+            let state = instance.map_or(InstanceState::Waiting, |instance| picture.graph.state_of(instance));
+            let name = picture.name(Place { index: Some(index), ..place });
+            Problem::conflict(format!("{name} has no result: it is {state}; `antfarm node explain` shows why"))
+        })
+    };
+    if let Some(index) = place.index {
+        return one(index).map(ToString::to_string);
+    }
+    let count = picture.graph.instance_count(place.node);
+    let mut list = String::from("[");
+    for index in 0..count {
+        if index > 0 {
+            list.push(',');
+        }
+        list.push_str(one(index)?);
+        if list.len() > MAX_BYTES {
+            let limit = MAX_BYTES >> 20;
+            return Err(Problem::bad_request(format!(
+                "the list is larger than {limit} MiB: request single instances, or page through the graph's results"
+            )));
+        }
+    }
+    list.push(']');
+    Ok(list)
+}
+
+/// Lists a graph's results in node order. The `after` cursor is an instance name.
+pub(crate) async fn list(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    Asked(page): Asked<Page>,
+) -> Result<Json<ResultPage>, Problem> {
+    let limit = page_limit(&page)?;
+    if page.state.is_some() {
+        return Err(Problem::bad_request("state is not a valid filter here: only succeeded instances have a result"));
+    }
+    let picture = api.picture(&id)?;
+    let after = page.after.as_deref().map(|after| picture.instance_id(after)).transpose()?;
+    let after = after.map(|after| (after.node, Some(after.index)));
+    let answer = api.look(picture, move |picture| {
+        let (mut results, mut bytes, mut next) = (Vec::<ResultView>::new(), 0, None);
+        let later =
+            picture.instances().filter(|(place, _)| after.is_none_or(|after| (place.node, place.index) > after));
+        for (place, instance) in later {
+            let Some(result) = instance.result() else { continue };
+            if results.len() == limit || (bytes > 0 && bytes + result.len() > MAX_BYTES) {
+                next = results.last().map(|last| last.id.clone());
+                break;
+            }
+            bytes += result.len();
+            results.push(ResultView { id: picture.name(place), result: JsonText::shared(result.clone()) });
+        }
+        ResultPage { results, next }
+    });
+    Ok(Json(answer.await))
+}

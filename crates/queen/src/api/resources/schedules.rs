@@ -1,0 +1,188 @@
+//! The routes that define, read, pause and delete schedules.
+
+mod runs;
+mod view;
+
+use std::sync::Arc;
+
+use antfarm_api::ScheduleFilter;
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{AppliedSchedule, SchedulePage, ScheduleReport, ScheduleView, WarningView};
+use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
+use antfarm_model::{Fault, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
+use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use bytes::Bytes;
+
+pub(crate) use self::runs::{backfill, trigger};
+use self::view::Snapshot;
+use crate::api::Api;
+use crate::api::http::extract::{Asked, page_limit, state_filter};
+use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::graphs::submit::{unknown_in_graph, unknown_in_tree};
+use crate::capacity::watermarks::Demand;
+use crate::leader::schedules::build_graph;
+
+/// Lists schedules by id. The `after` cursor is a schedule id.
+pub(crate) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<SchedulePage>, Problem> {
+    let limit = page_limit(&page)?;
+    let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
+    let (shown, has_more) = api.shared.replica.read(|state| {
+        let mut records = state
+            .schedules()
+            .skip_while(|record| page.after.as_deref().is_some_and(|after| record.definition().id.as_str() <= after))
+            .filter(|record| paused.is_none_or(|paused| record.is_paused() == paused));
+        let shown: Vec<Snapshot> = records.by_ref().take(limit).map(|record| Snapshot::new(state, record)).collect();
+        (shown, records.next().is_some())
+    });
+    let now = api.wall_time();
+    let views = move || shown.iter().map(|schedule| schedule.view(now)).collect::<Vec<_>>();
+    let schedules = api.shared.env.blocking(views).await;
+    let next = schedules.last().filter(|_| has_more).map(|last| last.id.clone());
+    Ok(Json(SchedulePage { schedules, next }))
+}
+
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Json<ScheduleReport>, Problem> {
+    Ok(Json(api.schedule(&schedule_id(&id)?)?.report(api.wall_time())))
+}
+
+/// Creates a schedule (201) or replaces an existing one (200).
+pub(crate) async fn put(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<(StatusCode, Json<AppliedSchedule>), Problem> {
+    let id = Name::new(&id).map_err(|why| Problem::bad_request(format!("invalid id: {why}")))?;
+    let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
+    options.id = Some(id.clone());
+    let (limits, tools, now) = (api.shared.settings.current().limits, api.known_tools(), api.wall_time());
+    let may_expand = document::may_expand(&body);
+    let read = move || read(&body, &options, &limits, &tools, now);
+    let read = if may_expand { api.read_large(read).await? } else { api.shared.env.blocking(read).await };
+    let Checked { schedule, mut warnings, run_node } = read.map_err(Problem::invalid)?;
+    warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
+
+    let is_stored =
+        api.shared.replica.read(|state| state.schedule(&id).is_some_and(|old| **old.definition() == schedule));
+    let command = ScheduleCommand::Put(Arc::new(schedule));
+    let bytes = command.size() as u64;
+    let _room = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
+        Err(shortage) if !is_stored => {
+            let detail = format!("no room for schedule {id}: with it, {shortage}; {}", shortage.remedy());
+            return Err(Problem::new(Kind::OutOfCapacity, detail));
+        }
+        room => room.ok(),
+    };
+    let Reply::SchedulePut { created, changed } = api.propose(Command::Schedule(command)).await? else {
+        return Err(Problem::outcome_unknown());
+    };
+    let warnings = warnings.into_iter().map(ScheduleFile::in_graph);
+    let warnings = warnings.map(|Fault { path, message, .. }| WarningView { path, message }).collect();
+    let applied = AppliedSchedule { schedule: api.schedule(&id)?.view(api.wall_time()), created, changed, warnings };
+    Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(applied)))
+}
+
+pub(crate) async fn pause(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Json<ScheduleView>, Problem> {
+    api.change_schedule(&id, ScheduleCommand::Pause).await
+}
+
+pub(crate) async fn resume(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<Json<ScheduleView>, Problem> {
+    api.change_schedule(&id, ScheduleCommand::Resume).await
+}
+
+pub(crate) async fn delete(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<StatusCode, Problem> {
+    api.propose(Command::Schedule(ScheduleCommand::Delete(schedule_id(&id)?))).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+impl Api {
+    async fn change_schedule(
+        &self,
+        id: &str,
+        change: fn(Name) -> ScheduleCommand,
+    ) -> Result<Json<ScheduleView>, Problem> {
+        let id = schedule_id(id)?;
+        self.propose(Command::Schedule(change(id.clone()))).await?;
+        Ok(Json(self.schedule(&id)?.view(self.wall_time())))
+    }
+
+    fn schedule(&self, id: &Name) -> Result<Snapshot, Refusal> {
+        let found = self.shared.replica.read(|state| state.schedule(id).map(|record| Snapshot::new(state, record)));
+        found.ok_or_else(|| Refusal::UnknownSchedule(id.clone()))
+    }
+
+    /// The leader's clock, or this queen's own for a stale read.
+    fn wall_time(&self) -> WallTime {
+        self.hearing().map_or_else(|| WallTime(self.shared.env.wall_ms()), |(_, now)| now.wall)
+    }
+}
+
+fn schedule_id(text: &str) -> Result<Name, Problem> {
+    Name::new(text).map_err(|why| Problem::not_found(format!("there is no schedule with that id: {why}")))
+}
+
+/// A validated schedule, ready to propose.
+struct Checked {
+    schedule: Schedule,
+    /// Warnings about the graph, with paths relative to it.
+    warnings: Vec<Fault>,
+    /// The first node with `run`.
+    run_node: Option<Name>,
+}
+
+/// Parses and validates a schedule. The graph of its next run gets the same checks as a submission.
+fn read(
+    body: &[u8],
+    options: &ReadOptions,
+    limits: &Limits,
+    tools: &[String],
+    now: WallTime,
+) -> Result<Checked, Vec<Fault>> {
+    let file = ScheduleFile::parse(body, limits, options.format)?;
+    let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
+    let checked = file.check(limits, options, &next_time);
+    let mut unknown = file.graph().map(|graph| unknown_in_tree(graph, tools)).unwrap_or_default();
+    if let Ok((_, workflow)) = &checked
+        && unknown.is_empty()
+    {
+        unknown = unknown_in_graph(&workflow.graph, tools);
+    }
+    let (schedule, workflow) = match checked {
+        Ok(checked) if unknown.is_empty() => checked,
+        checked => {
+            let unknown = unknown.into_iter().map(ScheduleFile::in_graph);
+            return Err(checked.err().into_iter().flatten().chain(unknown).collect());
+        }
+    };
+    let time = next_time(&schedule.timing, &schedule.timezone).unwrap_or(ScheduledTime::utc(now));
+    let invalid = |message| vec![Fault { path: "graph".to_owned(), position: None, message }];
+    build_graph(&schedule, RunKind::Scheduled, time, limits).map_err(invalid)?;
+    let (bytes, most) = (ScheduleCommand::Put(Arc::new(schedule.clone())).size(), limits.entry_bytes as usize / 2);
+    if bytes > most {
+        return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
+    }
+    let run_node =
+        workflow.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL).map(|node| node.id.clone());
+    Ok(Checked { schedule, warnings: workflow.warnings(time.at), run_node })
+}

@@ -1,0 +1,164 @@
+//! Routes that list, show, set and delete tool manifests.
+
+use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
+use antfarm_model::document::{ManifestDocument, disconnect_grace, tool_limits};
+use antfarm_model::{Fault, Manifest, SHELL_TOOL};
+use antfarm_scheduler::{Command, LeaseCommand, LimitedTool, State as Scheduler};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use bytes::Bytes;
+use serde_json::{Map, Value};
+
+use super::nodes::path_name;
+use crate::api::Api;
+use crate::api::http::extract::{Asked, json, page_limit};
+use crate::api::http::problem::Problem;
+
+/// Lists manifests by name. The `after` cursor is a tool name.
+pub(crate) async fn list(
+    State(api): State<Api>,
+    Asked(page): Asked<Page>,
+    headers: HeaderMap,
+) -> Result<Json<ToolDefinitionPage>, Problem> {
+    let limit = page_limit(&page)?;
+    if page.state.is_some() {
+        return Err(Problem::bad_request("state is not a valid filter for tools"));
+    }
+    let (tools, next) = api.shared.replica.read(|state| {
+        let later = |tool: &&Manifest| page.after.as_deref().is_none_or(|after| tool.name.as_str() > after);
+        let mut manifests = state.manifests().filter(later);
+        let shown: Vec<&Manifest> = manifests.by_ref().take(limit).collect();
+        let next = manifests.next().and(shown.last()).map(|last| last.name.to_string());
+        (shown.into_iter().map(|manifest| definition(state, manifest, &headers)).collect(), next)
+    });
+    Ok(Json(ToolDefinitionPage { tools, next }))
+}
+
+pub(crate) async fn show(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+    headers: HeaderMap,
+) -> Result<Json<ToolDefinition>, Problem> {
+    let manifest =
+        api.shared.replica.read(|state| state.manifest(&name).map(|manifest| definition(state, manifest, &headers)));
+    manifest.map(Json).ok_or_else(|| {
+        Problem::not_found(format!(
+            "there is no tool {name:?} with a manifest: `antfarm tool list` shows the existing ones"
+        ))
+    })
+}
+
+/// Declares a tool, or changes its manifest for graphs that are submitted later. Limits apply to running graphs too.
+/// The body may leave the name out.
+pub(crate) async fn put(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+    body: Bytes,
+) -> Result<Json<ToolDefinition>, Problem> {
+    let LimitedTool { manifest, grace, limits } = tool(&name, json(&body)?)?;
+    let answer = ToolDefinition::new(&manifest, grace).with_limits(limits);
+    let command = match grace {
+        _ if !limits.is_empty() => Command::PutLimitedTool(Box::new(LimitedTool { manifest, grace, limits })),
+        Some(grace) => Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }),
+        None => Command::PutTool(manifest),
+    };
+    api.propose(command).await?;
+    Ok(Json(answer))
+}
+
+/// Deletes a manifest. Refused while any stored graph uses the tool.
+pub(crate) async fn delete(
+    State(api): State<Api>,
+    Path(name): Path<String>,
+    _: Asked<NoQuery>,
+) -> Result<StatusCode, Problem> {
+    api.propose(Command::DeleteTool { name: path_name(&name)? }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Builds a tool's view. The 0.1.0 client rejects unknown manifest fields, so it gets only the fields that it knows.
+/// It is recognized by sending no `User-Agent`, `Accept` or `Accept-Encoding` header, unlike other HTTP clients.
+fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
+    let takes_new_fields =
+        [header::USER_AGENT, header::ACCEPT, header::ACCEPT_ENCODING].iter().any(|name| headers.contains_key(name));
+    if !takes_new_fields {
+        return ToolDefinition::new(manifest, None);
+    }
+    let name = manifest.name.as_str();
+    let mut definition = ToolDefinition::new(manifest, state.tool_grace(name)).with_limits(state.tool_limits(name));
+    definition.open_attempts = state.tool_usage(name).map(|usage| usage.open);
+    definition
+}
+
+/// Reads a request body. `open_attempts` is dropped, so that a response can be edited and sent back.
+pub(crate) fn tool(name: &str, mut body: Map<String, Value>) -> Result<LimitedTool, Problem> {
+    body.remove("open_attempts");
+    let mut take = |key| body.remove(key).filter(|value| !value.is_null());
+    let [grace, rate] = ["disconnect_grace", "rate"]
+        .map(|key| take(key).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned)));
+    let [max_concurrent, burst] = ["max_concurrent", "burst"].map(|key| take(key).map(|value| value.to_string()));
+    let manifest = manifest(name, body)?;
+    let grace = disconnect_grace(grace.as_deref(), manifest.effects);
+    match (grace, tool_limits(max_concurrent.as_deref(), rate.as_deref(), burst.as_deref())) {
+        (Ok(grace), Ok(limits)) => Ok(LimitedTool { manifest, grace, limits }),
+        (grace, limits) => {
+            Err(Problem::invalid(grace.err().into_iter().chain(limits.err().unwrap_or_default()).collect()))
+        }
+    }
+}
+
+fn manifest(name: &str, mut body: Map<String, Value>) -> Result<Manifest, Problem> {
+    path_name(name)?;
+    let stated = body.entry("name").or_insert_with(|| Value::String(name.to_owned()));
+    if stated != name {
+        let message = format!("must be {name}, as in the URL, or omitted; it is {stated}");
+        return Err(Problem::invalid(vec![Fault { path: "name".into(), position: None, message }]));
+    }
+    if name == SHELL_TOOL {
+        let shell = Manifest::shell();
+        body.entry("timeout").or_insert(shell.timeout.to_string().into());
+        body.entry("retries").or_insert(shell.retries.into());
+    }
+    let document: ManifestDocument = serde_json::from_value(Value::Object(body)).map_err(|error| {
+        Problem::invalid(vec![Fault { path: String::new(), position: None, message: error.to_string() }])
+    })?;
+    Manifest::try_from(document).map_err(Problem::invalid)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::http::problem::Kind;
+
+    fn read(name: &str, body: &str) -> Result<Manifest, Problem> {
+        manifest(name, json(body.as_bytes())?)
+    }
+
+    #[test]
+    fn the_manifest_name_defaults_to_the_name_in_the_url() {
+        let named = read("resize", r#"{"name": "resize", "cost_class": "cpu"}"#);
+        assert_eq!(named, read("resize", r#"{"cost_class": "cpu"}"#));
+        assert_eq!(named.map(|manifest| manifest.name.to_string()), Ok("resize".into()));
+    }
+
+    #[test]
+    fn declaring_the_shell_tool_adds_no_retries() {
+        assert_eq!(read(SHELL_TOOL, r#"{"cost_class": "cpu"}"#), Ok(Manifest::shell()));
+    }
+
+    #[test]
+    fn manifest_errors_name_their_fields() {
+        let paths = |body| {
+            let problem = read("resize", body).expect_err("it has faults");
+            assert_eq!(problem.kind, Kind::Invalid);
+            problem.faults.into_iter().map(|fault| fault.path).collect::<Vec<_>>()
+        };
+        assert_eq!(paths(r#"{"name": "other", "cost_class": "cpu"}"#), ["name"]);
+        assert_eq!(paths(r#"{"cost_class": "cpu", "timeout": "soon", "retries": 100000}"#), ["timeout", "retries"]);
+        assert_eq!(paths(r#"{"cost_class": "gpu"}"#), [""]);
+    }
+}

@@ -1,0 +1,74 @@
+//! Converts the scheduler's values to the API's.
+
+use std::fmt::Write as _;
+
+use antfarm_model::WallTime;
+
+/// An internal enum that has a counterpart in the API.
+pub(crate) trait ToApi {
+    type Api;
+
+    fn to_api(&self) -> Self::Api;
+}
+
+/// Maps variants by name. The match is exhaustive, so a new internal variant does not compile until the API has it.
+macro_rules! to_api {
+    ($($from:ty => $to:ident { $($variant:ident $(| $also:ident)?),+ })+) => {$(
+        impl ToApi for $from {
+            type Api = antfarm_api::$to;
+
+            fn to_api(&self) -> Self::Api {
+                match self {
+                    $(Self::$variant { .. } $(| Self::$also { .. })? => antfarm_api::$to::$variant,)+
+                }
+            }
+        }
+    )+};
+}
+
+to_api! {
+    antfarm_scheduler::GraphState => GraphState { Running, Paused, Succeeded, Failed, Cancelled, Expired }
+    antfarm_scheduler::InstanceState => InstanceState {
+        Waiting, Ready, Assigned, Running, Succeeded, Failed, Expired, Cancelled, Skipped, NeedsDecision
+    }
+    antfarm_scheduler::Ending => AttemptState {
+        Succeeded | SucceededMasked, Failed, Cancelled, TimedOut, Interrupted, Lost, Rejected, Returned
+    }
+    antfarm_scheduler::ForagerState => ForagerState { Ready, Draining, Suspect, Lost, Quarantined, Stopped }
+    antfarm_scheduler::DrillOutcome => DrillState { Passed, Failed, Aborted, Expired }
+    antfarm_model::CostClass => CostClass { Cpu, Io, Model }
+    antfarm_model::EffectClass => EffectClass { Pure, Idempotent, Guarded, Irrevocable }
+    antfarm_model::OnFailure => OnFailure { FailGraph, Continue }
+    antfarm_model::OnDeadline => OnDeadline { FailGraph, SkipSuccessors, Continue }
+    antfarm_scheduler::VerdictKind => Verdict { Retry, Succeed, Fail }
+    antfarm_scheduler::RejectReason => RejectReason { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch }
+    antfarm_scheduler::Reason => Reason {
+        WaitsFor, WaitsForEnd, ToolAtLimit | ToolBlocked, RateLimited, GraphAtLimit | GraphBlocked,
+        NoForagerWithLabels, FairShare,
+        NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
+        PinNotMet, NoForagerAvailable,
+        NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
+        Failed, Expired, Cancelled, Skipped, DisconnectGrace
+    }
+    antfarm_scheduler::Obstacle => Obstacle {
+        Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
+        Full, Stopped, Outdated, LacksLabels
+    }
+}
+
+/// Formats a time as RFC 3339.
+pub(crate) fn moment(moment: WallTime) -> String {
+    moment.to_string()
+}
+
+/// Formats bytes as lowercase hexadecimal.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}"); // writing to a String cannot fail
+        text
+    })
+}
+
+pub(crate) fn label_map(labels: Option<&antfarm_model::Labels>) -> std::collections::BTreeMap<String, String> {
+    labels.into_iter().flatten().map(|(name, value)| (name.to_string(), value.clone())).collect()
+}

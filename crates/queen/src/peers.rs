@@ -1,0 +1,105 @@
+//! HTTP requests from this queen to the other members.
+
+use std::time::Duration;
+
+use antfarm_api::Operation;
+use antfarm_api::views::{History, LocalStatus};
+use antfarm_model::MemberId;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
+use http_body_util::{BodyExt, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
+use serde::de::DeserializeOwned;
+use tokio::time::timeout;
+
+use crate::shared::Shared;
+
+/// Hop-by-hop headers, which are not forwarded.
+const OF_A_CONNECTION: [HeaderName; 5] =
+    [header::HOST, header::CONNECTION, header::TRANSFER_ENCODING, header::UPGRADE, header::TE];
+
+/// Maximum size of a status or history response.
+const MAX_ANSWER_BYTES: usize = 128 << 10;
+
+/// The route that returns a member's own status.
+pub(crate) const PATH: &str = "/v1/cluster?scope=member";
+
+/// Another member's response to a status request.
+#[derive(Debug, Clone)]
+pub(crate) struct Report {
+    pub(crate) status: LocalStatus,
+    /// How far its wall clock is ahead of this queen's.
+    pub(crate) skew_ms: i64,
+    /// The maximum error of `skew_ms`: half the round-trip time.
+    pub(crate) skew_error_ms: u64,
+}
+
+impl Shared {
+    /// Requests the status of another member.
+    pub(crate) async fn request_report(&self, id: MemberId, address: &str, within: Duration) -> Option<Report> {
+        let began = self.env.wall_ms();
+        let status: LocalStatus = self.ask_json(address, PATH, within).await?;
+        let middle = began.midpoint(self.env.wall_ms());
+        let skew_ms = i64::try_from(status.wall_ms).ok()? - i64::try_from(middle).ok()?;
+        (status.id == id.0).then_some(Report { status, skew_ms, skew_error_ms: middle.abs_diff(began) })
+    }
+
+    /// Requests the history of another member. Version 0.1.0 has none.
+    pub(crate) async fn request_history(&self, address: &str, within: Duration) -> Option<History> {
+        self.ask_json(address, Operation::ShowHistory.path(), within).await
+    }
+
+    /// Reads a small JSON document from another member.
+    pub(crate) async fn ask_json<T: DeserializeOwned>(&self, address: &str, path: &str, within: Duration) -> Option<T> {
+        let answer = self.ask(address, path, within).await?;
+        let body = timeout(within, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
+        serde_json::from_slice(&body.ok()?.to_bytes()).ok()
+    }
+
+    /// Sends a GET request to another member. `within` is the timeout on a fast network.
+    pub(crate) async fn ask(
+        &self,
+        address: &str,
+        path: &str,
+        within: Duration,
+    ) -> Option<hyper::Response<hyper::body::Incoming>> {
+        let asked = async {
+            let mut sender = self.reach(address).await?;
+            let request = Request::get(path).body(Body::empty()).ok()?;
+            sender.send_request(readdressed(request, address)?).await.ok()
+        };
+        let replica = &self.replica;
+        let member = *replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
+        tokio::select! {
+            biased;
+            response = asked => response,
+            () = replica.peer_timeout(member, within) => None,
+        }
+    }
+
+    pub(crate) async fn reach(&self, address: &str) -> Option<SendRequest<Body>> {
+        let stream = self.net.connect(address).await.ok()?;
+        let (sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
+        self.env.spawn(async move {
+            let _ = connection.await; // the pending request reports any failure
+        });
+        Some(sender)
+    }
+}
+
+pub(crate) fn remove_those_of_a_connection(headers: &mut HeaderMap) {
+    for name in &OF_A_CONNECTION {
+        headers.remove(name);
+    }
+}
+
+/// Rewrites a request's `Host` header and URI for `address`, and removes its hop-by-hop headers.
+pub(crate) fn readdressed(request: Request, address: &str) -> Option<Request> {
+    let (mut parts, body) = request.into_parts();
+    remove_those_of_a_connection(&mut parts.headers);
+    parts.headers.insert(header::HOST, HeaderValue::from_str(address).ok()?);
+    parts.uri = parts.uri.path_and_query().map_or_else(|| Uri::from_static("/"), |path| Uri::from(path.clone()));
+    Some(Request::from_parts(parts, body))
+}

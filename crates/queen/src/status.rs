@@ -1,0 +1,50 @@
+//! What this queen knows about the leader and its own replica, without sending a request.
+
+use std::time::Duration;
+
+use antfarm_api::views::Checkpoint;
+use antfarm_model::MemberId;
+use antfarm_replication::{Leadership, ReplicaStatus};
+
+use crate::convert::hex;
+use crate::shared::Shared;
+
+/// After this long without contact, a queen may be missing commits. Longer than an election in a healthy cluster.
+const MAX_SILENCE: Duration = Duration::from_secs(2);
+
+impl Shared {
+    /// The leader, if this queen has recently heard from it or leads a quorum.
+    pub(crate) fn confirmed_leader(&self, status: &ReplicaStatus) -> Option<MemberId> {
+        status
+            .leader
+            .filter(|leader| if *leader == status.member { self.is_confirmed_leader() } else { self.is_in_touch() })
+    }
+
+    /// Whether this queen leads and has not lost its quorum.
+    pub(crate) fn may_commit(&self) -> bool {
+        let replica = &self.replica;
+        let leads = matches!(*replica.leadership().borrow(), Leadership::Leading { .. });
+        leads && !replica.has_lost_quorum()
+    }
+
+    /// Whether commits reach this queen: it leads a quorum, or had recent contact with a leader.
+    pub(crate) fn is_in_touch(&self) -> bool {
+        let replica = &self.replica;
+        let is_recent = |ago| ago < MAX_SILENCE + replica.latency().failover();
+        let leadership = *replica.leadership().borrow();
+        match leadership {
+            Leadership::Leading { .. } => replica.quorum_acked().is_none_or(is_recent) || !replica.has_lost_quorum(),
+            Leadership::Following { .. } => replica.leader_heard().is_some_and(is_recent),
+        }
+    }
+
+    /// Whether this queen leads, and a quorum has recently acknowledged that.
+    pub(crate) fn is_confirmed_leader(&self) -> bool {
+        self.may_commit() && self.replica.quorum_acked().is_some()
+    }
+
+    pub(crate) fn checkpoints(&self) -> Vec<Checkpoint> {
+        let digests = self.replica.checkpoints().digests().into_iter();
+        digests.map(|(index, digest)| Checkpoint { index: index.0, digest: hex(&digest) }).collect()
+    }
+}

@@ -57,8 +57,8 @@ to_api! {
 }
 
 /// Formats a time as RFC 3339.
-pub(crate) fn moment(moment: WallTime) -> String {
-    moment.to_string()
+pub(crate) fn rfc3339(time: WallTime) -> String {
+    time.to_string()
 }
 
 /// Formats bytes as lowercase hexadecimal.

@@ -17,11 +17,11 @@ use tokio::time::timeout;
 use crate::shared::Shared;
 
 /// Hop-by-hop headers, which are not forwarded.
-const OF_A_CONNECTION: [HeaderName; 5] =
+const HOP_BY_HOP: [HeaderName; 5] =
     [header::HOST, header::CONNECTION, header::TRANSFER_ENCODING, header::UPGRADE, header::TE];
 
 /// Maximum size of a status or history response.
-const MAX_ANSWER_BYTES: usize = 128 << 10;
+const MAX_RESPONSE_BYTES: usize = 128 << 10;
 
 /// The route that returns a member's own status.
 pub(crate) const PATH: &str = "/v1/cluster?scope=member";
@@ -40,7 +40,7 @@ impl Shared {
     /// Requests the status of another member.
     pub(crate) async fn request_report(&self, id: MemberId, address: &str, within: Duration) -> Option<Report> {
         let began = self.env.wall_ms();
-        let status: LocalStatus = self.ask_json(address, PATH, within).await?;
+        let status: LocalStatus = self.fetch_json(address, PATH, within).await?;
         let middle = began.midpoint(self.env.wall_ms());
         let skew_ms = i64::try_from(status.wall_ms).ok()? - i64::try_from(middle).ok()?;
         (status.id == id.0).then_some(Report { status, skew_ms, skew_error_ms: middle.abs_diff(began) })
@@ -48,25 +48,30 @@ impl Shared {
 
     /// Requests the history of another member. Version 0.1.0 has none.
     pub(crate) async fn request_history(&self, address: &str, within: Duration) -> Option<History> {
-        self.ask_json(address, Operation::ShowHistory.path(), within).await
+        self.fetch_json(address, Operation::ShowHistory.path(), within).await
     }
 
     /// Reads a small JSON document from another member.
-    pub(crate) async fn ask_json<T: DeserializeOwned>(&self, address: &str, path: &str, within: Duration) -> Option<T> {
-        let answer = self.ask(address, path, within).await?;
-        let body = timeout(within, Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect()).await.ok()?;
+    pub(crate) async fn fetch_json<T: DeserializeOwned>(
+        &self,
+        address: &str,
+        path: &str,
+        within: Duration,
+    ) -> Option<T> {
+        let answer = self.fetch(address, path, within).await?;
+        let body = timeout(within, Limited::new(answer.into_body(), MAX_RESPONSE_BYTES).collect()).await.ok()?;
         serde_json::from_slice(&body.ok()?.to_bytes()).ok()
     }
 
     /// Sends a GET request to another member. `within` is the timeout on a fast network.
-    pub(crate) async fn ask(
+    pub(crate) async fn fetch(
         &self,
         address: &str,
         path: &str,
         within: Duration,
     ) -> Option<hyper::Response<hyper::body::Incoming>> {
         let asked = async {
-            let mut sender = self.reach(address).await?;
+            let mut sender = self.connect_to(address).await?;
             let request = Request::get(path).body(Body::empty()).ok()?;
             sender.send_request(readdressed(request, address)?).await.ok()
         };
@@ -79,7 +84,7 @@ impl Shared {
         }
     }
 
-    pub(crate) async fn reach(&self, address: &str) -> Option<SendRequest<Body>> {
+    pub(crate) async fn connect_to(&self, address: &str) -> Option<SendRequest<Body>> {
         let stream = self.net.connect(address).await.ok()?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
         self.env.spawn(async move {
@@ -89,8 +94,8 @@ impl Shared {
     }
 }
 
-pub(crate) fn remove_those_of_a_connection(headers: &mut HeaderMap) {
-    for name in &OF_A_CONNECTION {
+pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    for name in &HOP_BY_HOP {
         headers.remove(name);
     }
 }
@@ -98,7 +103,7 @@ pub(crate) fn remove_those_of_a_connection(headers: &mut HeaderMap) {
 /// Rewrites a request's `Host` header and URI for `address`, and removes its hop-by-hop headers.
 pub(crate) fn readdressed(request: Request, address: &str) -> Option<Request> {
     let (mut parts, body) = request.into_parts();
-    remove_those_of_a_connection(&mut parts.headers);
+    remove_hop_by_hop(&mut parts.headers);
     parts.headers.insert(header::HOST, HeaderValue::from_str(address).ok()?);
     parts.uri = parts.uri.path_and_query().map_or_else(|| Uri::from_static("/"), |path| Uri::from(path.clone()));
     Some(Request::from_parts(parts, body))

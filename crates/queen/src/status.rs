@@ -15,9 +15,9 @@ const MAX_SILENCE: Duration = Duration::from_secs(2);
 impl Shared {
     /// The leader, if this queen has recently heard from it or leads a quorum.
     pub(crate) fn confirmed_leader(&self, status: &ReplicaStatus) -> Option<MemberId> {
-        status
-            .leader
-            .filter(|leader| if *leader == status.member { self.is_confirmed_leader() } else { self.is_in_touch() })
+        status.leader.filter(|leader| {
+            if *leader == status.member { self.is_confirmed_leader() } else { self.is_receiving_commits() }
+        })
     }
 
     /// Whether this queen leads and has not lost its quorum.
@@ -28,7 +28,7 @@ impl Shared {
     }
 
     /// Whether commits reach this queen: it leads a quorum, or had recent contact with a leader.
-    pub(crate) fn is_in_touch(&self) -> bool {
+    pub(crate) fn is_receiving_commits(&self) -> bool {
         let replica = &self.replica;
         let is_recent = |ago| ago < MAX_SILENCE + replica.latency().failover();
         let leadership = *replica.leadership().borrow();

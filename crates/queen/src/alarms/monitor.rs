@@ -75,7 +75,9 @@ impl Monitor {
         count(&mut seen.pending_for, seen.pending_entries > 0 && !has_advanced);
         let has_leader = match status.leader {
             Some(leader) if leader == status.member => shared.is_confirmed_leader() && shared.metrics.is_leading(),
-            Some(leader) => shared.is_in_touch() && theirs.is_none_or(|theirs| theirs.leader == Some(leader.0)),
+            Some(leader) => {
+                shared.is_receiving_commits() && theirs.is_none_or(|theirs| theirs.leader == Some(leader.0))
+            }
             None => false,
         };
         count(&mut seen.leaderless_for, !has_leader && status.members.contains_key(&status.member));

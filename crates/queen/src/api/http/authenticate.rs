@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::forward::FORWARDED;
 use super::indexed::INDEX;
-use super::leader::{Certainty, Resend};
+use super::leader::{LeaderCheck, Resend};
 use super::problem::{Kind, Problem};
 use crate::api::Api;
 
@@ -26,8 +26,8 @@ use crate::api::Api;
 pub(crate) const MAX_TOKEN_LOOKUPS: usize = 64;
 
 /// Bounds on the body of the leader's response.
-const MAX_ANSWER_BYTES: usize = 16 << 10;
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const MAX_RESPONSE_BYTES: usize = 16 << 10;
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The valid token of a request.
 #[derive(Debug, Clone)]
@@ -136,9 +136,9 @@ impl Api {
         for name in [header::AUTHORIZATION, FORWARDED] {
             request.headers.extend(headers.get(&name).map(|value| (name.clone(), value.clone())));
         }
-        let answer_here = |_| std::future::ready(self.own_token(hash).into_response());
+        let run_locally = |_| std::future::ready(self.own_token(hash).into_response());
         let response =
-            self.have_answered(request, &Bytes::new(), (Certainty::Current, Resend::Harmless), answer_here).await;
+            self.run_or_forward(request, &Bytes::new(), (LeaderCheck::Current, Resend::Harmless), run_locally).await;
         match response.status() {
             StatusCode::OK => {
                 let unreadable = Problem::new(Kind::NotReady, "cannot read the leader's check of the token");
@@ -156,7 +156,7 @@ impl Api {
 
 async fn caller_in(response: Response, hash: TokenHash) -> Option<Caller> {
     let valid_at = LogIndex(response.headers().get(INDEX)?.to_str().ok()?.parse().ok()?);
-    let body = timeout(ANSWER_TIMEOUT, to_bytes(response.into_body(), MAX_ANSWER_BYTES));
+    let body = timeout(RESPONSE_TIMEOUT, to_bytes(response.into_body(), MAX_RESPONSE_BYTES));
     let TokenView { name, role, .. } = super::extract::json(&body.await.ok()?.ok()?).ok()?;
     Some(Caller { name: Name::new(&name).ok()?, role: TokenRole::from_name(role.as_str())?, hash, valid_at })
 }

@@ -13,7 +13,7 @@ use super::problem::{Kind, Problem};
 use crate::api::Api;
 
 /// How long a client may stop sending a body before the request fails.
-const BODY_WITHIN: Duration = Duration::from_mins(1);
+const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Each byte that arrives extends the deadline by this much, so a body must keep up about 60 KB/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(16);
@@ -41,9 +41,10 @@ impl Api {
         let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
         let mut share = self.share(1)?;
         let mut bytes = BytesMut::new();
-        let mut deadline = Instant::now() + BODY_WITHIN;
-        let too_slow =
-            |_| Problem::bad_request(format!("the body stalled or arrived too slowly for {} s", BODY_WITHIN.as_secs()));
+        let mut deadline = Instant::now() + BODY_TIMEOUT;
+        let too_slow = |_| {
+            Problem::bad_request(format!("the body stalled or arrived too slowly for {} s", BODY_TIMEOUT.as_secs()))
+        };
         while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(too_slow)? {
             let frame = frame.map_err(|error| match error.downcast_ref::<LengthLimitError>() {
                 Some(_) => too_large(limit),
@@ -51,7 +52,7 @@ impl Api {
             })?;
             let Ok(part) = frame.into_data() else { continue }; // trailers are ignored
             deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
-            deadline = deadline.min(Instant::now() + BODY_WITHIN);
+            deadline = deadline.min(Instant::now() + BODY_TIMEOUT);
             bytes.extend_from_slice(&part);
             let missing = bytes.len().div_ceil(KIB).saturating_sub(share.num_permits());
             share.merge(self.share(missing)?);

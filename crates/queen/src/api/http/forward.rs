@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::problem::NOT_LEADING;
 use crate::api::Api;
-use crate::peers::{readdressed, remove_those_of_a_connection};
+use crate::peers::{readdressed, remove_hop_by_hop};
 
 /// On forwarded requests: the id of the forwarding member. Such a request is never forwarded again.
 pub(crate) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwarded");
@@ -21,13 +21,13 @@ pub(crate) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwar
 const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER);
 
 /// How long a connection to another queen may take on a fast network.
-const CONNECT_WITHIN: Duration = Duration::from_millis(300);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Interval between health probes of a leader whose response is pending.
-const PROBE_EVERY: Duration = Duration::from_millis(300);
+const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Timeout of a health probe on a fast network.
-const PROBE_WITHIN: Duration = Duration::from_millis(250);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A forwarded request got no usable response.
 pub(crate) struct Lost {
@@ -52,21 +52,21 @@ impl Api {
         request.headers_mut().insert(FORWARDED, own);
         let mut sender = tokio::select! {
             biased;
-            sender = self.shared.reach(&address) => sender.ok_or(NOT_SENT)?,
+            sender = self.shared.connect_to(&address) => sender.ok_or(NOT_SENT)?,
             () = self.deposed(leader) => return Err(NOT_SENT),
-            () = self.shared.replica.peer_timeout(leader, CONNECT_WITHIN) => return Err(NOT_SENT),
+            () = self.shared.replica.peer_timeout(leader, CONNECT_TIMEOUT) => return Err(NOT_SENT),
         };
         let request = readdressed(request, &address).ok_or(NOT_SENT)?;
         let response = tokio::select! {
             response = sender.send_request(request) => response.map_err(|_| SENT)?,
             () = self.deposed(leader), if repeats => return Err(SENT),
-            () = self.silent(&address) => return Err(SENT),
+            () = self.probe_failure(&address) => return Err(SENT),
         };
         if response.headers().contains_key(NOT_LEADING) {
             return Err(NOT_SENT);
         }
         let (mut parts, body) = response.into_parts();
-        remove_those_of_a_connection(&mut parts.headers);
+        remove_hop_by_hop(&mut parts.headers);
         if let Ok(address) = HeaderValue::from_str(&address) {
             parts.headers.insert(LEADER, address);
         }
@@ -80,10 +80,10 @@ impl Api {
     }
 
     /// Returns when a health probe fails. A paused process keeps its connections open, so only a probe detects it.
-    async fn silent(&self, address: &str) {
+    async fn probe_failure(&self, address: &str) {
         loop {
-            sleep(PROBE_EVERY).await;
-            if self.shared.ask(address, "/healthz", PROBE_WITHIN).await.is_none() {
+            sleep(PROBE_INTERVAL).await;
+            if self.shared.fetch(address, "/healthz", PROBE_TIMEOUT).await.is_none() {
                 return;
             }
         }
@@ -92,7 +92,7 @@ impl Api {
     /// Whether a member responds to a health probe.
     pub(crate) async fn is_alive(&self, member: MemberId) -> bool {
         match self.http_address(member) {
-            Some(address) => self.shared.ask(&address, "/healthz", PROBE_WITHIN).await.is_some(),
+            Some(address) => self.shared.fetch(&address, "/healthz", PROBE_TIMEOUT).await.is_some(),
             None => false,
         }
     }

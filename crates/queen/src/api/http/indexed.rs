@@ -11,12 +11,12 @@ pub(crate) const INDEX: HeaderName = HeaderName::from_static(antfarm_api::header
 
 /// A view with the exact log index at which it was read. A client that applies the events after that index misses no
 /// change and counts none twice.
-pub(crate) struct Dated<T> {
+pub(crate) struct Indexed<T> {
     pub(crate) at: LogIndex,
     pub(crate) view: T,
 }
 
-impl<T: Serialize> IntoResponse for Dated<T> {
+impl<T: Serialize> IntoResponse for Indexed<T> {
     fn into_response(self) -> Response {
         ([(INDEX, HeaderValue::from(self.at.0))], Json(self.view)).into_response()
     }

@@ -22,16 +22,16 @@ use crate::api::Api;
 
 /// How long to wait for a leader, plus the time of a failover at the measured latency. This covers many elections, and
 /// a client that then tries the other queens for 2 s still has its response within 4 s.
-const FIND_WITHIN: Duration = Duration::from_millis(1_200);
+const FIND_LEADER_TIMEOUT: Duration = Duration::from_millis(1_200);
 
 /// The bounds of the pause between tries, which is a quarter of the time waited so far. A change of leadership ends the
 /// pause. A new leader needs a few milliseconds to confirm its leadership.
-const LOOK_AGAIN: Duration = Duration::from_millis(3);
-const LOOK_AGAIN_MOST: Duration = Duration::from_millis(50);
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(3);
+const MAX_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// What a leader confirms before it runs a handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Certainty {
+pub(crate) enum LeaderCheck {
     /// It has applied everything that was committed. For handlers that read the state.
     Current,
     /// A quorum responded recently. For handlers that only propose.
@@ -67,23 +67,23 @@ struct Delivery<'a> {
 
 /// How the leader runs a route.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Care {
-    pub(crate) certainty: Certainty,
+pub(crate) struct LeaderRoute {
+    pub(crate) check: LeaderCheck,
     /// The longest body, in bytes.
     pub(crate) body_bytes: fn(Limits) -> u64,
 }
 
 /// Middleware that runs the handler on the leader, or on this queen for a stale read.
 pub(crate) async fn at_leader(
-    State((api, operation, care)): State<(Api, Operation, Care)>,
+    State((api, operation, route)): State<(Api, Operation, LeaderRoute)>,
     request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    if asks_for_stale(&request) {
+    if is_stale_read(&request) {
         return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();
-    let held = api.read_body(&parts.headers, body, (care.body_bytes)(api.shared.settings.current().limits)).await?;
+    let held = api.read_body(&parts.headers, body, (route.body_bytes)(api.shared.settings.current().limits)).await?;
     let resend = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
         Resend::Keyed
     } else if operation.takes_request_key() && api.request_position().is_some() {
@@ -94,29 +94,29 @@ pub(crate) async fn at_leader(
         Resend::Never
     };
     let (api, next) = (&api, &next);
-    let answer_here = |request| async move {
+    let run_locally = |request| async move {
         let mut response = next.clone().run(request).await;
         if let Some(position) = api.request_position() {
             response.headers_mut().insert(headers::POSITION, position.into());
         }
         response
     };
-    Ok(api.have_answered(parts, &held.bytes, (care.certainty, resend), answer_here).await)
+    Ok(api.run_or_forward(parts, &held.bytes, (route.check, resend), run_locally).await)
 }
 
-fn asks_for_stale(request: &Request) -> bool {
+fn is_stale_read(request: &Request) -> bool {
     let query = request.uri().query().unwrap_or_default();
     request.method() == Method::GET && query.split('&').any(|part| part == "consistency=stale")
 }
 
 impl Api {
-    /// Responds with `answer_here` if this queen leads, and otherwise forwards the request.
-    pub(crate) async fn have_answered<F: Future<Output = Response>>(
+    /// Responds with `run_locally` if this queen leads, and otherwise forwards the request.
+    pub(crate) async fn run_or_forward<F: Future<Output = Response>>(
         &self,
         parts: Parts,
         body: &Bytes,
-        (certainty, resend): (Certainty, Resend),
-        answer_here: impl Fn(Request) -> F,
+        (check, resend): (LeaderCheck, Resend),
+        run_locally: impl Fn(Request) -> F,
     ) -> Response {
         let is_forwarded = parts.headers.contains_key(FORWARDED);
         let mut leadership = self.shared.replica.leadership();
@@ -126,8 +126,8 @@ impl Api {
         loop {
             let now = *leadership.borrow_and_update();
             let response = match now {
-                Leadership::Leading { .. } if self.is_certain(certainty).await => {
-                    let response = answer_here(delivery.request()).await;
+                Leadership::Leading { .. } if self.passes_check(check).await => {
+                    let response = run_locally(delivery.request()).await;
                     (is_forwarded || !response.headers().contains_key(NOT_LEADING)).then_some(response)
                 }
                 Leadership::Following { leader: Some(leader) } if !is_forwarded => {
@@ -141,11 +141,11 @@ impl Api {
             if is_forwarded {
                 return Problem::no_leader().into_response();
             }
-            let within = self.find_within();
+            let within = self.find_leader_timeout();
             if began.elapsed() >= within {
                 return no_quorum(within, delivery.may_take_effect).into_response();
             }
-            let pause = (began.elapsed() / 4).clamp(LOOK_AGAIN, LOOK_AGAIN_MOST);
+            let pause = (began.elapsed() / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
             let _ = timeout(pause, leadership.changed()).await; // either way, look again
         }
     }
@@ -171,7 +171,7 @@ impl Api {
                 }
             };
             match delivery.fresh_position(&response) {
-                Some(position) if delivery.began.elapsed() < self.find_within() => {
+                Some(position) if delivery.began.elapsed() < self.find_leader_timeout() => {
                     delivery.set_key(&self.new_key(position));
                 }
                 Some(_) | None => return Some(response),
@@ -179,23 +179,23 @@ impl Api {
         }
     }
 
-    fn find_within(&self) -> Duration {
-        FIND_WITHIN + self.shared.replica.latency().failover()
+    fn find_leader_timeout(&self) -> Duration {
+        FIND_LEADER_TIMEOUT + self.shared.replica.latency().failover()
     }
 
-    async fn is_certain(&self, certainty: Certainty) -> bool {
+    async fn passes_check(&self, check: LeaderCheck) -> bool {
         if planted(Bug::LocalReads) {
             return true;
         }
         let acked = self.shared.replica.quorum_acked();
         let fresh =
             self.shared.config.raft.election_timeout_max.to_std() + 2 * self.shared.replica.latency().round_trip;
-        if certainty == Certainty::Quorum && acked.is_some_and(|ago| ago < fresh) && self.knows_revocations() {
+        if check == LeaderCheck::Quorum && acked.is_some_and(|ago| ago < fresh) && self.knows_revocations() {
             return true;
         }
         let mut read = pin!(self.shared.replica.read_index());
         loop {
-            match timeout(self.find_within(), &mut read).await {
+            match timeout(self.find_leader_timeout(), &mut read).await {
                 Ok(read) => return read.is_ok(),
                 Err(_) if self.shared.may_commit() => {}
                 Err(_) => return false,

@@ -1,4 +1,4 @@
-//! Proposals with a bound on the wait: a leader without a quorum must say so.
+//! Proposes commands with a bounded wait, so that a leader without a quorum returns an error.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -12,11 +12,11 @@ use super::once::Handling;
 use super::problem::Problem;
 use crate::api::Api;
 
-/// How often the quorum is looked at while a proposal is under way.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Interval between quorum checks while a proposal is pending.
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The longest wait for a proposal while the quorum responds but no entry is applied.
-const PROPOSE_WITHIN: Duration = Duration::from_secs(30);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Api {
     /// Proposes the one command of the request being handled.
@@ -61,16 +61,16 @@ impl Api {
     /// Like [`propose_together`](Self::propose_together), for commands that every copy of a request may apply.
     pub(crate) async fn propose_unguarded(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
         let mut asked = pin!(self.shared.proposal_queue.propose(commands));
-        let mut deadline = Instant::now() + PROPOSE_WITHIN;
+        let mut deadline = Instant::now() + PROPOSE_TIMEOUT;
         let applied = self.shared.replica.applied();
         let mut last_applied = *applied.borrow();
         let mut answers = loop {
             // The queue is bounded and in order, so each applied entry brings this proposal closer.
             let now_applied = *applied.borrow();
             if std::mem::replace(&mut last_applied, now_applied) != now_applied {
-                deadline = Instant::now() + PROPOSE_WITHIN;
+                deadline = Instant::now() + PROPOSE_TIMEOUT;
             }
-            match timeout(LOOK_EVERY, &mut asked).await {
+            match timeout(QUORUM_CHECK_INTERVAL, &mut asked).await {
                 Ok(answers) => break answers?,
                 Err(_) if Instant::now() < deadline && self.shared.may_commit() => {}
                 Err(_) => return Err(Problem::outcome_unknown()),

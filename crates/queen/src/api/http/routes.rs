@@ -10,7 +10,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::authorize::{as_caller, authorize};
 use super::indexed::INDEX;
-use super::leader::{Care, Certainty, at_leader};
+use super::leader::{LeaderCheck, LeaderRoute, at_leader};
 use super::once::at_most_once;
 use super::origin::refuse_foreign;
 use super::problem::{Kind, Problem};
@@ -30,12 +30,12 @@ const MAX_SMALL_BODY: u64 = 1 << 20;
 pub(crate) fn router(api: Api) -> Router {
     let mut router = Router::new();
     for &operation in Operation::ALL {
-        let (handler, care) = handler(operation);
+        let (handler, route) = handler(operation);
         let handler = if operation.takes_request_key() { at_most_once(operation, handler) } else { handler };
         let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
         let handler = if needs_token { as_caller(operation, handler) } else { handler };
-        let handler = match care {
-            Some(care) => handler.layer(from_fn_with_state((api.clone(), operation, care), at_leader)),
+        let handler = match route {
+            Some(route) => handler.layer(from_fn_with_state((api.clone(), operation, route), at_leader)),
             None => handler,
         };
         router = router.route(operation.path(), handler);
@@ -55,12 +55,12 @@ pub(crate) fn router(api: Api) -> Router {
         .with_state(api)
 }
 
-/// The handler of an operation, and how the leader runs it. Without a `Care`, the receiving queen responds itself.
-fn handler(operation: Operation) -> (MethodRouter<Api>, Option<Care>) {
-    let care = |certainty, body_bytes: fn(antfarm_model::Limits) -> u64| Some(Care { certainty, body_bytes });
-    let current = care(Certainty::Current, |_| MAX_SMALL_BODY);
-    let proposed = care(Certainty::Quorum, |_| MAX_SMALL_BODY);
-    let submitted = care(Certainty::Quorum, |limits| limits.graph_bytes);
+/// The handler of an operation, and how the leader runs it. Without a `LeaderRoute`, the receiving queen responds itself.
+fn handler(operation: Operation) -> (MethodRouter<Api>, Option<LeaderRoute>) {
+    let route = |check, body_bytes: fn(antfarm_model::Limits) -> u64| Some(LeaderRoute { check, body_bytes });
+    let current = route(LeaderCheck::Current, |_| MAX_SMALL_BODY);
+    let proposed = route(LeaderCheck::Quorum, |_| MAX_SMALL_BODY);
+    let submitted = route(LeaderCheck::Quorum, |limits| limits.graph_bytes);
     let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
     match operation {
         Operation::FrontPage => (on(method, dashboard::show), None),

@@ -19,16 +19,16 @@ use crate::api::Api;
 use crate::shared::Shared;
 
 /// Timeout for receiving a request's headers. It is also the idle timeout of a connection.
-const HEAD_WITHIN: Duration = Duration::from_secs(10);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum size of a connection's read buffer, which must hold all headers of a request.
 const MAX_BUFFER_BYTES: usize = 64 << 10;
 
 /// How long responses in progress may take to finish during shutdown.
-const FINISH_WITHIN: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Delay after a failed accept, for example when the process is out of file descriptors.
-const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves connections until `stop` is true, then waits briefly for responses in progress.
 pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut stop: watch::Receiver<bool>) {
@@ -50,23 +50,23 @@ pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut s
                 let (router, stop) = (router.clone(), stop.clone());
                 env.spawn(async move {
                     if let Ok((stream, peer)) = handshake.await {
-                        converse(stream, peer, router, stop).await;
+                        serve_connection(stream, peer, router, stop).await;
                     }
                     drop(permit);
                 });
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(ACCEPT_AGAIN).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
     drop(listener);
-    let _ = timeout(FINISH_WITHIN * 2, permits.acquire_many(connections)).await; // do not wait for slower connections
+    let _ = timeout(SHUTDOWN_TIMEOUT * 2, permits.acquire_many(connections)).await; // do not wait for slower connections
 }
 
 /// Serves one connection. Each request carries the [`Peer`] as an extension.
-async fn converse(stream: Stream, peer: Peer, router: Router, mut stop: watch::Receiver<bool>) {
+async fn serve_connection(stream: Stream, peer: Peer, router: Router, mut stop: watch::Receiver<bool>) {
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer.clone());
@@ -74,7 +74,7 @@ async fn converse(stream: Stream, peer: Peer, router: Router, mut stop: watch::R
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_WITHIN)
+        .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(MAX_BUFFER_BYTES)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
@@ -89,7 +89,7 @@ async fn converse(stream: Stream, peer: Peer, router: Router, mut stop: watch::R
         _ = stop.wait_for(|stop| *stop) => {}
     }
     connection.as_mut().graceful_shutdown();
-    let _ = timeout(FINISH_WITHIN, connection).await; // slower responses are aborted
+    let _ = timeout(SHUTDOWN_TIMEOUT, connection).await; // slower responses are aborted
 }
 
 #[cfg(test)]
@@ -106,44 +106,44 @@ mod tests {
         let (near, far) = tokio::io::duplex(4 << 10);
         let (stop, stopped) = watch::channel(false);
         let slow = get(async || {
-            sleep(FINISH_WITHIN * 10).await;
+            sleep(SHUTDOWN_TIMEOUT * 10).await;
             "late"
         });
         let router = Router::new().route("/", get(async || "here")).route("/slow", slow);
-        (near, stop, tokio::spawn(converse(Box::new(far), Peer::plaintext("test".to_owned()), router, stopped)))
+        (near, stop, tokio::spawn(serve_connection(Box::new(far), Peer::plaintext("test".to_owned()), router, stopped)))
     }
 
     #[tokio::test(start_paused = true)]
     async fn slowly_sent_request_headers_time_out() {
-        let (mut near, _stop, conversation) = begun();
+        let (mut near, _stop, connection) = begun();
         let began = Instant::now();
-        while near.write_all(b"G").await.is_ok() && !conversation.is_finished() {
+        while near.write_all(b"G").await.is_ok() && !connection.is_finished() {
             sleep(Duration::from_secs(1)).await;
         }
-        assert!(began.elapsed() < HEAD_WITHIN * 2, "it was held for {:?}", began.elapsed());
-        conversation.await.expect("it does not panic");
+        assert!(began.elapsed() < HEADER_TIMEOUT * 2, "it was held for {:?}", began.elapsed());
+        connection.await.expect("it does not panic");
     }
 
     #[tokio::test(start_paused = true)]
     async fn oversized_request_headers_are_rejected() {
-        let (mut near, _stop, conversation) = begun();
+        let (mut near, _stop, connection) = begun();
         let sent =
             near.write_all(format!("GET / HTTP/1.1\r\nx: {}", "x".repeat(2 * MAX_BUFFER_BYTES)).as_bytes()).await;
         let mut answer = String::new();
         let _ = near.read_to_string(&mut answer).await; // the connection may break before the answer is read
         assert!(sent.is_err() || answer.starts_with("HTTP/1.1 431"), "{answer}");
-        conversation.await.expect("it does not panic");
+        connection.await.expect("it does not panic");
     }
 
     #[tokio::test(start_paused = true)]
     async fn shutdown_closes_idle_connections_at_once_and_busy_ones_after_a_timeout() {
-        for (path, bound) in [("/", Duration::ZERO), ("/slow", FINISH_WITHIN)] {
-            let (mut near, stop, conversation) = begun();
+        for (path, bound) in [("/", Duration::ZERO), ("/slow", SHUTDOWN_TIMEOUT)] {
+            let (mut near, stop, connection) = begun();
             near.write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").as_bytes()).await.expect("it is read");
             sleep(Duration::from_millis(10)).await;
             let began = Instant::now();
             stop.send_replace(true);
-            conversation.await.expect("it does not panic");
+            connection.await.expect("it does not panic");
             assert!(began.elapsed() <= bound + Duration::from_millis(1), "{path} took {:?}", began.elapsed());
         }
     }

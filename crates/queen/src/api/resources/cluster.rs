@@ -19,12 +19,12 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
+use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
 use crate::settings;
 
 /// Returns the cluster status. It is never forwarded, so that clients can compare replicas.
-pub(crate) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuery>) -> Response {
+pub(crate) async fn show(State(api): State<Api>, Params(query): Params<ClusterQuery>) -> Response {
     let status = api.shared.replica.status();
     if query.scope == Scope::Member {
         return Json(api.local_status(&status)).into_response();
@@ -54,14 +54,14 @@ pub(crate) async fn show(State(api): State<Api>, Asked(query): Asked<ClusterQuer
         .into_response()
 }
 
-pub(crate) async fn position(State(api): State<Api>, _: Asked<NoQuery>) -> Json<PositionView> {
+pub(crate) async fn position(State(api): State<Api>, _: Params<NoQuery>) -> Json<PositionView> {
     Json(PositionView { position: api.request_position().map(|position| position.to_string()) })
 }
 
 /// Transfers leadership. Runs on the leader.
 pub(crate) async fn transfer(
     State(api): State<Api>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<Transferred>, Problem> {
     let TransferRequest { to, from } = json(&body)?;

@@ -14,7 +14,7 @@ use axum::extract::{Path, State};
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
+use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
@@ -30,7 +30,7 @@ const MAX_MISSING_FORAGERS: usize = 16;
 /// A forager is missing after this many heartbeat intervals.
 const MISSED_HEARTBEATS: u32 = 3;
 
-pub(crate) async fn show(State(api): State<Api>, _: Asked<NoQuery>) -> Json<DrillStatus> {
+pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<DrillStatus> {
     let (shared, status) = (&api.shared, api.shared.replica.status());
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     Json(DrillStatus {
@@ -52,7 +52,7 @@ pub(crate) async fn show(State(api): State<Api>, _: Asked<NoQuery>) -> Json<Dril
 pub(crate) async fn put(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<DrillView>, Problem> {
     let (id, DrillRequest { plan }) = (drill_id(&id)?, json(&body)?);
@@ -70,7 +70,7 @@ pub(crate) async fn put(
 pub(crate) async fn end(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<DrillView>, Problem> {
     let (id, EndDrillRequest { state }) = (drill_id(&id)?, json(&body)?);

@@ -15,20 +15,20 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::events::{EventReader, Gone, Published};
 
 /// Interval between keep-alive messages on an idle stream. Each carries the stream's position.
-const ALIVE_EVERY: Duration = Duration::from_secs(1);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The `retry` field of the stream: how long a client waits before it reconnects.
-const COME_BACK_AFTER_MS: u64 = 500;
+const RECONNECT_DELAY_MS: u64 = 500;
 
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static(antfarm_api::headers::LAST_EVENT_ID);
 
 /// The state of one client's event stream.
-struct Streaming {
+struct EventStream {
     api: Api,
     reader: EventReader,
     graph: Option<String>,
@@ -45,7 +45,7 @@ struct Streaming {
 pub(crate) async fn stream(
     State(api): State<Api>,
     headers: HeaderMap,
-    Asked(from): Asked<EventsQuery>,
+    Params(from): Params<EventsQuery>,
 ) -> Result<Response, Problem> {
     let permit = api.event_streams.clone().try_acquire_owned();
     let permit =
@@ -57,7 +57,7 @@ pub(crate) async fn stream(
             })?),
             None => from.since,
         };
-    if !api.shared.is_in_touch() {
+    if !api.shared.is_receiving_commits() {
         return Err(Problem::new(
             Kind::NotReady,
             "this queen has lost contact with the others and would miss events: try another queen",
@@ -73,13 +73,13 @@ pub(crate) async fn stream(
             ),
         )
     })?;
-    let greeting = format!("retry: {COME_BACK_AFTER_MS}\nid: {since}\n\n");
-    let streaming = Streaming {
+    let greeting = format!("retry: {RECONNECT_DELAY_MS}\nid: {since}\n\n");
+    let streaming = EventStream {
         api,
         reader,
         graph: from.graph,
         position: since,
-        alive_at: Instant::now() + ALIVE_EVERY,
+        alive_at: Instant::now() + KEEP_ALIVE_INTERVAL,
         greeting: Some(greeting),
         _permit: permit,
     };
@@ -91,21 +91,21 @@ pub(crate) async fn stream(
     Ok((headers, body).into_response())
 }
 
-impl Streaming {
+impl EventStream {
     /// Returns the next chunk. Returns `None`, which ends the stream, if the next events were evicted, this queen has
     /// lost contact with the cluster, or the caller's token has become invalid.
     async fn next(&mut self) -> Option<String> {
         if let Some(greeting) = self.greeting.take() {
             return Some(greeting);
         }
-        let text = self.news().await?;
+        let text = self.next_events().await?;
         self.api.check_caller().ok()?;
-        self.alive_at = Instant::now() + ALIVE_EVERY;
+        self.alive_at = Instant::now() + KEEP_ALIVE_INTERVAL;
         Some(text)
     }
 
-    async fn news(&mut self) -> Option<String> {
-        while self.api.shared.is_in_touch() {
+    async fn next_events(&mut self) -> Option<String> {
+        while self.api.shared.is_receiving_commits() {
             let head = self.api.shared.events.head();
             match timeout_at(self.alive_at, self.reader.next()).await {
                 Ok(Ok(events)) => {

@@ -15,9 +15,9 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, page_limit};
+use crate::api::http::extract::{Params, page_limit};
 use crate::api::http::problem::Problem;
-use crate::convert::{ToApi, label_map, moment};
+use crate::convert::{ToApi, label_map, rfc3339};
 
 /// Maximum number of open attempts listed for a forager.
 const MAX_ATTEMPTS: usize = 1_000;
@@ -25,10 +25,10 @@ const MAX_ATTEMPTS: usize = 1_000;
 /// Lists foragers in registration order. The `after` cursor is a forager name.
 pub(crate) async fn list(
     State(api): State<Api>,
-    Asked(page): Asked<Page>,
+    Params(page): Params<Page>,
 ) -> Result<Json<ForagerDetailsPage>, Problem> {
     let limit = page_limit(&page)?;
-    let hearing = api.hearing();
+    let hearing = api.published_liveness();
     let (foragers, next) = api.shared.replica.read(|state| {
         let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
@@ -48,7 +48,7 @@ pub(crate) async fn list(
 pub(crate) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<ForagerDetails>, Problem> {
     api.forager_view(&name).map(Json)
 }
@@ -56,7 +56,7 @@ pub(crate) async fn show(
 pub(crate) async fn drain(
     state: State<Api>,
     name: Path<String>,
-    query: Asked<NoQuery>,
+    query: Params<NoQuery>,
 ) -> Result<Json<ForagerDetails>, Problem> {
     change(state, name, query, |forager| Command::Drain { forager }).await
 }
@@ -64,7 +64,7 @@ pub(crate) async fn drain(
 pub(crate) async fn undrain(
     state: State<Api>,
     name: Path<String>,
-    query: Asked<NoQuery>,
+    query: Params<NoQuery>,
 ) -> Result<Json<ForagerDetails>, Problem> {
     change(state, name, query, |forager| Command::Undrain { forager }).await
 }
@@ -72,7 +72,7 @@ pub(crate) async fn undrain(
 pub(crate) async fn remove(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
     api.propose(Command::RemoveForager { forager }).await?;
@@ -82,7 +82,7 @@ pub(crate) async fn remove(
 pub(crate) async fn revoke(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<RevokedForager>, Problem> {
     let name = Name::new(&name).map_err(|error| Problem::bad_request(format!("invalid forager name: {error}")))?;
     api.propose(Command::Access(AccessCommand::RevokeForager(name.clone()))).await?;
@@ -90,7 +90,7 @@ pub(crate) async fn revoke(
     view.map(Json).ok_or_else(Problem::outcome_unknown)
 }
 
-pub(crate) async fn list_revoked(State(api): State<Api>, _: Asked<NoQuery>) -> Json<RevokedForagerList> {
+pub(crate) async fn list_revoked(State(api): State<Api>, _: Params<NoQuery>) -> Json<RevokedForagerList> {
     let revoked = api.shared.replica.read(|state| state.revoked_foragers().iter().map(revoked_view).collect());
     Json(RevokedForagerList { revoked })
 }
@@ -98,7 +98,7 @@ pub(crate) async fn list_revoked(State(api): State<Api>, _: Asked<NoQuery>) -> J
 async fn change(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     command: fn(ForagerNo) -> Command,
 ) -> Result<Json<ForagerDetails>, Problem> {
     let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
@@ -108,7 +108,7 @@ async fn change(
 
 impl Api {
     fn forager_view(&self, name: &str) -> Result<ForagerDetails, Problem> {
-        let hearing = self.hearing();
+        let hearing = self.published_liveness();
         self.shared.replica.read(|state| {
             let forager = find(state, name)?;
             let attempts = forager.attempts().take(MAX_ATTEMPTS).map(|(id, attempt)| {
@@ -130,7 +130,7 @@ impl Api {
     }
 
     /// The forager liveness and the time that the leader task last published. `None` on a follower.
-    pub(crate) fn hearing(&self) -> Option<(Liveness, Now)> {
+    pub(crate) fn published_liveness(&self) -> Option<(Liveness, Now)> {
         self.shared.liveness.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
     }
 }
@@ -159,7 +159,7 @@ pub(crate) fn shown_state(state: &Scheduler, forager: &Forager) -> ForagerState 
 }
 
 fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
-    RevokedForager { name: name.to_string(), revoked_at: moment(*at), revoked_by: by.as_ref().map(Name::to_string) }
+    RevokedForager { name: name.to_string(), revoked_at: rfc3339(*at), revoked_by: by.as_ref().map(Name::to_string) }
 }
 
 fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerView {

@@ -21,10 +21,10 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use tokio::time::timeout;
 
-use self::snapshot::{Picture, graph_view, no_such_graph};
+use self::snapshot::{GraphSnapshot, graph_view, no_such_graph};
 use crate::api::Api;
-use crate::api::http::extract::{Asked, graph_query, page_limit, state_filter};
-use crate::api::http::indexed::Dated;
+use crate::api::http::extract::{Params, graph_query, page_limit, state_filter};
+use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
@@ -72,34 +72,35 @@ fn contains_ignoring_case(id: &str, part: &str) -> bool {
 pub(crate) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(query): Asked<GraphQuery>,
-) -> Result<Dated<GraphReport>, Problem> {
-    let picture = api.picture(&id)?;
-    if let Some(wait) = query.wait.filter(|_| picture.graph.finished_at.is_none()) {
-        api.wait_for_end(picture.graph.no, wait_time(&wait)?).await;
+    Params(query): Params<GraphQuery>,
+) -> Result<Indexed<GraphReport>, Problem> {
+    let snapshot = api.snapshot(&id)?;
+    if let Some(wait) = query.wait.filter(|_| snapshot.graph.finished_at.is_none()) {
+        api.wait_for_end(snapshot.graph.no, wait_time(&wait)?).await;
     }
-    let picture = api.picture(&id)?;
-    let (at, run, max_parallel) = (picture.at, picture.graph.run(), picture.graph.shape().max_parallel());
-    let (graph, masked_results) = api.look(picture, |picture| (picture.graph_view(), picture.masked_results())).await;
+    let snapshot = api.snapshot(&id)?;
+    let (at, run, max_parallel) = (snapshot.at, snapshot.graph.run(), snapshot.graph.shape().max_parallel());
+    let (graph, masked_results) =
+        api.build_view(snapshot, |snapshot| (snapshot.graph_view(), snapshot.masked_results())).await;
     let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
     let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
     view.masked_results = masked_results;
-    Ok(Dated { at, view })
+    Ok(Indexed { at, view })
 }
 
 pub(crate) async fn cancel(
     state: State<Api>,
     id: Path<String>,
-    query: Asked<NoQuery>,
-) -> Result<Dated<GraphView>, Problem> {
+    query: Params<NoQuery>,
+) -> Result<Indexed<GraphView>, Problem> {
     change(state, id, query, |graph| Command::CancelGraph { graph }).await
 }
 
 pub(crate) async fn pause(
     state: State<Api>,
     id: Path<String>,
-    query: Asked<NoQuery>,
-) -> Result<Dated<GraphView>, Problem> {
+    query: Params<NoQuery>,
+) -> Result<Indexed<GraphView>, Problem> {
     change(state, id, query, |graph| Command::PauseGraph { graph }).await
 }
 
@@ -107,7 +108,7 @@ pub(crate) async fn pause(
 pub(crate) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     let graph = api.graph_number(&id)?;
     let is_canary = api.shared.replica.read(|state| state.drill().is_some_and(|drill| drill.id.owns(&id)));
@@ -120,19 +121,19 @@ pub(crate) async fn delete(
 async fn change(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     command: fn(GraphNo) -> Command,
-) -> Result<Dated<GraphView>, Problem> {
+) -> Result<Indexed<GraphView>, Problem> {
     let graph = api.graph_number(&id)?;
     api.propose(command(graph)).await?;
     api.graph_view(&id).await
 }
 
 impl Api {
-    pub(crate) async fn graph_view(&self, id: &str) -> Result<Dated<GraphView>, Problem> {
-        let picture = self.picture(id)?;
-        let at = picture.at;
-        Ok(Dated { at, view: self.look(picture, Picture::graph_view).await })
+    pub(crate) async fn graph_view(&self, id: &str) -> Result<Indexed<GraphView>, Problem> {
+        let snapshot = self.snapshot(id)?;
+        let at = snapshot.at;
+        Ok(Indexed { at, view: self.build_view(snapshot, GraphSnapshot::graph_view).await })
     }
 
     pub(crate) fn graph_number(&self, id: &str) -> Result<GraphNo, Problem> {

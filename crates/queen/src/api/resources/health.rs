@@ -12,7 +12,7 @@ use crate::api::Api;
 use crate::api::http::problem::{Kind, Problem};
 
 /// How long a readiness check waits for this queen to apply the committed entries.
-const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Succeeds while the process runs.
 pub(crate) async fn alive() -> &'static str {
@@ -28,7 +28,7 @@ pub(crate) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
     let leadership = *replica.leadership().borrow();
     let leads = match leadership {
         Leadership::Leading { .. } => true,
-        Leadership::Following { leader: Some(_) } if api.shared.is_in_touch() => false,
+        Leadership::Following { leader: Some(_) } if api.shared.is_receiving_commits() => false,
         Leadership::Following { leader: Some(_) } => {
             return Err(not_ready("this queen has had no recent contact with the leader".into()));
         }
@@ -55,7 +55,7 @@ pub(crate) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
     }
     let committed = replica.status().commit_index;
     let mut applied = replica.applied();
-    let within = CATCH_UP_WITHIN + 2 * replica.latency().commit();
+    let within = CATCH_UP_TIMEOUT + 2 * replica.latency().commit();
     let caught_up = timeout(within, applied.wait_for(|applied| *applied >= committed)).await.is_ok();
     if caught_up {
         Ok("ready\n")

@@ -17,39 +17,39 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, page_limit, state_filter};
+use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::{Picture, Place};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, Place};
 use crate::convert::ToApi;
 
 /// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
 pub(crate) async fn list(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(page): Asked<Page>,
+    Params(page): Params<Page>,
 ) -> Result<Json<NodePage>, Problem> {
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, InstanceState::ALL)?;
-    let picture = api.picture(&id)?;
-    let after = page.after.as_deref().map(|after| picture.place(after)).transpose()?;
+    let snapshot = api.snapshot(&id)?;
+    let after = page.after.as_deref().map(|after| snapshot.place(after)).transpose()?;
     let (nodes, next) = api
-        .look(picture, move |picture| {
+        .build_view(snapshot, move |snapshot| {
             let after = after.map(key);
             let mut places: Box<dyn Iterator<Item = Place>> = match wanted {
-                Some(state) => Box::new(in_state(picture, state)),
-                None => Box::new(picture.graph.shape().nodes().map(|(node, _)| picture.whole(node))),
+                Some(state) => Box::new(in_state(snapshot, state)),
+                None => Box::new(snapshot.graph.shape().nodes().map(|(node, _)| snapshot.whole(node))),
             };
             let mut places = places.as_mut().filter(|place| after.is_none_or(|after| key(*place) > after));
             let shown: Vec<Place> = places.by_ref().take(limit).collect();
-            let next = places.next().and(shown.last()).map(|last| picture.name(*last));
-            (shown.into_iter().map(|place| picture.node_view(place)).collect(), next)
+            let next = places.next().and(shown.last()).map(|last| snapshot.name(*last));
+            (shown.into_iter().map(|place| snapshot.node_view(place)).collect(), next)
         })
         .await;
     Ok(Json(NodePage { nodes, next }))
 }
 
-fn in_state(picture: &Picture, state: InstanceState) -> impl Iterator<Item = Place> {
-    picture.instances().filter(move |(_, one)| picture.graph.state_of(one).to_api() == state).map(|(place, _)| place)
+fn in_state(snapshot: &GraphSnapshot, state: InstanceState) -> impl Iterator<Item = Place> {
+    snapshot.instances().filter(move |(_, one)| snapshot.graph.state_of(one).to_api() == state).map(|(place, _)| place)
 }
 
 /// The sort key for paging. A whole array node sorts after its instances.
@@ -60,15 +60,15 @@ fn key(place: Place) -> (u32, u32) {
 pub(crate) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Response, Problem> {
-    let picture = api.picture(&id)?;
-    let place = picture.place(&node)?;
-    let instance = InstanceId { graph: picture.graph.no, node: place.node, index: place.index.unwrap_or(0) };
+    let snapshot = api.snapshot(&id)?;
+    let place = snapshot.place(&node)?;
+    let instance = InstanceId { graph: snapshot.graph.no, node: place.node, index: place.index.unwrap_or(0) };
     if api.shared.replica.read(|state| state.has_large_arguments(instance)) {
-        return api.read_large(move || Json(picture.node_details(place)).into_response()).await;
+        return api.read_large(move || Json(snapshot.node_details(place)).into_response()).await;
     }
-    Ok(Json(api.look(picture, move |picture| picture.node_details(place)).await).into_response())
+    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_details(place)).await).into_response())
 }
 
 /// Parses a path segment as a `Name`.

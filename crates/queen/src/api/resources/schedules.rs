@@ -19,14 +19,14 @@ use bytes::Bytes;
 pub(crate) use self::runs::{backfill, trigger};
 use self::view::Snapshot;
 use crate::api::Api;
-use crate::api::http::extract::{Asked, page_limit, state_filter};
+use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::graphs::submit::{unknown_in_graph, unknown_in_tree};
 use crate::capacity::watermarks::Demand;
 use crate::leader::schedules::build_graph;
 
 /// Lists schedules by id. The `after` cursor is a schedule id.
-pub(crate) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Result<Json<SchedulePage>, Problem> {
+pub(crate) async fn list(State(api): State<Api>, Params(page): Params<Page>) -> Result<Json<SchedulePage>, Problem> {
     let limit = page_limit(&page)?;
     let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
     let (shown, has_more) = api.shared.replica.read(|state| {
@@ -47,7 +47,7 @@ pub(crate) async fn list(State(api): State<Api>, Asked(page): Asked<Page>) -> Re
 pub(crate) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<ScheduleReport>, Problem> {
     Ok(Json(api.schedule(&schedule_id(&id)?)?.report(api.wall_time())))
 }
@@ -56,7 +56,7 @@ pub(crate) async fn show(
 pub(crate) async fn put(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<(StatusCode, Json<AppliedSchedule>), Problem> {
@@ -94,7 +94,7 @@ pub(crate) async fn put(
 pub(crate) async fn pause(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<ScheduleView>, Problem> {
     api.change_schedule(&id, ScheduleCommand::Pause).await
 }
@@ -102,7 +102,7 @@ pub(crate) async fn pause(
 pub(crate) async fn resume(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<ScheduleView>, Problem> {
     api.change_schedule(&id, ScheduleCommand::Resume).await
 }
@@ -110,7 +110,7 @@ pub(crate) async fn resume(
 pub(crate) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     api.propose(Command::Schedule(ScheduleCommand::Delete(schedule_id(&id)?))).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -134,7 +134,7 @@ impl Api {
 
     /// The leader's clock, or this queen's own for a stale read.
     fn wall_time(&self) -> WallTime {
-        self.hearing().map_or_else(|| WallTime(self.shared.env.wall_ms()), |(_, now)| now.wall)
+        self.published_liveness().map_or_else(|| WallTime(self.shared.env.wall_ms()), |(_, now)| now.wall)
     }
 }
 

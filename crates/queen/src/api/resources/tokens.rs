@@ -12,22 +12,22 @@ use bytes::Bytes;
 
 use crate::api::Api;
 use crate::api::http::authenticate::presented;
-use crate::api::http::extract::{Asked, json};
-use crate::api::http::indexed::Dated;
+use crate::api::http::extract::{Params, json};
+use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
-use crate::convert::moment;
+use crate::convert::rfc3339;
 
 /// Returns the caller's token. It is checked even without `auth.enabled`, because followers that have authentication
 /// on rely on the leader's response.
 pub(crate) async fn show_own(
     State(api): State<Api>,
     headers: HeaderMap,
-    _: Asked<NoQuery>,
-) -> Result<Dated<TokenView>, Problem> {
+    _: Params<NoQuery>,
+) -> Result<Indexed<TokenView>, Problem> {
     api.own_token(presented(&headers)?)
 }
 
-pub(crate) async fn list(State(api): State<Api>, _: Asked<NoQuery>) -> Json<TokenList> {
+pub(crate) async fn list(State(api): State<Api>, _: Params<NoQuery>) -> Json<TokenList> {
     let mut tokens: Vec<TokenView> = api.shared.replica.read(|state| {
         let bootstrap = api.bootstrap_token.filter(|hash| state.token(hash).is_none()).map(|_| Token::bootstrap());
         let now = api.token_time(state);
@@ -40,7 +40,7 @@ pub(crate) async fn list(State(api): State<Api>, _: Asked<NoQuery>) -> Json<Toke
 pub(crate) async fn create(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<(StatusCode, Json<TokenView>), Problem> {
     let (name, TokenRequest { role, sha256, expires_in }) = (token_name(&name)?, json(&body)?);
@@ -60,7 +60,7 @@ pub(crate) async fn create(
 pub(crate) async fn revoke(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     let name = token_name(&name)?;
     let command = match api.bootstrap_token {
@@ -72,10 +72,10 @@ pub(crate) async fn revoke(
 }
 
 impl Api {
-    pub(crate) fn own_token(&self, hash: TokenHash) -> Result<Dated<TokenView>, Problem> {
+    pub(crate) fn own_token(&self, hash: TokenHash) -> Result<Indexed<TokenView>, Problem> {
         self.shared.replica.read(|state| {
             let token = self.valid_token(state, hash)?;
-            Ok(Dated { at: state.applied().index, view: view(&token, state.wall()) })
+            Ok(Indexed { at: state.applied().index, view: view(&token, state.wall()) })
         })
     }
 }
@@ -98,7 +98,7 @@ fn ttl(text: &str) -> Result<Span, Problem> {
 }
 
 fn view(token: &Token, now: WallTime) -> TokenView {
-    let at = |stamp: Option<&Stamp>| stamp.map(|stamp| moment(stamp.at));
+    let at = |stamp: Option<&Stamp>| stamp.map(|stamp| rfc3339(stamp.at));
     let by = |stamp: Option<&Stamp>| stamp?.by.as_ref().map(Name::to_string);
     let (created, revoked) = (token.created.as_ref(), token.revoked.as_ref());
     TokenView {
@@ -109,7 +109,7 @@ fn view(token: &Token, now: WallTime) -> TokenView {
             None if token.is_expired(now) => TokenState::Expired,
             None => TokenState::Active,
         },
-        expires_at: token.expires_at.map(moment),
+        expires_at: token.expires_at.map(rfc3339),
         created_at: at(created),
         created_by: by(created),
         revoked_at: at(revoked),

@@ -13,13 +13,13 @@ use serde_json::{Map, Value};
 
 use super::nodes::path_name;
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json, page_limit};
+use crate::api::http::extract::{Params, json, page_limit};
 use crate::api::http::problem::Problem;
 
 /// Lists manifests by name. The `after` cursor is a tool name.
 pub(crate) async fn list(
     State(api): State<Api>,
-    Asked(page): Asked<Page>,
+    Params(page): Params<Page>,
     headers: HeaderMap,
 ) -> Result<Json<ToolDefinitionPage>, Problem> {
     let limit = page_limit(&page)?;
@@ -39,7 +39,7 @@ pub(crate) async fn list(
 pub(crate) async fn show(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     headers: HeaderMap,
 ) -> Result<Json<ToolDefinition>, Problem> {
     let manifest =
@@ -56,7 +56,7 @@ pub(crate) async fn show(
 pub(crate) async fn put(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<ToolDefinition>, Problem> {
     let LimitedTool { manifest, grace, limits } = tool(&name, json(&body)?)?;
@@ -74,7 +74,7 @@ pub(crate) async fn put(
 pub(crate) async fn delete(
     State(api): State<Api>,
     Path(name): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     api.propose(Command::DeleteTool { name: path_name(&name)? }).await?;
     Ok(StatusCode::NO_CONTENT)

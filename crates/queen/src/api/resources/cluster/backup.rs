@@ -14,7 +14,7 @@ use futures_util::stream;
 use tokio::sync::mpsc;
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 
 /// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
@@ -26,7 +26,7 @@ const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of encoded chunks buffered for the client.
 const CHUNKS_AHEAD: usize = 2;
 
-pub(crate) async fn get(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Response, Problem> {
+pub(crate) async fn get(State(api): State<Api>, _: Params<NoQuery>) -> Result<Response, Problem> {
     let permit = api.backups.clone().try_acquire_owned();
     let permit =
         permit.map_err(|_| Problem::overloaded("too many backups are in progress; try again when one ends"))?;

@@ -11,11 +11,11 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
+use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
 
 /// Adds a learner, or promotes one to voter.
-pub(crate) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) -> Result<Response, Problem> {
+pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes) -> Result<Response, Problem> {
     let MemberRequest { id, http, raft, voter } = json(&body)?;
     let id = some_id(id)?;
     let addresses = match (http, raft) {
@@ -44,7 +44,7 @@ pub(crate) async fn put(State(api): State<Api>, _: Asked<NoQuery>, body: Bytes) 
 pub(crate) async fn relocate(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<ChangedMember>, Problem> {
     let (id, MoveMemberRequest { http, raft }) = (id_in_path(&id)?, json(&body)?);
@@ -61,7 +61,7 @@ pub(crate) async fn relocate(
 pub(crate) async fn delete(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(removal): Asked<RemoveMemberQuery>,
+    Params(removal): Params<RemoveMemberQuery>,
 ) -> Result<StatusCode, Problem> {
     api.change(Change::Remove { id: id_in_path(&id)?, forced: removal.force }).await?;
     Ok(StatusCode::NO_CONTENT)

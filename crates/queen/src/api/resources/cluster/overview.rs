@@ -7,10 +7,10 @@ use axum::Json;
 use axum::extract::State;
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::resources::foragers::shown_state;
 
-pub(crate) async fn show(State(api): State<Api>, _: Asked<NoQuery>) -> Json<Overview> {
+pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<Overview> {
     let (shared, status) = (&api.shared, api.shared.replica.status());
     let leader = api.shared.confirmed_leader(&status);
     let (epoch, ready, open_attempts) = shared.replica.read(|state| {
@@ -65,7 +65,7 @@ pub(crate) async fn show(State(api): State<Api>, _: Asked<NoQuery>) -> Json<Over
     })
 }
 
-pub(crate) async fn history(State(api): State<Api>, _: Asked<NoQuery>) -> Json<History> {
+pub(crate) async fn history(State(api): State<Api>, _: Params<NoQuery>) -> Json<History> {
     Json(api.shared.history.current())
 }
 

@@ -13,7 +13,7 @@ use axum::extract::State;
 use futures_util::StreamExt as _;
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::sessions::ForagerHistory;
 use evidence::Evidence;
@@ -33,12 +33,12 @@ enum Record {
 
 pub(crate) async fn show(
     State(api): State<Api>,
-    Asked(query): Asked<RestoreQuery>,
+    Params(query): Params<RestoreQuery>,
 ) -> Result<Json<RestoreReview>, Problem> {
     let replica = &api.shared.replica;
     let base =
         replica.restore_base().ok_or_else(|| Problem::conflict("this cluster was never restored or recovered"))?;
-    let (_, now) = api.hearing().ok_or_else(Problem::no_leader)?;
+    let (_, now) = api.published_liveness().ok_or_else(Problem::no_leader)?;
     let (predecessor, lease_wait, graphs, foragers) = replica.read(|state| {
         let is_wanted = |graph: &&GraphRecord| {
             (graph.restore_pause().is_some() || graph.counts().of(InstanceState::NeedsDecision) > 0)

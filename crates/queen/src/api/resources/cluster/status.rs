@@ -38,17 +38,17 @@ impl Api {
     /// Requests the status of all members concurrently, and returns their views and versions.
     pub(crate) async fn member_views(&self, status: &ReplicaStatus) -> (Vec<MemberView>, Vec<MemberVersion>) {
         let views = status.members.iter().map(async |(id, member)| {
-            let (said, skew) = if *id == status.member {
+            let (reported, skew) = if *id == status.member {
                 (Some(self.local_status(status)), Some(0))
             } else {
                 let report = self.shared.request_report(*id, &member.member.http, TIMEOUT).await;
                 report.map(|report| (report.status, report.skew_ms)).unzip()
             };
-            let view = member_view(status, *id, member, said.as_ref(), skew);
-            let version = said.map(|said| MemberVersion {
-                id: said.id,
-                version: said.version,
-                max_feature_level: said.max_feature_level,
+            let view = member_view(status, *id, member, reported.as_ref(), skew);
+            let version = reported.map(|reported| MemberVersion {
+                id: reported.id,
+                version: reported.version,
+                max_feature_level: reported.max_feature_level,
             });
             (view, version)
         });
@@ -61,11 +61,11 @@ fn member_view(
     status: &ReplicaStatus,
     id: MemberId,
     member: &MemberStatus,
-    said: Option<&LocalStatus>,
+    reported: Option<&LocalStatus>,
     clock_skew_ms: Option<i64>,
 ) -> MemberView {
     // A restarted member remembers the last leader, which may have stepped down, so check that leader's own report.
-    let leads = status.leader == Some(id) && said.is_none_or(|said| said.leader == Some(id.0));
+    let leads = status.leader == Some(id) && reported.is_none_or(|reported| reported.leader == Some(id.0));
     let role = match (leads, member.voter) {
         (true, _) => Role::Leader,
         (false, true) => Role::Follower,
@@ -77,10 +77,10 @@ fn member_view(
         voter: member.voter,
         http: member.member.http.clone(),
         raft: member.member.raft.clone(),
-        term: said.map(|said| said.term),
-        last_log_index: said.map(|said| said.last_log_index).or(member.matched_index.map(|index| index.0)),
-        applied_index: said.map(|said| said.applied_index),
-        reachable: said.is_some(),
+        term: reported.map(|reported| reported.term),
+        last_log_index: reported.map(|reported| reported.last_log_index).or(member.matched_index.map(|index| index.0)),
+        applied_index: reported.map(|reported| reported.applied_index),
+        reachable: reported.is_some(),
         clock_skew_ms,
     }
 }

@@ -8,12 +8,12 @@ use axum::Json;
 use axum::extract::State;
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 
 /// Raises the feature level. Runs on the leader. A learner that joins with an older build after the check stops at the
 /// new entry, but it has no vote, so the quorum is unaffected.
-pub(crate) async fn post(State(api): State<Api>, _: Asked<NoQuery>) -> Result<Json<Upgraded>, Problem> {
+pub(crate) async fn post(State(api): State<Api>, _: Params<NoQuery>) -> Result<Json<Upgraded>, Problem> {
     let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
     let level = target(previous, &api.shared.replica.supported_levels().await)?;
     let level = if api.earlier_reply().is_some() { previous } else { level };

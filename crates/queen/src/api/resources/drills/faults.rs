@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::drill_id;
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
+use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
 
 const MAX_BODY_BYTES: u64 = 4 << 10;
@@ -27,7 +27,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn inject(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<FaultView>, Problem> {
@@ -57,7 +57,7 @@ pub(crate) async fn inject(
 pub(crate) async fn heal(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<StatusCode, Problem> {
     api.shared.faults.heal(drill_id(&id)?);
     Ok(StatusCode::NO_CONTENT)
@@ -106,7 +106,7 @@ impl Api {
 
     async fn is_healthy(&self, id: MemberId, address: &str) -> bool {
         let status: Option<DrillStatus> =
-            self.shared.ask_json(address, Operation::ShowDrill.path(), PEER_TIMEOUT).await;
+            self.shared.fetch_json(address, Operation::ShowDrill.path(), PEER_TIMEOUT).await;
         status.is_some_and(|status| {
             status.member == id.0 && status.leader.is_some() && !status.fault.is_some_and(|fault| fault.active)
         })

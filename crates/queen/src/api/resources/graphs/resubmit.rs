@@ -6,7 +6,7 @@ use antfarm_replication::Replica;
 
 use super::snapshot::summary_view;
 use crate::api::Api;
-use crate::api::http::indexed::Dated;
+use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
 /// Whether an identical graph was submitted and removed. It will not run again, so its tools need no manifests.
@@ -21,20 +21,20 @@ impl Api {
         &self,
         id: &str,
         warnings: Vec<WarningView>,
-    ) -> Result<Dated<GraphView>, Problem> {
+    ) -> Result<Indexed<GraphView>, Problem> {
         match self.graph_view(id).await {
-            Ok(Dated { at, view }) => Ok(Dated { at, view: GraphView { warnings, ..view } }),
+            Ok(Indexed { at, view }) => Ok(Indexed { at, view: GraphView { warnings, ..view } }),
             Err(not_found) => self.removed_view(id).ok_or(not_found),
         }
     }
 
-    fn removed_view(&self, id: &str) -> Option<Dated<GraphView>> {
+    fn removed_view(&self, id: &str) -> Option<Indexed<GraphView>> {
         let id = Name::new(id).ok()?;
         let message = "this graph has already ended and been removed; its nodes and results are no longer available";
         let warnings = vec![WarningView { path: "id".to_owned(), message: message.to_owned() }];
         self.shared.replica.read(|state| {
             let view = GraphView { warnings, ..summary_view(&id, state.removed_graph(&id)?) };
-            Some(Dated { at: state.applied().index, view })
+            Some(Indexed { at: state.applied().index, view })
         })
     }
 }

@@ -7,15 +7,15 @@ use antfarm_scheduler::{Command, PassedDeadlines, RestoreCommand};
 use axum::extract::{Path, State};
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
-use crate::api::http::indexed::Dated;
+use crate::api::http::extract::Params;
+use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
 pub(crate) async fn post(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(query): Asked<ResumeQuery>,
-) -> Result<Dated<GraphView>, Problem> {
+    Params(query): Params<ResumeQuery>,
+) -> Result<Indexed<GraphView>, Problem> {
     let graph = api.graph_number(&id)?;
     let resume = |deadlines| Command::Restore(RestoreCommand::Resume { graph, deadlines });
     let command = match query.deadlines {

@@ -6,29 +6,32 @@ use antfarm_scheduler::{Command, Reply, Retry};
 use axum::extract::{Path, State};
 use bytes::Bytes;
 
-use super::snapshot::Picture;
+use super::snapshot::GraphSnapshot;
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
-use crate::api::http::indexed::Dated;
+use crate::api::http::extract::{Params, json};
+use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
 pub(crate) async fn post(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
-) -> Result<Dated<RetriedGraph>, Problem> {
+) -> Result<Indexed<RetriedGraph>, Problem> {
     let request: RetryRequest = if body.is_empty() { RetryRequest::default() } else { json(&body)? };
-    let retry = command(&api.picture(&id)?, &request)?;
+    let retry = command(&api.snapshot(&id)?, &request)?;
     let new = api.propose(Command::RetryGraph(retry)).await? == Reply::Retried { new: true };
-    let picture = api.picture(&id)?;
-    let (at, run) = (picture.at, picture.graph.run());
-    Ok(Dated { at, view: RetriedGraph { graph: api.look(picture, Picture::graph_view).await, run, new } })
+    let snapshot = api.snapshot(&id)?;
+    let (at, run) = (snapshot.at, snapshot.graph.run());
+    Ok(Indexed {
+        at,
+        view: RetriedGraph { graph: api.build_view(snapshot, GraphSnapshot::graph_view).await, run, new },
+    })
 }
 
-fn command(picture: &Picture, request: &RetryRequest) -> Result<Retry, Problem> {
+fn command(snapshot: &GraphSnapshot, request: &RetryRequest) -> Result<Retry, Problem> {
     let RetryRequest { run, from, repeat_irrevocable } = request;
-    let (graph, current) = (&picture.graph, picture.graph.run());
+    let (graph, current) = (&snapshot.graph, snapshot.graph.run());
     if run.is_none() && (from.is_some() || *repeat_irrevocable) {
         return Err(Problem::bad_request(format!(
             "from and repeat_irrevocable need run, so that a resent request changes nothing; the graph is in run {current}"
@@ -37,7 +40,7 @@ fn command(picture: &Picture, request: &RetryRequest) -> Result<Retry, Problem> 
     if from.as_ref().is_some_and(|node| node.contains('[')) {
         return Err(Problem::bad_request("from must name a whole node, without an index"));
     }
-    let from = from.as_deref().map(|node| picture.place(node)).transpose()?.map(|place| place.node);
+    let from = from.as_deref().map(|node| snapshot.place(node)).transpose()?.map(|place| place.node);
     let run = match run.unwrap_or(current) {
         0 => return Err(Problem::bad_request("run counts from 1")),
         // A retry is in progress, so this request repeats the one that started it.

@@ -11,7 +11,7 @@ use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, Instanc
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::nodes::wording::for_display;
-use crate::convert::{ToApi, hex, label_map, moment};
+use crate::convert::{ToApi, hex, label_map, rfc3339};
 
 /// Views of graphs with more instances than this are built on a blocking thread.
 const MAX_INLINE: u32 = 20_000;
@@ -26,7 +26,7 @@ const MAX_TROUBLES: usize = 5;
 const MAX_MASKED: usize = 5;
 
 /// A snapshot of one graph. Taking one costs O(instances / 256).
-pub(crate) struct Picture {
+pub(crate) struct GraphSnapshot {
     pub(crate) graph: GraphRecord,
     /// The last log index applied to the snapshot.
     pub(crate) at: LogIndex,
@@ -44,25 +44,25 @@ pub(crate) struct Place {
 
 impl Api {
     /// Takes a snapshot of the graph with this id.
-    pub(crate) fn picture(&self, id: &str) -> Result<Picture, Problem> {
-        self.shared.replica.read(|state| Picture::of(state, id))
+    pub(crate) fn snapshot(&self, id: &str) -> Result<GraphSnapshot, Problem> {
+        self.shared.replica.read(|state| GraphSnapshot::of(state, id))
     }
 
     /// Runs `f` on a snapshot. Uses a blocking thread for a large graph, so that other requests are not delayed.
-    pub(crate) async fn look<T: Send + 'static>(
+    pub(crate) async fn build_view<T: Send + 'static>(
         &self,
-        picture: Picture,
-        f: impl FnOnce(&Picture) -> T + Send + 'static,
+        snapshot: GraphSnapshot,
+        f: impl FnOnce(&GraphSnapshot) -> T + Send + 'static,
     ) -> T {
-        if picture.graph.counts().total() <= MAX_INLINE {
-            f(&picture)
+        if snapshot.graph.counts().total() <= MAX_INLINE {
+            f(&snapshot)
         } else {
-            self.shared.env.blocking(move || f(&picture)).await
+            self.shared.env.blocking(move || f(&snapshot)).await
         }
     }
 }
 
-impl Picture {
+impl GraphSnapshot {
     pub(crate) fn of(state: &State, id: &str) -> Result<Self, Problem> {
         let graph = state.graph_named(id).ok_or_else(|| no_such_graph(id))?.clone();
         let foragers = state.foragers().map(|forager| (forager.no, forager.name.clone())).collect();
@@ -155,8 +155,8 @@ impl Picture {
             failures: instance.map_or(0, |instance| instance.failures),
             forager: open.map(|open| self.forager(open.forager)),
             fence: open.map(|open| open.fence.0),
-            deadline: spec.deadline.map(moment),
-            not_before: spec.not_before.map(moment),
+            deadline: spec.deadline.map(rfc3339),
+            not_before: spec.not_before.map(rfc3339),
             timeout: shape.timeout(place.node).to_string(),
             retries: shape.retries(place.node),
             pin: spec.pin.map(ToString::to_string),
@@ -208,7 +208,7 @@ impl Picture {
         let mut counts = CountsView::default();
         let number = self.graph.instance_count(place.node);
         (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
-        let least_far = LEAST_FAR_FIRST.into_iter().find(|state| counts.of(state.to_api()) > 0);
+        let least_far = STATE_PRECEDENCE.into_iter().find(|state| counts.of(state.to_api()) > 0);
         (least_far.unwrap_or_default(), Some(counts))
     }
 
@@ -244,7 +244,7 @@ pub(crate) fn no_such_graph(id: &str) -> Problem {
 const TROUBLED: [InstanceState; 3] = [InstanceState::Failed, InstanceState::Expired, InstanceState::NeedsDecision];
 
 /// An array node reports the first of these states that any instance has: active states, then failures, then success.
-const LEAST_FAR_FIRST: [InstanceState; 10] = [
+const STATE_PRECEDENCE: [InstanceState; 10] = [
     InstanceState::Running,
     InstanceState::Assigned,
     InstanceState::Ready,
@@ -270,8 +270,8 @@ pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
     GraphView {
         id: id.to_string(),
         state: graph.state.to_api().into(),
-        submitted_at: moment(graph.submitted_at),
-        finished_at: graph.finished_at.map(moment),
+        submitted_at: rfc3339(graph.submitted_at),
+        finished_at: graph.finished_at.map(rfc3339),
         nodes,
         number: graph.no.0,
         digest: hex(&graph.digest),

@@ -6,35 +6,35 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 
-use super::snapshot::Picture;
+use super::snapshot::GraphSnapshot;
 use crate::api::Api;
-use crate::api::http::extract::Asked;
-use crate::api::http::indexed::Dated;
+use crate::api::http::extract::Params;
+use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
 pub(crate) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Response, Problem> {
-    let picture = api.picture(&id)?;
+    let snapshot = api.snapshot(&id)?;
     // A small graph can have many edges, so this never runs on the async runtime.
-    Ok(api.shared.env.blocking(move || Json(structure(&picture)).into_response()).await)
+    Ok(api.shared.env.blocking(move || Json(structure(&snapshot)).into_response()).await)
 }
 
 pub(crate) async fn progress(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
-) -> Result<Dated<Progress>, Problem> {
-    let picture = api.picture(&id)?;
-    let (at, number) = (picture.at, picture.graph.no.0);
-    Ok(Dated { at, view: Progress { number, ranges: api.look(picture, ranges).await } })
+    _: Params<NoQuery>,
+) -> Result<Indexed<Progress>, Problem> {
+    let snapshot = api.snapshot(&id)?;
+    let (at, number) = (snapshot.at, snapshot.graph.no.0);
+    Ok(Indexed { at, view: Progress { number, ranges: api.build_view(snapshot, ranges).await } })
 }
 
-fn structure(picture: &Picture) -> Structure {
-    let shape = picture.graph.shape();
+fn structure(snapshot: &GraphSnapshot) -> Structure {
+    let shape = snapshot.graph.shape();
     let (mut nodes, mut edges_left, mut omits_edges) = (Vec::new(), Structure::MAX_EDGES, false);
     for (_, spec) in shape.nodes().take(Structure::MAX_NODES) {
         let mut needs: Vec<u32> = if omits_edges { Vec::new() } else { spec.needs().map(|of| of.node.0).collect() };
@@ -45,13 +45,13 @@ fn structure(picture: &Picture) -> Structure {
         edges_left -= needs.len();
         nodes.push(StructureNode { id: spec.id.to_owned(), tool: spec.tool.to_string(), needs });
     }
-    Structure { number: picture.graph.no.0, total_nodes: shape.node_count() as u64, nodes, omits_edges }
+    Structure { number: snapshot.graph.no.0, total_nodes: shape.node_count() as u64, nodes, omits_edges }
 }
 
-fn ranges(picture: &Picture) -> Vec<StateRange> {
+fn ranges(snapshot: &GraphSnapshot) -> Vec<StateRange> {
     let mut ranges: Vec<StateRange> = Vec::new();
-    for (node, _) in picture.graph.shape().nodes().take(Structure::MAX_NODES) {
-        let (state, instances) = picture.states(picture.whole(node));
+    for (node, _) in snapshot.graph.shape().nodes().take(Structure::MAX_NODES) {
+        let (state, instances) = snapshot.states(snapshot.whole(node));
         let state = state.to_api();
         match ranges.last_mut() {
             Some(last) if last.state == state && last.instances.is_none() && instances.is_none() => last.nodes += 1,

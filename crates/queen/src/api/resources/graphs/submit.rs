@@ -1,4 +1,4 @@
-//! A graph is submitted: read with all its faults, then proposed, whole or in parts.
+//! Validates a submitted graph, and proposes it whole or in parts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use bytes::Bytes;
 
 use super::resubmit::was_removed;
 use super::upload::turn;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, rounded};
 
 /// What a graph's bytes may take of an entry: the rest is for what travels with them.
-const SHARE_OF_AN_ENTRY: usize = 2;
+const GRAPH_SHARE_OF_ENTRY: usize = 2;
 
 /// The most sets of required labels that a submission compares with the foragers.
 const MAX_CHECKED_REQUIREMENTS: usize = 16;
@@ -31,7 +31,7 @@ const MAX_CHECKED_REQUIREMENTS: usize = 16;
 pub(crate) async fn submit(
     State(api): State<Api>,
     headers: HeaderMap,
-    Asked(query): Asked<Vec<(String, String)>>,
+    Params(query): Params<Vec<(String, String)>>,
     body: Bytes,
 ) -> Result<Response, Problem> {
     let limits = api.shared.settings.current().limits;
@@ -44,19 +44,20 @@ pub(crate) async fn submit(
         return Err(Problem::new(Kind::OutOfCapacity, detail));
     }
     let known = api.known_tools();
-    let now =
-        api.hearing().map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
+    let now = api
+        .published_liveness()
+        .map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
     let read = {
         let (body, replica) = (body.clone(), api.shared.replica.clone());
         move || read(&body, &options, &limits, &known, now, &|graph| was_removed(&replica, graph))
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.read_large(read).await? };
-    let Readable { id, bytes, demand, mut warnings, run_node, requirements } = read.map_err(Problem::invalid)?;
+    let ParsedGraph { id, bytes, demand, mut warnings, run_node, requirements } = read.map_err(Problem::invalid)?;
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
     drop(body);
-    let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / SHARE_OF_AN_ENTRY);
+    let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / GRAPH_SHARE_OF_ENTRY);
     let new = if planted(Bug::AckBeforeCommit) {
         let Ok(new) = tokio::time::timeout(Duration::from_millis(100), commit).await else {
             return Ok(uncommitted(&id));
@@ -144,7 +145,7 @@ impl Api {
 }
 
 /// A graph that can be proposed.
-pub(crate) struct Readable {
+pub(crate) struct ParsedGraph {
     id: String,
     /// Its bytes for the log.
     bytes: Vec<u8>,
@@ -165,7 +166,7 @@ pub(crate) fn read(
     known: &[String],
     now: WallTime,
     was_removed: &dyn Fn(&Workflow) -> bool,
-) -> Result<Readable, Vec<Fault>> {
+) -> Result<ParsedGraph, Vec<Fault>> {
     let parsed = document::graph_with(body, limits, options);
     let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
     match parsed {
@@ -181,7 +182,7 @@ pub(crate) fn read(
                     requirements.entry(Arc::clone(labels)).or_insert_with(|| id.clone());
                 }
             }
-            Ok(Readable {
+            Ok(ParsedGraph {
                 id: workflow.graph.id.to_string(),
                 bytes,
                 demand,

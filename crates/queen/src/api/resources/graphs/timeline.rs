@@ -11,9 +11,9 @@ use antfarm_scheduler::{Instance, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
 
-use super::snapshot::{Picture, Place};
+use super::snapshot::{GraphSnapshot, Place};
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
@@ -23,16 +23,16 @@ type Assignments = BTreeMap<Fence, (Epoch, WallTime)>;
 pub(crate) async fn show(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(query): Asked<TimelineQuery>,
+    Params(query): Params<TimelineQuery>,
 ) -> Result<Json<Timeline>, Problem> {
-    let (picture, open, wall) = api.shared.replica.read(|state| {
-        let picture = Picture::of(state, &id)?;
-        let open = assignments(state, picture.graph.no);
-        Ok::<_, Problem>((picture, open, state.wall()))
+    let (snapshot, open, wall) = api.shared.replica.read(|state| {
+        let snapshot = GraphSnapshot::of(state, &id)?;
+        let open = assignments(state, snapshot.graph.no);
+        Ok::<_, Problem>((snapshot, open, state.wall()))
     })?;
     let now = wall.max(WallTime(api.shared.env.wall_ms()));
-    let first_ms = picture.graph.submitted_at.0;
-    let last_ms = picture.graph.finished_at.map_or(now, |(at, _)| at).0.max(first_ms + 1);
+    let first_ms = snapshot.graph.submitted_at.0;
+    let last_ms = snapshot.graph.finished_at.map_or(now, |(at, _)| at).0.max(first_ms + 1);
     let start_ms = query.from_ms.unwrap_or(0).clamp(first_ms, last_ms - 1);
     let end_ms = query.to_ms.unwrap_or(u64::MAX).clamp(start_ms + 1, last_ms);
     // A clock correction can put attempts outside the graph's own times, so only a requested bound excludes any.
@@ -40,9 +40,9 @@ pub(crate) async fn show(
         query.to_ms.is_none_or(|to| bar.assigned_ms <= to)
             && query.from_ms.zip(bar.closed_ms).is_none_or(|(from, closed)| closed >= from)
     };
-    let view = api.look(picture, move |picture| {
-        let bars = picture.instances().flat_map(|(place, instance)| bars(place, instance, &open));
-        timeline(picture, bars.filter(is_wanted), start_ms, end_ms)
+    let view = api.build_view(snapshot, move |snapshot| {
+        let bars = snapshot.instances().flat_map(|(place, instance)| bars(place, instance, &open));
+        timeline(snapshot, bars.filter(is_wanted), start_ms, end_ms)
     });
     Ok(Json(view.await))
 }
@@ -99,7 +99,7 @@ struct Row {
     listed: Vec<TimelineAttempt>,
 }
 
-fn timeline(picture: &Picture, bars: impl Iterator<Item = Bar>, start_ms: u64, end_ms: u64) -> Timeline {
+fn timeline(snapshot: &GraphSnapshot, bars: impl Iterator<Item = Bar>, start_ms: u64, end_ms: u64) -> Timeline {
     let mut rows: BTreeMap<ForagerNo, Row> = BTreeMap::new();
     let mut epochs: BTreeMap<Epoch, u64> = BTreeMap::new();
     let (mut ordinary, mut notable) = (Vec::new(), Vec::new());
@@ -123,14 +123,14 @@ fn timeline(picture: &Picture, bars: impl Iterator<Item = Bar>, start_ms: u64, e
     notable.sort_by_key(|bar| bar.assigned_ms);
     for Bar { place, number, forager, epoch, state, assigned_ms, closed_ms } in notable {
         let attempt =
-            TimelineAttempt { id: picture.name(place), number, epoch: epoch.0, state, assigned_ms, closed_ms };
+            TimelineAttempt { id: snapshot.name(place), number, epoch: epoch.0, state, assigned_ms, closed_ms };
         rows.entry(forager).or_default().listed.push(attempt);
     }
     let total_foragers = rows.len() as u64;
     let mut rows: Vec<_> = rows.into_iter().collect();
     rows.sort_by_key(|(_, row)| Reverse(row.total));
     let forager = |(number, row): (ForagerNo, Row)| TimelineForager {
-        name: picture.forager(number),
+        name: snapshot.forager(number),
         total_attempts: row.total,
         attempts: row.listed,
         load: if summarized { row.load.means(end_ms - start_ms) } else { Vec::new() },

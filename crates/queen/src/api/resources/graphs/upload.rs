@@ -21,14 +21,14 @@ use crate::capacity::watermarks::Demand;
 const DEDUPLICATE_BYTES: usize = 16 << 10;
 
 /// How long a large graph may wait for a parsing permit, and then again for an upload permit.
-const TURN_WITHIN: Duration = Duration::from_secs(10);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait for the queens to decode the uploaded parts. After that the submission is proposed anyway, and
 /// delays the entries behind it.
-const DRAFTED_WITHIN: Duration = Duration::from_secs(20);
+const DRAFT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Number of parts proposed concurrently. Other writes queue behind them, for one second per part at 5 Mbit/s.
-const PARTS_AT_ONCE: usize = 2;
+const CONCURRENT_PARTS: usize = 2;
 
 impl Api {
     /// Commits the encoded graph `id` in parts of at most `part_bytes`, and returns whether it is new.
@@ -102,11 +102,11 @@ impl Api {
             .collect();
         stream::iter(missing)
             .map(|part| self.propose_unguarded(vec![part]))
-            .buffer_unordered(PARTS_AT_ONCE)
+            .buffer_unordered(CONCURRENT_PARTS)
             .try_for_each(async |_| Ok(()))
             .await?;
         // Waiting is only an optimization: a queen that has not decoded the graph yet delays `apply` until it has.
-        let _ = timeout(DRAFTED_WITHIN, self.shared.replica.drafted(upload)).await;
+        let _ = timeout(DRAFT_TIMEOUT, self.shared.replica.drafted(upload)).await;
         self.propose_graph(GraphSource::Uploaded { upload, parts: count }).await
     }
 
@@ -126,9 +126,9 @@ fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
     (hasher.finish(), bytes.chunks(part_bytes).map(Arc::from).collect())
 }
 
-/// Acquires a permit, or returns `overloaded` after `TURN_WITHIN`.
+/// Acquires a permit, or returns `overloaded` after `PERMIT_TIMEOUT`.
 pub(crate) async fn turn(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
-    match timeout(TURN_WITHIN, turns.clone().acquire_owned()).await {
+    match timeout(PERMIT_TIMEOUT, turns.clone().acquire_owned()).await {
         Ok(Ok(turn)) => Ok(turn),
         Ok(Err(_)) | Err(_) => {
             Err(Problem::overloaded("too many large graphs are waiting to be parsed: try again in a moment"))

@@ -8,21 +8,21 @@ use axum::Json;
 use axum::extract::{Path, State};
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::Picture;
-use crate::convert::{ToApi, moment};
+use crate::api::resources::graphs::snapshot::GraphSnapshot;
+use crate::convert::{ToApi, rfc3339};
 use crate::metrics::label;
 
 /// Lists the retained attempts of one instance, oldest first.
 pub(crate) async fn list(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<AttemptPage>, Problem> {
-    let picture = api.picture(&id)?;
-    let id = picture.instance_id(&node)?;
-    let Some(instance) = picture.graph.instance(id.node, id.index) else {
+    let snapshot = api.snapshot(&id)?;
+    let id = snapshot.instance_id(&node)?;
+    let Some(instance) = snapshot.graph.instance(id.node, id.index) else {
         return Ok(Json(AttemptPage { attempts: Vec::new(), older: Vec::new() }));
     };
     let older = instance.older.as_deref().map(|older| {
@@ -33,23 +33,23 @@ pub(crate) async fn list(
         };
         older.endings().map(view).collect()
     });
-    let mut attempts: Vec<AttemptView> = instance.closed.iter().map(|attempt| closed(&picture, attempt)).collect();
-    attempts.extend(api.open_attempts(&picture, id));
+    let mut attempts: Vec<AttemptView> = instance.closed.iter().map(|attempt| closed(&snapshot, attempt)).collect();
+    attempts.extend(api.open_attempts(&snapshot, id));
     attempts.sort_by_key(|view| view.fence);
     Ok(Json(AttemptPage { attempts, older: older.unwrap_or_default() }))
 }
 
-fn closed(picture: &Picture, attempt: &ClosedAttempt) -> AttemptView {
+fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {
     let AttemptTimes { assigned_at, started_at } = attempt.times;
     AttemptView {
         fence: attempt.fence.0,
         epoch: attempt.epoch.0,
-        forager: picture.forager(attempt.forager),
+        forager: snapshot.forager(attempt.forager),
         state: attempt.ending.to_api().into(),
         manner: label::manner(attempt.ending).map(str::to_owned),
-        assigned_at: moment(assigned_at),
-        started_at: started_at.map(moment),
-        closed_at: Some(moment(attempt.closed_at)),
+        assigned_at: rfc3339(assigned_at),
+        started_at: started_at.map(rfc3339),
+        closed_at: Some(rfc3339(attempt.closed_at)),
         message: attempt.message.as_deref().map(str::to_owned),
         decided: attempt.decided.as_deref().map(decided),
     }
@@ -57,23 +57,23 @@ fn closed(picture: &Picture, attempt: &ClosedAttempt) -> AttemptView {
 
 fn decided(decided: &Decided) -> DecidedView {
     let Decided { verdict, by, why, at } = decided;
-    DecidedView { verdict: verdict.to_api().into(), by: by.to_string(), why: why.to_string(), at: moment(*at) }
+    DecidedView { verdict: verdict.to_api().into(), by: by.to_string(), why: why.to_string(), at: rfc3339(*at) }
 }
 
 impl Api {
-    fn open_attempts(&self, picture: &Picture, instance: InstanceId) -> Vec<AttemptView> {
-        let open = picture.graph.instance(instance.node, instance.index).map(|one| one.open.clone());
+    fn open_attempts(&self, snapshot: &GraphSnapshot, instance: InstanceId) -> Vec<AttemptView> {
+        let open = snapshot.graph.instance(instance.node, instance.index).map(|one| one.open.clone());
         self.shared.replica.read(|state| {
             let view = |open: antfarm_scheduler::OpenAttempt| {
                 let attempt = state.forager(open.forager)?.attempt(&AttemptId { instance, fence: open.fence })?;
                 Some(AttemptView {
                     fence: open.fence.0,
                     epoch: attempt.epoch.0,
-                    forager: picture.forager(open.forager),
+                    forager: snapshot.forager(open.forager),
                     state: AttemptState::Open.into(),
                     manner: None,
-                    assigned_at: moment(attempt.times.assigned_at),
-                    started_at: attempt.times.started_at.map(moment),
+                    assigned_at: rfc3339(attempt.times.assigned_at),
+                    started_at: attempt.times.started_at.map(rfc3339),
                     closed_at: None,
                     message: None,
                     decided: None,

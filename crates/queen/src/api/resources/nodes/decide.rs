@@ -12,7 +12,7 @@ use axum::extract::{Path, State};
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
+use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::Problem;
 use crate::config::Size;
 
@@ -23,13 +23,13 @@ const MAX_TEXT_BYTES: usize = 1_024;
 pub(crate) async fn post(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<DecidedNode>, Problem> {
     let request: DecideRequest = json(&body)?;
-    let picture = api.picture(&id)?;
-    let (place, instance) = (picture.place(&node)?, picture.instance_id(&node)?);
-    drop(picture);
+    let snapshot = api.snapshot(&id)?;
+    let (place, instance) = (snapshot.place(&node)?, snapshot.instance_id(&node)?);
+    drop(snapshot);
     let verdict = match (request.verdict, request.result) {
         (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
         (Requested::Fail, None) => Verdict::Fail,
@@ -57,8 +57,8 @@ pub(crate) async fn post(
         why: short("why", &request.why, "no reason was given")?,
     };
     let reply = api.propose(Command::Decide(decision)).await?;
-    let picture = api.picture(&id)?;
-    Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: picture.detailed_node_view(place) }))
+    let snapshot = api.snapshot(&id)?;
+    Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: snapshot.detailed_node_view(place) }))
 }
 
 impl Api {

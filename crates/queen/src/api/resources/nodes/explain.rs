@@ -9,10 +9,10 @@ use axum::extract::{Path, State};
 
 use super::wording::for_display;
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::Place;
-use crate::convert::{ToApi, moment};
+use crate::convert::{ToApi, rfc3339};
 
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
     queens that all restarted without their data";
@@ -27,21 +27,21 @@ const AVOID_MASKING: &str = "if the result was not meant to hold the secret, use
 pub(crate) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Json<ExplanationView>, Problem> {
-    let picture = api.picture(&id)?;
-    let place = picture.place(&node)?;
-    let (liveness, now) = api.hearing().ok_or_else(Problem::no_leader)?;
+    let snapshot = api.snapshot(&id)?;
+    let place = snapshot.place(&node)?;
+    let (liveness, now) = api.published_liveness().ok_or_else(Problem::no_leader)?;
     let (instance, name, found, is_masked) = api
-        .look(picture, move |picture| {
-            let graph = &picture.graph;
+        .build_view(snapshot, move |snapshot| {
+            let graph = &snapshot.graph;
             let index = place.index.unwrap_or_else(|| {
                 let instances = (0..).map_while(|index| graph.instance(place.node, index));
                 most_relevant(instances.map(|one| (graph.state_of(one), one.has_masked_result())))
             });
             let instance = InstanceId { graph: graph.no, node: place.node, index };
             let state = graph.instance(place.node, index).map(|one| graph.state_of(one));
-            let name = picture.name(Place { index: Some(index), ..place });
+            let name = snapshot.name(Place { index: Some(index), ..place });
             let is_masked = graph.instance(place.node, index).is_some_and(Instance::has_masked_result);
             (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked)
         })
@@ -62,7 +62,7 @@ pub(crate) async fn show(
         reason: explained.reason.to_api().into(),
         explanation: for_display(&explained.to_string()),
         change: explained.change(),
-        deadline: explained.deadline.map(moment),
+        deadline: explained.deadline.map(rfc3339),
         foragers: foragers.collect(),
     };
     if explained.reason.to_api() == Reason::NoForagerWithTool

@@ -10,7 +10,7 @@ use axum::Json;
 use axum::extract::{Path, State};
 
 use crate::api::Api;
-use crate::api::http::extract::Asked;
+use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::sessions::ForagerLog;
 
@@ -18,7 +18,7 @@ use crate::sessions::ForagerLog;
 pub(crate) async fn show(
     State(api): State<Api>,
     Path((id, node, fence)): Path<(String, String, u64)>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<String, Problem> {
     let source = api.log_source(&id, &node, fence)?;
     let (mut log, mut offset) = (String::new(), 0);
@@ -40,7 +40,7 @@ pub(crate) async fn show(
 pub(crate) async fn read(
     State(api): State<Api>,
     Path((id, node, fence)): Path<(String, String, u64)>,
-    Asked(query): Asked<LogQuery>,
+    Params(query): Params<LogQuery>,
 ) -> Result<Json<LogChunkView>, Problem> {
     let source = api.log_source(&id, &node, fence)?;
     Ok(Json(source.read(&api, query.offset.unwrap_or(0)).await))
@@ -56,9 +56,9 @@ struct Source {
 
 impl Api {
     fn log_source(&self, graph: &str, node: &str, fence: u64) -> Result<Source, Problem> {
-        let picture = self.picture(graph)?;
-        let attempt = AttemptId { instance: picture.instance_id(node)?, fence: Fence(fence) };
-        let found = picture.graph.instance(attempt.instance.node, attempt.instance.index).and_then(|instance| {
+        let snapshot = self.snapshot(graph)?;
+        let attempt = AttemptId { instance: snapshot.instance_id(node)?, fence: Fence(fence) };
+        let found = snapshot.graph.instance(attempt.instance.node, attempt.instance.index).and_then(|instance| {
             let open = instance.open.iter().map(|open| (open.fence, open.forager, true));
             let closed = instance.closed.iter().map(|closed| (closed.fence, closed.forager, false));
             open.chain(closed).find(|(fence, ..)| *fence == attempt.fence)
@@ -68,7 +68,7 @@ impl Api {
                 "{node} has no recorded attempt with fencing token {fence}: `antfarm node show` lists its attempts"
             ))
         })?;
-        Ok(Source { attempt, is_open, forager, forager_name: picture.forager(forager) })
+        Ok(Source { attempt, is_open, forager, forager_name: snapshot.forager(forager) })
     }
 }
 

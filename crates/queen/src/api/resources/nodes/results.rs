@@ -9,9 +9,9 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 
 use crate::api::Api;
-use crate::api::http::extract::{Asked, page_limit};
+use crate::api::http::extract::{Params, page_limit};
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::{Picture, Place};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, Place};
 
 /// Maximum total size of the results in a page or an array's list. The first result of a page may exceed it.
 const MAX_BYTES: usize = 8 << 20;
@@ -20,28 +20,28 @@ const MAX_BYTES: usize = 8 << 20;
 pub(crate) async fn show(
     State(api): State<Api>,
     Path((id, node)): Path<(String, String)>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
 ) -> Result<Response, Problem> {
-    let picture = api.picture(&id)?;
-    let place = picture.place(&node)?;
-    let json = api.look(picture, move |picture| result(picture, place)).await?;
+    let snapshot = api.snapshot(&id)?;
+    let place = snapshot.place(&node)?;
+    let json = api.build_view(snapshot, move |snapshot| result(snapshot, place)).await?;
     Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
 }
 
-fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
+fn result(snapshot: &GraphSnapshot, place: Place) -> Result<String, Problem> {
     let one = |index| {
-        let instance = picture.graph.instance(place.node, index);
+        let instance = snapshot.graph.instance(place.node, index);
         let result = instance.and_then(|instance| instance.result());
         result.ok_or_else(|| {
-            let state = instance.map_or(InstanceState::Waiting, |instance| picture.graph.state_of(instance));
-            let name = picture.name(Place { index: Some(index), ..place });
+            let state = instance.map_or(InstanceState::Waiting, |instance| snapshot.graph.state_of(instance));
+            let name = snapshot.name(Place { index: Some(index), ..place });
             Problem::conflict(format!("{name} has no result: it is {state}; `antfarm node explain` shows why"))
         })
     };
     if let Some(index) = place.index {
         return one(index).map(ToString::to_string);
     }
-    let count = picture.graph.instance_count(place.node);
+    let count = snapshot.graph.instance_count(place.node);
     let mut list = String::from("[");
     for index in 0..count {
         if index > 0 {
@@ -63,19 +63,19 @@ fn result(picture: &Picture, place: Place) -> Result<String, Problem> {
 pub(crate) async fn list(
     State(api): State<Api>,
     Path(id): Path<String>,
-    Asked(page): Asked<Page>,
+    Params(page): Params<Page>,
 ) -> Result<Json<ResultPage>, Problem> {
     let limit = page_limit(&page)?;
     if page.state.is_some() {
         return Err(Problem::bad_request("state is not a valid filter here: only succeeded instances have a result"));
     }
-    let picture = api.picture(&id)?;
-    let after = page.after.as_deref().map(|after| picture.instance_id(after)).transpose()?;
+    let snapshot = api.snapshot(&id)?;
+    let after = page.after.as_deref().map(|after| snapshot.instance_id(after)).transpose()?;
     let after = after.map(|after| (after.node, Some(after.index)));
-    let answer = api.look(picture, move |picture| {
+    let answer = api.build_view(snapshot, move |snapshot| {
         let (mut results, mut bytes, mut next) = (Vec::<ResultView>::new(), 0, None);
         let later =
-            picture.instances().filter(|(place, _)| after.is_none_or(|after| (place.node, place.index) > after));
+            snapshot.instances().filter(|(place, _)| after.is_none_or(|after| (place.node, place.index) > after));
         for (place, instance) in later {
             let Some(result) = instance.result() else { continue };
             if results.len() == limit || (bytes > 0 && bytes + result.len() > MAX_BYTES) {
@@ -83,7 +83,7 @@ pub(crate) async fn list(
                 break;
             }
             bytes += result.len();
-            results.push(ResultView { id: picture.name(place), result: JsonText::shared(result.clone()) });
+            results.push(ResultView { id: snapshot.name(place), result: JsonText::shared(result.clone()) });
         }
         ResultPage { results, next }
     });

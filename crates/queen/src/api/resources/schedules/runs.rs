@@ -14,23 +14,23 @@ use tokio::time::{Instant, timeout_at};
 
 use super::schedule_id;
 use crate::api::Api;
-use crate::api::http::extract::{Asked, json};
+use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::Problem;
 
 /// How long a trigger waits for its run to start, so that the client can read the graph immediately.
-const START_WITHIN: Duration = Duration::from_secs(1);
+const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn trigger(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<TriggeredRun>, Problem> {
     let (id, TriggerRequest { request_id }) = (schedule_id(&id)?, json(&body)?);
     let request = request_id.unwrap_or_else(|| api.shared.env.random());
     let command = Command::Schedule(ScheduleCommand::Trigger { id: id.clone(), request });
     let Reply::Triggered { run, new } = api.propose(command).await? else { return Err(Problem::outcome_unknown()) };
-    let (mut applied, deadline) = (api.shared.replica.applied(), Instant::now() + START_WITHIN);
+    let (mut applied, deadline) = (api.shared.replica.applied(), Instant::now() + START_TIMEOUT);
     loop {
         applied.mark_unchanged();
         let schedule = api.schedule(&id)?;
@@ -45,7 +45,7 @@ pub(crate) async fn trigger(
 pub(crate) async fn backfill(
     State(api): State<Api>,
     Path(id): Path<String>,
-    _: Asked<NoQuery>,
+    _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<Backfilled>, Problem> {
     let (id, request): (_, BackfillRequest) = (schedule_id(&id)?, json(&body)?);

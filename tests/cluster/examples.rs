@@ -1,5 +1,10 @@
 //! The examples behave as their comments describe, with the tools that ship with them.
 
+mod etl;
+mod first_hour;
+mod http_batch;
+mod map_reduce;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -7,8 +12,8 @@ use antfarm_testkit::{Command, Finished, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::dev_cluster::Dev;
-use crate::given::SOON;
+use crate::support::dev_cluster::Dev;
+use crate::support::given::SOON;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package stands in the workspace").to_owned()

@@ -1,5 +1,12 @@
 //! Code shared by the queen and forager daemons: options, configuration, threads and exiting with the parent.
 
+pub(crate) mod data_dir;
+pub(crate) mod huge_pages;
+pub(crate) mod log;
+pub(crate) mod log_fields;
+pub(crate) mod pid_1;
+pub(crate) mod process_fault;
+
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,10 +23,10 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use toml::{Table, Value};
 
+use crate::daemon::log::LogArgs;
 use crate::exit::{Exit, Stop};
-use crate::log::LogArgs;
-use crate::source::Source;
-use crate::{home, toml_lines};
+use crate::input::source::Source;
+use crate::input::{home, toml_lines};
 
 /// How long a daemon may take to shut down after its parent exits. Then the process exits unconditionally.
 const ORPHAN_GRACE: Duration = Duration::from_secs(6);

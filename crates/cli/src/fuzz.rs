@@ -4,8 +4,8 @@ use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Name, document};
 use serde_json::Map;
 
-use crate::tools_file;
-use crate::wfformat::{Conversion, is_wfformat};
+use crate::input::tools_file;
+use crate::input::wfformat::{Conversion, is_wfformat};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 

@@ -1,38 +1,17 @@
 //! The `antfarm` binary: the cluster's daemons and its command-line client.
 
-mod body;
 mod cli;
 mod commands;
-mod conversion_args;
 mod daemon;
-mod data_dir;
 mod dev;
-mod excerpt;
-mod fate;
-mod faults;
 mod fence;
 #[cfg(test)]
 mod fuzz;
-mod graph_file;
 mod help;
-mod hints;
-mod home;
-mod huge_pages;
-mod init;
-mod log;
-mod log_fields;
+mod input;
+mod output;
 mod pages;
 mod pki;
-mod process_fault;
-mod programs;
-mod run_args;
-mod schedule_file;
-mod source;
-mod toml_lines;
-mod tools_file;
-mod watch;
-mod wfformat;
-mod words;
 
 use std::process::ExitCode;
 
@@ -50,7 +29,7 @@ fn main() -> ExitCode {
     if commands::keeper::is_sentry() {
         return commands::keeper::Sentry::run().into();
     }
-    match init::run_if_pid_1() {
+    match daemon::pid_1::run_if_pid_1() {
         Ok(None) => {}
         Ok(Some(status)) => return status,
         Err(error) => {

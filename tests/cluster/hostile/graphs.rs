@@ -284,7 +284,7 @@ mod long_check {
             let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
             assert_eq!(answer.status, 201, "{}", answer.body);
             // The work budget spreads this over several entries.
-            antfarm_testkit::wait_until("all nodes to be ready", crate::given::GRAPH_WITHIN, || {
+            antfarm_testkit::wait_until("all nodes to be ready", crate::support::given::GRAPH_WITHIN, || {
                 let nodes = &cluster.graph("many")?["nodes"];
                 anyhow::ensure!(nodes["ready"] == 1_000_000, "{nodes}");
                 Ok(())

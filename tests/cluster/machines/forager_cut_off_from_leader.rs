@@ -4,8 +4,8 @@ use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::given::{SLACK_MS, now_ms};
 use crate::machines::site::{SOON, Site};
+use crate::support::given::{SLACK_MS, now_ms};
 
 /// The default lease of the guide's cluster.
 const LEASE_MS: u64 = 10_000;

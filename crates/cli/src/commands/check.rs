@@ -11,12 +11,12 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::run_args::ParamArgs;
-use crate::schedule_file::{FileFault, ScheduleSource};
-use crate::source::Source;
+use crate::input::run_args::ParamArgs;
+use crate::input::schedule_file::{FileFault, ScheduleSource};
+use crate::input::source::Source;
+use crate::input::tools_file;
+use crate::output::words;
 use crate::table;
-use crate::tools_file;
-use crate::words;
 
 /// Validate graphs and schedules without a cluster
 ///

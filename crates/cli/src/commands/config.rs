@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::console::Console;
 use crate::daemon::{ConfigText, key_and_value, uncovered_address};
 use crate::exit::Exit;
-use crate::programs;
+use crate::input::programs;
 
 /// Print or check the configuration of a daemon
 #[derive(Debug, Args)]

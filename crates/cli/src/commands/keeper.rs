@@ -8,8 +8,8 @@ use anyhow::Context;
 use clap::Args;
 use tokio::runtime::Builder;
 
+use crate::daemon::log::LogArgs;
 use crate::exit::Exit;
-use crate::log::LogArgs;
 
 /// Supervise a forager's programs (started by the forager)
 ///

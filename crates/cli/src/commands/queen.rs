@@ -12,11 +12,9 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 
 use crate::daemon::{self, ConsensusThreads, DaemonArgs, Orphaned};
-use crate::data_dir;
+use crate::daemon::{data_dir, huge_pages, process_fault};
 use crate::exit::Exit;
-use crate::huge_pages;
 use crate::interrupts::Interrupts;
-use crate::process_fault;
 
 /// File descriptors reserved for the log, snapshots and peers, besides those for clients and foragers.
 const OTHER_FILES: u64 = 256;

@@ -10,14 +10,12 @@ use serde_json::{Value, json};
 use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
-use crate::conversion_args::ConversionArgs;
 use crate::exit::{self, Exit, Stop};
-use crate::fate;
-use crate::graph_file::Submission;
-use crate::hints;
+use crate::input::conversion_args::ConversionArgs;
+use crate::input::graph_file::Submission;
+use crate::input::run_args::RunArgs;
 use crate::interrupts::unless_interrupted;
-use crate::run_args::RunArgs;
-use crate::watch;
+use crate::output::{hints, outcome, watch};
 
 /// Submit graphs
 ///
@@ -76,10 +74,10 @@ impl Submit {
                 let finished = unless_interrupted(console, &words, ended).await?;
                 let graph = &finished.graph;
                 if !console.json() {
-                    console.print(&fate::sentence(&finished))?;
+                    console.print(&outcome::sentence(&finished))?;
                     console.hint(&hints::of(graph));
                 }
-                worst = worst.max(fate::worst([graph]));
+                worst = worst.max(outcome::worst([graph]));
                 let document = documents.iter_mut().find(|document| document["id"] == *graph.id);
                 if let Some(document) = document {
                     document["graph"] = json!(finished);

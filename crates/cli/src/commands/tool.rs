@@ -15,9 +15,9 @@ use crate::commands::forager;
 use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::input::tools_file;
 use crate::pages;
 use crate::table::{self, Table};
-use crate::tools_file;
 
 /// Inspect and change tool manifests
 ///

@@ -11,12 +11,12 @@ use serde_json::{Value, json};
 use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
-use crate::fate::{self, Finished};
-use crate::graph_file::Submission;
+use crate::input::graph_file::Submission;
+use crate::input::tools_file::Tool;
+use crate::output::outcome::{self, Finished};
+use crate::output::watch;
 use crate::pages;
 use crate::table::shortened;
-use crate::tools_file::Tool;
-use crate::watch;
 
 /// How long to wait for the new cluster's first leader.
 const LEADER_WITHIN: Duration = Duration::from_secs(30);
@@ -100,7 +100,7 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
     if console.json() {
         console.result(&json!({"graphs": summaries}), String::new)?;
     }
-    let fate = fate::worst(&graphs);
+    let fate = outcome::worst(&graphs);
     if fate != Exit::Done {
         console.hint(LOOK_CLOSER);
     }
@@ -118,9 +118,9 @@ struct Summary {
 
 impl Summary {
     fn text(&self) -> String {
-        let mut text = fate::sentence(&self.finished);
+        let mut text = outcome::sentence(&self.finished);
         if let Some(attempts) = self.attempts {
-            let rate = fate::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
+            let rate = outcome::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
             let rate = rate.map_or(String::new(), |seconds| {
                 format!(", {:.0} nodes/s", f64::from(self.finished.graph.nodes.succeeded) / seconds)
             });
@@ -140,7 +140,7 @@ impl Summary {
             .collect();
         json!({
             "graph": self.finished,
-            "seconds": fate::seconds(&self.finished.graph),
+            "seconds": outcome::seconds(&self.finished.graph),
             "attempts": self.attempts,
             "results": results,
         })

@@ -6,7 +6,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use crate::exit::Stop;
-use crate::graph_file::Submission;
+use crate::input::graph_file::Submission;
 
 #[derive(Debug, Args)]
 pub(super) struct SchedulingArgs {

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::offline::{self, Summary};
 use crate::console::Console;
-use crate::data_dir::DataDir;
+use crate::daemon::data_dir::DataDir;
 use crate::exit::Exit;
 use crate::table::{self, Table};
 

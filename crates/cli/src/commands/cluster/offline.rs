@@ -15,8 +15,8 @@ use anyhow::Context;
 use clap::Args;
 use serde::Serialize;
 
+use crate::daemon::data_dir::DataDir;
 use crate::daemon::{ConfigText, key_and_value};
-use crate::data_dir::DataDir;
 use crate::exit::Stop;
 
 /// The configuration of the queen whose data a command changes.

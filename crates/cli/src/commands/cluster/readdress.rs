@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::offline;
 use crate::console::Console;
-use crate::data_dir::DataDir;
+use crate::daemon::data_dir::DataDir;
 use crate::exit::{Exit, Stop};
 use crate::table::Table;
 

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::offline;
 use super::restore::{Fences, Restored};
 use crate::console::Console;
-use crate::data_dir::DataDir;
+use crate::daemon::data_dir::DataDir;
 use crate::exit::{Exit, Stop};
 
 /// Rebuild a cluster that has lost its quorum from one surviving queen

@@ -8,9 +8,9 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::words;
 use crate::pages;
 use crate::table::{Table, shortened};
-use crate::words;
 
 /// List foragers in order of first registration
 ///

@@ -8,8 +8,8 @@ use clap::Args;
 use crate::commands::token::stamp;
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::words;
 use crate::table::{self, Table};
-use crate::words;
 
 /// Show a forager and its assigned attempts
 ///

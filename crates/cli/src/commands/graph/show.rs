@@ -8,11 +8,9 @@ use serde_json::json;
 use crate::commands::events::sentence;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::fate;
-use crate::hints;
+use crate::output::{hints, outcome, watch};
 use crate::pages;
 use crate::table::{self, Table};
-use crate::watch;
 
 /// The most nodes that are shown. `--state` narrows a longer list.
 const MAX_NODES: usize = 10_000;
@@ -122,7 +120,7 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     ];
     let counts: Vec<String> =
         states.iter().filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}")).collect();
-    let finished = match (&graph.finished_at, fate::seconds(graph)) {
+    let finished = match (&graph.finished_at, outcome::seconds(graph)) {
         (Some(at), Some(seconds)) => format!("{at}, after {seconds:.1} s"),
         (Some(at), None) => at.clone(),
         (None, _) => "not yet".to_owned(),
@@ -139,8 +137,8 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     ];
     rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
     let mut text = table::fields(&rows);
-    text.push_str(&fate::troubles(graph));
-    text.extend(report.and_then(|report| report.masked_results.as_ref()).map(fate::masking));
+    text.push_str(&outcome::troubles(graph));
+    text.extend(report.and_then(|report| report.masked_results.as_ref()).map(outcome::masking));
     text
 }
 

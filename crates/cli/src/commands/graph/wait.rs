@@ -6,10 +6,8 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::fate;
-use crate::hints;
 use crate::interrupts::unless_interrupted;
-use crate::watch;
+use crate::output::{hints, outcome, watch};
 
 /// Wait for graphs to finish; the exit status reports the outcome
 ///
@@ -35,9 +33,9 @@ pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Co
         let ended = async { watch::until_ended(client.watch_graph(id).await?, client, console).await };
         graphs.push(unless_interrupted(console, &words, ended).await?);
     }
-    console.result(&json!({"graphs": graphs}), || graphs.iter().map(fate::sentence).collect())?;
+    console.result(&json!({"graphs": graphs}), || graphs.iter().map(outcome::sentence).collect())?;
     for finished in &graphs {
         console.hint(&hints::of(&finished.graph));
     }
-    Ok(fate::worst(graphs.iter().map(|finished| &finished.graph)))
+    Ok(outcome::worst(graphs.iter().map(|finished| &finished.graph)))
 }

@@ -8,9 +8,8 @@ use clap::Args;
 use super::NodePath;
 use crate::console::Console;
 use crate::escape;
-use crate::excerpt;
 use crate::exit::Exit;
-use crate::hints;
+use crate::output::{excerpt, hints};
 
 /// Explain why a node is in its state, and what would change it
 ///
@@ -40,7 +39,7 @@ impl Explain {
 
 fn text(explained: &ExplanationView) -> String {
     let ExplanationView { id, state, explanation, .. } = explained;
-    let mut text = format!("{id} {}: {}\n", crate::words::is_in(state), escape::indented(explanation));
+    let mut text = format!("{id} {}: {}\n", crate::output::words::is_in(state), escape::indented(explanation));
     let mut line = |name: &str, value: &Option<String>| {
         text.extend(value.iter().map(|value| format!("  {name}: {}\n", escape::indented(value))));
     };

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::NodePath;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
-use crate::{hints, words};
+use crate::output::{hints, words};
 
 /// Print or follow the log of a node
 ///

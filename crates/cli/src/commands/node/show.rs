@@ -9,8 +9,8 @@ use super::NodePath;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::Exit;
+use crate::output::words;
 use crate::table::{self, Table, shortened};
-use crate::words;
 
 /// The most characters of arguments and results in text output.
 const MOST_JSON: usize = 2_000;

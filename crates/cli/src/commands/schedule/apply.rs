@@ -12,9 +12,9 @@ use super::show::next_run;
 use crate::commands::check::now;
 use crate::console::Console;
 use crate::exit::Stop;
-use crate::run_args::ParamArgs;
-use crate::schedule_file::{self, FileFault, ScheduleSource};
-use crate::source::Source;
+use crate::input::run_args::ParamArgs;
+use crate::input::schedule_file::{self, FileFault, ScheduleSource};
+use crate::input::source::Source;
 
 /// Create or change schedules
 ///

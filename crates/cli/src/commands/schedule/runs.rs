@@ -6,7 +6,8 @@ use clap::Args;
 
 use crate::console::Console;
 use crate::exit::Stop;
-use crate::{table, words};
+use crate::output::words;
+use crate::table;
 
 /// Run a schedule's graph now
 ///

@@ -6,9 +6,9 @@ use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
+use crate::output::words;
 use crate::pages;
 use crate::table::{self, Table};
-use crate::words;
 
 /// List schedules
 ///

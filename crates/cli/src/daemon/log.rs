@@ -1,0 +1,126 @@
+//! The log of a queen, forager or keeper on standard error, as text or JSON.
+
+use std::io::{self, IsTerminal, Write};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use antfarm_cli_support::logging::{LOG, LOG_FORMAT, LOG_MONOTONIC};
+use antfarm_env::SystemClocks;
+use anyhow::Context;
+use clap::{Args, ValueEnum};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+
+use crate::daemon::log_fields::EscapedFields;
+use crate::escape;
+use crate::exit::Exit;
+
+/// The target of the last record of a process that fails. `RUST_LOG` cannot hide it.
+const FATAL: &str = "fatal";
+
+/// The log options of a daemon.
+#[derive(Debug, Args)]
+pub(crate) struct LogArgs {
+    /// Format of the log
+    #[arg(long, value_name = "FORMAT", env = LOG_FORMAT, default_value = "text")]
+    log_format: Format,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Format {
+    /// One line of text per record
+    Text,
+    /// One JSON object per line
+    Json,
+}
+
+impl LogArgs {
+    /// Starts the log and runs `daemon`. In JSON, its error or panic becomes a record too.
+    pub(crate) fn run(&self, daemon: impl FnOnce() -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
+        let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
+        let timer = Timer { is_monotonic: std::env::var_os(LOG_MONOTONIC).is_some() };
+        // Reporting a failed write, such as on a full disk, would write to standard error again and end the process.
+        let log = tracing_subscriber::fmt().log_internal_errors(false).with_timer(timer);
+        match self.log_format {
+            Format::Text => {
+                let log = log.with_env_filter(filter).with_ansi(io::stderr().is_terminal());
+                log.fmt_fields(EscapedFields).with_writer(io::stderr).init();
+                daemon()
+            }
+            Format::Json => {
+                let filter = filter.add_directive(format!("{FATAL}=error").parse()?);
+                let log = log.json().with_span_list(false).with_env_filter(filter);
+                log.with_writer(|| EscapedJson(io::stderr())).init();
+                std::panic::set_hook(Box::new(|panic| tracing::error!(target: FATAL, "{panic}")));
+                daemon().or_else(|error| {
+                    tracing::error!(target: FATAL, "{}", crate::exit::describe(&error));
+                    Ok(Exit::of(&error))
+                })
+            }
+        }
+    }
+
+    /// Puts the format into the environment, from which the keeper inherits it.
+    ///
+    /// Safe Rust cannot change a process's environment, so this executes the same command line again if necessary.
+    pub(crate) fn export(&self) -> anyhow::Result<()> {
+        let name = match self.log_format {
+            Format::Text => "text",
+            Format::Json => "json",
+        };
+        if std::env::var_os(LOG_FORMAT).unwrap_or_else(|| "text".into()) == name {
+            return Ok(());
+        }
+        let mut arguments = std::env::args_os();
+        let mut again = Command::new(std::env::current_exe().context("cannot find this program in /proc")?);
+        again.arg0(arguments.next().unwrap_or_default()).args(arguments).env(LOG_FORMAT, name);
+        Err(again.exec()).context("cannot execute this program with the log format in its environment")
+    }
+}
+
+struct Timer {
+    is_monotonic: bool,
+}
+
+impl FormatTime for Timer {
+    fn format_time(&self, writer: &mut Writer<'_>) -> std::fmt::Result {
+        if self.is_monotonic {
+            write!(writer, "{}", SystemClocks::monotonic().as_micros())
+        } else {
+            SystemTime.format_time(writer)
+        }
+    }
+}
+
+/// Also escapes the control characters that JSON allows unescaped. Each write is one whole record.
+struct EscapedJson<W>(W);
+
+impl<W: Write> Write for EscapedJson<W> {
+    fn write(&mut self, record: &[u8]) -> io::Result<usize> {
+        self.0.write_all(escape::text(&String::from_utf8_lossy(record)).as_bytes())?;
+        Ok(record.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_one_printable_line_that_keeps_its_values() {
+        let (file, path) = tempfile::NamedTempFile::new().expect("a temporary file").into_parts();
+        let log = tracing_subscriber::fmt().json().with_writer(std::sync::Mutex::new(EscapedJson(file))).finish();
+        let remote = "\"}\n{\"forged\r\n\x1b[2J\x7f\u{9b}\u{2028}\u{202e}";
+        tracing::subscriber::with_default(log, || tracing::warn!(%remote, level = 2, "{remote}"));
+        let log = std::fs::read_to_string(path).expect("it was written");
+        assert!(log.trim_end().bytes().all(|byte| matches!(byte, b' '..=b'~')), "{log:?}");
+        let record: serde_json::Value = log.parse().expect("it is JSON");
+        assert_eq!(record["level"], "WARN");
+        assert_eq!(record["fields"], serde_json::json!({"message": remote, "remote": remote, "level": 2}));
+    }
+}

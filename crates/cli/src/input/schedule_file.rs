@@ -1,0 +1,100 @@
+//! Loads a schedule file together with the graph file that it names.
+
+use std::path::Path;
+
+use antfarm_model::document::{Format, ReadOptions, ScheduleFile};
+use antfarm_model::{Fault, Limits, Schedule, Timing, WallTime, Workflow};
+use serde_json::json;
+
+use crate::input::error_positions;
+use crate::input::source::Source;
+
+/// The texts of a schedule.
+pub(crate) struct ScheduleSource {
+    schedule: Source,
+    options: ReadOptions,
+    /// The graph file with its format, or the reason why it cannot be read. `None` if the graph is inline.
+    graph: Option<anyhow::Result<(Source, Format)>>,
+}
+
+/// An error and the name of the file that its position refers to.
+pub(crate) type FileFault = (String, Fault);
+
+impl ScheduleSource {
+    /// Reads the graph file, if there is one. `schedule` is the content of `path`.
+    pub(crate) fn new(path: &Path, schedule: Source, options: ReadOptions) -> Self {
+        let file = ScheduleFile::parse(&schedule.bytes, &Limits::default(), options.format).ok();
+        let graph = file.as_ref().and_then(ScheduleFile::graph_path).map(|relative| {
+            let directory = path.parent().filter(|_| relative != "-").unwrap_or(Path::new("."));
+            let path = directory.join(relative);
+            let extension = path.extension().and_then(|extension| extension.to_str());
+            Ok((Source::read(&path)?, extension.map_or(Format::Detect, Format::of_extension)))
+        });
+        Self { schedule, options, graph }
+    }
+
+    /// The schedule file's name in messages.
+    pub(crate) fn name(&self) -> &str {
+        &self.schedule.name
+    }
+
+    /// The schedule and the graph of its first run after `now`. Tools are not checked.
+    pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, Workflow), Vec<FileFault>> {
+        let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
+        let checked = self.parse()?.check(&Limits::default(), &self.options, &next_time);
+        checked.map_err(|faults| faults.into_iter().map(|fault| self.in_file(fault)).collect())
+    }
+
+    /// Finds the file and the position of an error that has only a path.
+    pub(crate) fn locate(&self, path: String, message: String) -> FileFault {
+        let position = self.parse().ok().and_then(|file| error_positions::position(file.tree(), &path));
+        self.in_file(Fault { path, position, message })
+    }
+
+    /// The parsed schedule, with its graph inline.
+    pub(crate) fn parse(&self) -> Result<ScheduleFile<'_>, Vec<FileFault>> {
+        let named = |name: &str, faults: Vec<Fault>| {
+            faults.into_iter().map(|fault| (name.to_owned(), fault)).collect::<Vec<_>>()
+        };
+        let limits = Limits::default();
+        let mut file = ScheduleFile::parse(&self.schedule.bytes, &limits, self.options.format)
+            .map_err(|faults| named(self.name(), faults))?;
+        match &self.graph {
+            Some(Ok((graph, format))) => {
+                file.set_graph(&graph.bytes, &limits, *format).map_err(|faults| named(&graph.name, faults))?;
+            }
+            Some(Err(error)) => {
+                let position = file.graph().map(|graph| graph.position);
+                let fault = Fault { path: "graph".to_owned(), position, message: error.to_string() };
+                return Err(named(self.name(), vec![fault]));
+            }
+            None => {}
+        }
+        Ok(file)
+    }
+
+    /// Attributes an error under `graph` to the graph file, if there is one.
+    pub(crate) fn in_file(&self, fault: Fault) -> FileFault {
+        let rest = fault.path.strip_prefix("graph").filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']));
+        match (&self.graph, rest) {
+            (Some(Ok((graph, _))), Some(rest)) => {
+                (graph.name.clone(), Fault { path: rest.trim_start_matches('.').to_owned(), ..fault })
+            }
+            _ => (self.schedule.name.clone(), fault),
+        }
+    }
+}
+
+/// The request body that applies `schedule`.
+pub(crate) fn body(schedule: &Schedule) -> String {
+    let (key, timing) = match &schedule.timing {
+        Timing::Cron(expression) => ("cron", expression.to_string()),
+        Timing::Every(span) => ("every", span.to_string()),
+    };
+    let fields = json!({
+        key: timing, "timezone": schedule.timezone, "overlap": schedule.overlap.as_str(),
+        "catch_up": schedule.catch_up.as_str(), "params": schedule.params,
+    });
+    // The graph is spliced in as text, which keeps the order of its nodes.
+    format!("{{\"graph\":{},{}", schedule.graph, &fields.to_string()[1..])
+}

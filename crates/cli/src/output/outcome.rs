@@ -1,0 +1,75 @@
+//! Maps a finished graph to a summary and an exit status.
+
+use antfarm_client::views::{GraphView, MaskedResults, TroubleView};
+use antfarm_model::WallTime;
+use serde::Serialize;
+
+use crate::exit::Exit;
+use crate::output::excerpt;
+
+/// A graph that has finished.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Finished {
+    #[serde(flatten)]
+    pub(crate) graph: GraphView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) masked_results: Option<MaskedResults>,
+}
+
+/// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each problem. Ends with a line break.
+pub(crate) fn sentence(Finished { graph, masked_results }: &Finished) -> String {
+    let nodes = &graph.nodes;
+    let others = [
+        (nodes.failed, "failed"),
+        (nodes.expired, "expired"),
+        (nodes.cancelled, "cancelled"),
+        (nodes.skipped, "skipped"),
+        (nodes.needs_decision, "in need of a decision"),
+    ];
+    let others = others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}"));
+    let time = seconds(graph).map_or(String::new(), |seconds| format!(", in {seconds:.1} s"));
+    let mut text = format!("{} {}: {} of {} nodes succeeded", graph.id, graph.state, nodes.succeeded, nodes.total);
+    text.extend(others);
+    text.push_str(&time);
+    text.push('\n');
+    text.push_str(&troubles(graph));
+    text.extend(masked_results.as_ref().map(masking));
+    text
+}
+
+/// A line that names the first instances whose results masking changed.
+pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
+    let more = count.saturating_sub(first.len());
+    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    let results = if *count == 1 { "result" } else { "results" };
+    format!("  masking changed the {results} of {}{more}: a secret was replaced by ***\n", first.join(", "))
+}
+
+/// A line for each of the first instances that did not succeed, with the reason.
+pub(crate) fn troubles(graph: &GraphView) -> String {
+    let trouble = |trouble: &TroubleView| {
+        let unsaid = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
+        let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(unsaid), &graph.id, &trouble.id);
+        let why = why.replace('\n', "\n    ");
+        format!("  {} {}: {why}\n", trouble.id, trouble.state)
+    };
+    let all = graph.nodes.failed + graph.nodes.expired + graph.nodes.needs_decision;
+    let more = (all as usize).saturating_sub(graph.troubles.len());
+    let more = (more > 0 && !graph.troubles.is_empty())
+        .then(|| format!("  and {more} more; `antfarm graph show {} --state failed` lists failures\n", graph.id));
+    graph.troubles.iter().map(trouble).chain(more).collect()
+}
+
+/// From the submission to the end, by the cluster's clock.
+pub(crate) fn seconds(graph: &GraphView) -> Option<f64> {
+    let begin: WallTime = graph.submitted_at.parse().ok()?;
+    let end: WallTime = graph.finished_at.as_ref()?.parse().ok()?;
+    #[expect(clippy::cast_precision_loss, reason = "for people")]
+    Some(end.0.saturating_sub(begin.0) as f64 / 1_000.0)
+}
+
+/// The worst exit status among finished graphs.
+pub(crate) fn worst<'g>(graphs: impl IntoIterator<Item = &'g GraphView>) -> Exit {
+    let succeeded = graphs.into_iter().all(|graph| graph.state == "succeeded");
+    if succeeded { Exit::Done } else { Exit::Failed }
+}

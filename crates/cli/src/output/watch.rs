@@ -1,0 +1,99 @@
+//! Waits for graphs to finish, and shows their progress.
+
+use std::fmt::Write as _;
+
+use antfarm_client::views::GraphView;
+use antfarm_client::{Client, ClientError, GraphWatch, Seen};
+use tokio::time::{Instant, sleep_until};
+
+use crate::console::Console;
+use crate::output::outcome::Finished;
+
+/// The width of the progress bar.
+const BAR_CELLS: u64 = 24;
+
+/// Waits until a graph ends. An election only delays the wait.
+pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
+    let graph = each_seen(watch, console, true, |_, _| Ok(())).await?;
+    Ok(finished(graph, client, console).await)
+}
+
+/// Adds what a watch does not see. The graph's outcome is known by now, so an error here must not change the exit status.
+pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Console) -> Finished {
+    let masked_results = match client.graph_report(&graph.id).await {
+        Ok(report) => report.masked_results.filter(|_| report.details.graph.number == graph.number),
+        Err(ClientError::Refused(problem)) if problem.status == 404 => None, // removed, with its results
+        Err(error) => {
+            console.tell(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
+            None
+        }
+    };
+    Finished { graph, masked_results }
+}
+
+/// Waits until a graph ends, and calls `hand_on` with each update and the current graph. Progress is always shown on a
+/// terminal, and elsewhere only if `plain` is set.
+pub(crate) async fn each_seen(
+    mut watch: GraphWatch,
+    console: &Console,
+    plain: bool,
+    mut hand_on: impl FnMut(&GraphView, &Seen) -> anyhow::Result<()>,
+) -> anyhow::Result<GraphView> {
+    let shows = plain || console.is_terminal();
+    let mut draw_at = Some(Instant::now()).filter(|_| shows && watch.graph().finished_at.is_none());
+    let mut drawn_at = Instant::now();
+    loop {
+        tokio::select! {
+            biased; // otherwise a flood of changes could starve the redraw
+            () = at(draw_at) => {
+                console.progress(&line(watch.graph(), console.is_terminal()));
+                (draw_at, drawn_at) = (None, Instant::now());
+            }
+            seen = watch.next() => {
+                let Some(seen) = seen? else { break };
+                hand_on(watch.graph(), &seen)?;
+                if shows {
+                    draw_at.get_or_insert(drawn_at + console.progress_every());
+                }
+            }
+        }
+    }
+    console.end_progress();
+    Ok(watch.graph().clone())
+}
+
+/// Sleeps until `time`, or forever if it is `None`.
+async fn at(time: Option<Instant>) {
+    match time {
+        Some(time) => sleep_until(time).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// A graph's progress line.
+fn line(graph: &GraphView, bar: bool) -> String {
+    let nodes = &graph.nodes;
+    let ended = nodes.succeeded + nodes.failed + nodes.expired + nodes.cancelled + nodes.skipped;
+    let mut text = String::new();
+    if bar {
+        let cells = (u64::from(ended) * BAR_CELLS).checked_div(nodes.total.into()).unwrap_or(0);
+        let filled = usize::try_from(cells).unwrap_or(0);
+        let empty = usize::try_from(BAR_CELLS - cells).unwrap_or(0);
+        text = format!("[{}{}] ", "#".repeat(filled), "-".repeat(empty));
+    }
+    let _ = write!(text, "{}: {ended} of {} nodes ended", graph.id, nodes.total); // cannot fail
+    let states = [
+        (nodes.running, "running"),
+        (nodes.ready + nodes.assigned, "ready"),
+        (nodes.waiting, "waiting"),
+        (nodes.failed, "failed"),
+        (nodes.needs_decision, "in need of a decision (`antfarm node decide`)"),
+    ];
+    for (count, what) in states.iter().filter(|(count, _)| *count > 0) {
+        let _ = write!(text, ", {count} {what}"); // cannot fail
+    }
+    if graph.state == "paused" {
+        text.push_str(", paused");
+    }
+    text
+}

@@ -1,0 +1,17 @@
+//! The command line: its input, output and exit statuses.
+
+mod bench;
+mod check;
+mod completions;
+mod dev;
+mod drill;
+mod drill_guards;
+mod events;
+pub(crate) mod explain;
+mod inputs;
+mod no_cluster;
+mod output;
+mod schedule_commands;
+mod status;
+mod submit;
+mod tool;

@@ -1,0 +1,175 @@
+//! `antfarm dev` starts a cluster with one command, and leaves nothing behind however it exits.
+
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+
+use antfarm_testkit::{Command, Http, Ports, Scratch, is_alive, processes_in, sentries_of, wait_until};
+use anyhow::{Context, ensure};
+
+use crate::support::dev_cluster::Dev;
+use crate::support::given::SOON;
+
+fn example(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(file)
+}
+
+#[test]
+fn a_directory_keeps_the_engine_that_it_was_created_with() {
+    let dev = Dev::start(&["--engine", "sled"]);
+    let pids = dev.is_up();
+    let engine = || {
+        std::fs::read_to_string(dev.scratch.path("queen-2/queen.toml"))
+            .expect("it exists")
+            .contains("engine = \"sled\"")
+    };
+    assert!(engine());
+    dev.running.interrupt();
+    dev.is_gone(&pids);
+    let (base, folder) = (dev.ports.base().to_string(), dev.folder());
+    let again = |more: &[&str]| dev.command(&[&["dev", "--base-port", &base, "--dir", &folder], more].concat());
+    let refused = again(&["--engine", "segments"]).run().exits(2);
+    assert!(refused.stderr.contains("the other storage engine"), "{}", refused.stderr);
+    let _running = again(&[]).start();
+    antfarm_testkit::wait_until("the same cluster", crate::support::given::SOON, || {
+        dev.command(&["cluster", "status"])
+            .run()
+            .code
+            .filter(|code| *code == 0)
+            .ok_or_else(|| anyhow::anyhow!("no leader"))
+    });
+    assert!(engine());
+}
+
+#[test]
+fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
+    let (tools, graph) = (example("tools.toml"), example("wordcount.yaml"));
+    let (tools, graph) = (tools.to_str().expect("UTF-8"), graph.to_str().expect("UTF-8"));
+    let dev = Dev::start_exclusive(&["--tools", tools, "--exec", graph]);
+    let children = dev.is_up();
+    let Dev { running, scratch, .. } = dev;
+    let finished = running.finish().exits(0);
+    let said = format!("{}{}", finished.stdout, finished.stderr);
+    assert!(said.contains("wordcount succeeded"), "{said}");
+    assert!(said.contains(r#""agrees":true"#), "the shards add up to the whole\n{said}");
+    assert!(children.iter().all(|pid| !is_alive(*pid)), "a child outlived it");
+    assert_eq!(processes_in(scratch.folder()), Vec::<i32>::new());
+}
+
+#[test]
+fn daemons_are_direct_children_named_by_their_role() {
+    let dev = Dev::start(&[]);
+    dev.is_up();
+    let lines: Vec<String> = dev.children().into_iter().map(|(_, line)| line).collect();
+    assert_eq!(lines.iter().filter(|line| line.starts_with("antfarm queen run")).count(), 3, "{lines:?}");
+    assert_eq!(lines.iter().filter(|line| line.starts_with("antfarm forager run")).count(), 3, "{lines:?}");
+}
+
+#[test]
+fn a_child_that_is_killed_is_announced_and_started_again() {
+    let dev = Dev::start(&[]);
+    let children = dev.is_up();
+    let killed =
+        dev.children().into_iter().find(|(_, line)| line.starts_with("antfarm queen run")).expect("a queen runs").0;
+    antfarm_testkit::kill(killed);
+    wait_until("another child in its place", SOON, || {
+        let pids: Vec<i32> = dev.children().into_iter().map(|(pid, _)| pid).collect();
+        let new = pids.iter().find(|pid| !children.contains(pid)).copied().context("no new child")?;
+        ensure!(pids.len() == 6, "there are {}", pids.len());
+        Ok(new)
+    });
+    let said = format!("{}{}", dev.running.stdout(), dev.running.stderr());
+    assert!(said.contains(&format!("(pid {killed}) was killed by signal 9")), "{said}");
+}
+
+#[test]
+fn ctrl_c_ends_everything() {
+    let dev = Dev::start(&[]);
+    let children = dev.is_up();
+    dev.running.interrupt();
+    wait_until("the end of it", SOON, || {
+        ensure!(!is_alive(dev.running.pid()), "it runs");
+        Ok(())
+    });
+    dev.is_gone(&children);
+}
+
+#[test]
+fn no_child_outlives_a_parent_that_was_killed() {
+    let mut dev = Dev::start(&[]);
+    let children = dev.is_up();
+    dev.running.kill();
+    dev.is_gone(&children);
+}
+
+#[test]
+fn no_program_outlives_a_killed_dev_even_if_its_forager_is_gone() {
+    let files = Scratch::new();
+    let tools = "[tools.sleeper]\ncommand = [\"/bin/sleep\", \"617\"]\ncost_class = \"cpu\"\neffects = \"pure\"\n";
+    let tools = files.write("tools.toml", tools);
+    let graph = files.write("graph.yaml", "id: long\nnodes:\n  a: {tool: sleeper}\n");
+    let mut dev = Dev::start_exclusive(&["--no-restart", "--tools", tools.to_str().expect("UTF-8")]);
+    let children = dev.is_up();
+    let server = Http::at(dev.ports.http(1)).url();
+    wait_until("the graph to be taken", SOON, || {
+        let submit = ["submit", graph.to_str().expect("UTF-8")];
+        let submitted = Command::antfarm(submit).env("ANTFARM_SERVER", &server).run();
+        ensure!(submitted.code == Some(0), "{}", submitted.stderr);
+        Ok(())
+    });
+    let name = wait_until("the program to run", SOON, || {
+        let names = ["forager-1", "forager-2", "forager-3"];
+        let runs = |name: &&str| !sentries_of(&dev.scratch.path(name).join("data")).is_empty();
+        names.into_iter().find(runs).context("no forager has a program")
+    });
+    let its_config = format!("{name}/forager.toml");
+    let (forager, _) = dev.children().into_iter().find(|(_, line)| line.contains(&its_config)).expect("it runs");
+    antfarm_testkit::kill(forager);
+    wait_until("the end of the forager", SOON, || {
+        ensure!(!is_alive(forager), "it runs");
+        Ok(())
+    });
+    assert!(!sentries_of(&dev.scratch.path(name).join("data")).is_empty(), "the program goes on without it");
+    dev.running.kill();
+    dev.is_gone(&children);
+}
+
+#[test]
+fn an_invalid_graph_is_refused_before_any_process_starts() {
+    let scratch = Scratch::new();
+    let graph = scratch.write("faulty.yaml", "id: faulty\nnodes:\n  a: {tool: noop, after: [b]}\n");
+    let refused = Command::antfarm(["dev", "--exec", graph.to_str().expect("UTF-8")]).run().exits(4);
+    assert!(refused.stderr.contains("nodes.a.after[0]"), "{}", refused.stderr);
+}
+
+#[test]
+fn a_port_in_use_is_reported_with_a_remedy() {
+    let ports = Ports::take();
+    let _taken = TcpListener::bind(ports.http(1)).expect("a free port");
+    let refused = Command::antfarm(["dev", "--base-port", &ports.base().to_string()]).run().exits(2);
+    assert!(refused.stderr.contains(&ports.http(1).to_string()), "{}", refused.stderr);
+    assert!(refused.stderr.contains("--base-port "), "{}", refused.stderr);
+}
+
+#[test]
+fn a_changed_base_port_is_refused_and_the_original_is_named() {
+    let dev = Dev::start(&[]);
+    let children = dev.is_up();
+    dev.running.interrupt();
+    dev.is_gone(&children);
+    let (base, dir) = (dev.ports.base(), dev.folder());
+    let other = (base + 10).to_string();
+    let refused = Command::antfarm(["dev", "--dir", &dir, "--base-port", &other]).run().exits(2);
+    assert!(refused.stderr.contains(&format!("--base-port {base}")), "{}", refused.stderr);
+}
+
+#[test]
+fn a_tool_whose_program_cannot_be_run_is_refused_before_any_process_starts() {
+    let scratch = Scratch::new();
+    let program = scratch.write("count", "#!/bin/sh\n");
+    let tools = "[tools.a]\ncommand = [\"no-such-program\"]\ncost_class = \"io\"\n\
+                 [tools.b]\ncommand = [\"./count\"]\ncost_class = \"io\"\n";
+    let tools = scratch.write("tools.toml", tools);
+    let refused = Command::antfarm(["dev", "--tools", tools.to_str().expect("UTF-8")]).run().exits(2);
+    assert!(refused.stderr.contains("tools.a.command: no-such-program was not found in PATH"), "{}", refused.stderr);
+    assert!(refused.stderr.contains(&format!("chmod +x {}", program.display())), "{}", refused.stderr);
+}

@@ -1,0 +1,248 @@
+//! A drill refuses an unsafe cluster, leaves users' work alone, and leaves nothing behind however it ends.
+
+use antfarm_testkit::{Cluster, Finished, Running, wait_until};
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use crate::support::given::GRAPH_WITHIN;
+
+/// Load causes no elections, and a fault of 8 s outlasts a failover with a split vote.
+const ENABLED: &str = r#"
+drills.enabled = true
+lease.ttl = "18s"
+raft.election_timeout_min = "750ms"
+raft.election_timeout_max = "1500ms"
+"#;
+
+/// Runs until its file is removed, and records each start.
+const HOLD: &str = r#"file=$(tr -d '"'); echo start >> "$file"; while [ -e "$file" ]; do sleep 0.2; done; echo null"#;
+
+/// A cluster that allows faults, with a user's guarded program running.
+fn busy_cluster() -> Cluster {
+    let cluster = Cluster::spec().foragers(1).script("hold", HOLD).queen_settings(ENABLED).start();
+    cluster.put_tool("hold", r#"{"cost_class": "io", "effects": "guarded"}"#);
+    let file = cluster.scratch().path("held");
+    cluster.submit(&json!({"id": "user", "nodes": {"only": {"tool": "hold", "args": file}}}));
+    wait_until("the user's program", GRAPH_WITHIN, || Ok(std::fs::metadata(&file)?));
+    wait_until_fit(&cluster); // the forager may not have reached the followers yet
+    cluster
+}
+
+fn drill(cluster: &Cluster, arguments: &[&str]) -> Running {
+    let command = cluster.command(&[&["drill", "run", "--json"], arguments].concat());
+    command.env("TMPDIR", cluster.scratch().folder().to_str().expect("UTF-8")).start()
+}
+
+fn refusal(cluster: &Cluster, arguments: &[&str]) -> String {
+    drill(cluster, arguments).finish().exits(4).stderr
+}
+
+fn error(finished: Finished) -> String {
+    finished.exits(1).json()["error"].as_str().expect("it stopped early").to_owned()
+}
+
+fn statuses(cluster: &Cluster) -> Vec<Value> {
+    cluster.queens().iter().filter_map(|queen| queen.http().get("/v1/drill").ok()?.ok().ok()).collect()
+}
+
+fn wait_for_fault(cluster: &Cluster) {
+    wait_until("a fault", GRAPH_WITHIN, || {
+        statuses(cluster).into_iter().find(|status| status["fault"]["active"] == true).context("none is active")
+    });
+}
+
+fn drill_events(cluster: &Cluster) -> Vec<String> {
+    let events = cluster.antfarm(&["events", "--since", "0", "--json"]).exits(0).stdout;
+    let events = events.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+    events
+        .filter(|event| event["type"] == "drill")
+        .map(|event| event["state"].as_str().expect("text").to_owned())
+        .collect()
+}
+
+fn wait_until_fit(cluster: &Cluster) {
+    wait_until("a healthy cluster without canaries", GRAPH_WITHIN, || {
+        let finished = drill(cluster, &["--all", "--dry-run"]).finish();
+        ensure!(finished.code == Some(0), "{}", finished.stderr);
+        Ok(())
+    });
+}
+
+/// Waits until the cluster is fit for the next drill, and checks that only the user's work is there, started once.
+fn assert_untouched(cluster: &Cluster) {
+    wait_until_fit(cluster);
+    for list in ["graphs", "foragers", "tools"] {
+        let answer = cluster.get(&format!("/v1/{list}")).expect("a queen responds");
+        assert!(answer.status == 200 && !answer.body.contains("drill-"), "{}", answer.body);
+    }
+    assert_eq!(std::fs::read_to_string(cluster.scratch().path("held")).expect("it exists"), "start\n");
+    assert_eq!(cluster.graph("user").expect("it exists")["nodes"]["running"], 1);
+}
+
+#[test]
+fn a_drill_is_refused_without_confirmation_permission_or_a_healthy_cluster() {
+    let cluster = Cluster::spec().foragers(0).start();
+    let epoch = cluster.leader().epoch();
+    assert!(refusal(&cluster, &["transfer"]).contains("not confirmed"));
+    let declined = cluster.command(&["drill", "run", "transfer"]).stdin("n\n").run().exits(4);
+    assert!(declined.stderr.contains("Plan for cluster"), "{}", declined.stderr);
+    assert!(refusal(&cluster, &["pause-leader", "--yes"]).contains("not enabled on queen 1, queen 2, queen 3"));
+    cluster.followers()[0].kill();
+    assert!(refusal(&cluster, &["transfer", "--yes"]).contains("not healthy"));
+    assert_eq!((cluster.leader().epoch(), drill_events(&cluster)), (epoch, Vec::new()));
+}
+
+#[test]
+fn a_drill_is_refused_during_an_alarm() {
+    let cluster = Cluster::spec().foragers(1).start();
+    cluster.submit(&json!({"id": "stuck", "nodes": {"only": {"tool": "noop", "pin": "nobody"}}}));
+    wait_until("the alarm", GRAPH_WITHIN, || {
+        ensure!(statuses(&cluster).iter().any(|status| status["alarms"][0]["name"] == "work_unassigned"), "not yet");
+        Ok(())
+    });
+    assert!(refusal(&cluster, &["transfer", "--yes"]).contains("alarm work_unassigned"));
+}
+
+#[test]
+fn a_confirmed_drill_is_recorded_and_a_missed_budget_fails_it() {
+    let cluster = busy_cluster();
+    let passed = cluster.command(&["drill", "run", "transfer", "--trials", "1"]).stdin("y\n").run().exits(0);
+    assert!(passed.stdout.contains("PASSED"), "{}", passed.stdout);
+    // A write to a cut-off leader waits for an election timeout at least.
+    let report =
+        drill(&cluster, &["isolate-leader", "--trials", "1", "--budget", "100ms", "--yes"]).finish().exits(1).json();
+    assert_eq!(
+        (&report["violations"][0]["kind"], &report["error"]),
+        (&json!("budget_missed"), &json!(null)),
+        "{report}"
+    );
+    assert_eq!(drill_events(&cluster), ["running", "passed", "running", "failed"]);
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_second_drill_is_refused_and_ctrl_c_heals() {
+    let cluster = busy_cluster();
+    let first = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
+    wait_for_fault(&cluster);
+    assert!(refusal(&cluster, &["transfer", "--yes"]).contains("another drill is running"));
+    wait_for_fault(&cluster);
+    first.interrupt();
+    let report = first.finish().exits(1).json();
+    assert!(report["error"].as_str().is_some_and(|error| error.ends_with("interrupted")), "{report}");
+    assert!(report["acknowledged_writes"].as_u64() > Some(0) && report["violations"] == json!([]), "{report}");
+    assert!(statuses(&cluster).iter().all(|status| status["fault"]["active"] != true));
+    assert_eq!(drill_events(&cluster), ["running", "aborted"]);
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_real_fault_stops_the_drill() {
+    let cluster = busy_cluster();
+    let running = drill(&cluster, &["lose-forager", "--yes"]);
+    wait_until("the loss of a canary forager", GRAPH_WITHIN, || {
+        let foragers = cluster.get("/v1/foragers")?.ok()?;
+        let is_dead_canary = |one: &Value| one["name"] != "forager-1" && one["state"] == "suspect";
+        ensure!(foragers["foragers"].as_array().context("a list")?.iter().any(is_dead_canary), "none is suspect");
+        Ok(())
+    });
+    let follower = cluster.followers()[0];
+    follower.kill();
+    let error = error(running.finish());
+    assert!(error.contains("a real fault appeared") && error.contains("does not respond"), "{error}");
+    follower.start();
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_silent_forager_stops_a_drill_of_short_trials() {
+    let cluster = busy_cluster();
+    let running = drill(&cluster, &["transfer", "--trials", "1000", "--yes"]);
+    wait_until("a trial", GRAPH_WITHIN, || {
+        running.stderr().contains("transfer 1/").then_some(()).context("none ended")
+    });
+    cluster.forager(1).pause();
+    let error = error(running.finish());
+    cluster.forager(1).resume();
+    assert!(error.contains("a real fault appeared: forager forager-1 sends no heartbeats"), "{error}");
+}
+
+#[test]
+fn a_drill_that_expired_while_its_command_was_stopped_reports_no_false_violation() {
+    let cluster = busy_cluster();
+    let running = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
+    wait_for_fault(&cluster);
+    antfarm_testkit::pause(running.pid());
+    wait_until("the removal of the canary graphs", GRAPH_WITHIN, || {
+        ensure!(!cluster.get("/v1/graphs")?.ok()?.to_string().contains("drill-"), "some exist");
+        Ok(())
+    });
+    antfarm_testkit::resume(running.pid());
+    let report = running.finish().exits(1).json();
+    assert!(report["violations"] == json!([]) && report["error"].is_string(), "{report}");
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn kill_leader_fails_clearly_without_a_supervisor() {
+    let cluster = busy_cluster();
+    let leader = cluster.leader();
+    let error = error(drill(&cluster, &["kill-leader", "--recovery-timeout", "15s", "--yes"]).finish());
+    assert!(error.contains(&format!("queen {} was killed and did not come back", leader.id())), "{error}");
+    leader.kill(); // collects its exit status
+    leader.start();
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_queen_whose_configuration_has_become_invalid_does_not_restart() {
+    let cluster = busy_cluster();
+    let processes = || statuses(&cluster).into_iter().map(|status| status["process"].clone()).collect::<Vec<_>>();
+    let before = processes();
+    for queen in cluster.queens() {
+        let command_line = std::fs::read_to_string(format!("/proc/{}/cmdline", queen.pid())).expect("it runs");
+        let config = command_line.split('\0').skip_while(|word| *word != "--config").nth(1).expect("it has one");
+        std::fs::write(config, "misspelled = true").expect("it is writable");
+    }
+    let error = error(drill(&cluster, &["rolling-restart", "--recovery-timeout", "15s", "--yes"]).finish());
+    assert!(error.contains("the old process still runs"), "{error}");
+    assert!(cluster.queens().iter().any(|queen| queen.log().contains("not restarting for the drill")));
+    assert_eq!(processes(), before);
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn the_manual_drill_measures_the_operators_fault() {
+    let cluster = busy_cluster();
+    let running = drill(&cluster, &["manual", "--yes"]);
+    let prompt = |text: &str| {
+        wait_until(text, GRAPH_WITHIN, || running.stderr().contains(text).then_some(()).context("not yet"));
+    };
+    prompt("Cause a fault now");
+    let leader = cluster.leader();
+    leader.pause();
+    cluster.leader_other_than(leader);
+    prompt("Repair the fault");
+    leader.resume();
+    let report = running.finish().exits(0).json();
+    assert!(
+        report["terms"].as_u64() >= Some(1) && report["first_assignment"]["max_ms"].as_f64() > Some(0.0),
+        "{report}"
+    );
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_paused_leader_resumes_and_the_canaries_go_after_the_drill_is_killed() {
+    let cluster = busy_cluster();
+    let leader = cluster.leader();
+    let mut running = drill(&cluster, &["pause-leader", "--yes"]);
+    wait_until("the pause", GRAPH_WITHIN, || {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", leader.pid()))?;
+        ensure!(status.contains("(stopped)"), "it runs");
+        Ok(())
+    });
+    running.kill();
+    assert_untouched(&cluster);
+    assert_eq!(drill_events(&cluster), ["running", "expired"]);
+}

@@ -1,0 +1,62 @@
+//! `antfarm node explain` gives a reason for every waiting node.
+
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
+use serde_json::json;
+
+use crate::support::given::{GRAPH_WITHIN, SOON, array};
+
+/// The explanation of a node, once it has this reason.
+pub(crate) fn explained(cluster: &Cluster, node: &str, reason: &str) -> String {
+    wait_until(&format!("{node} to be explained as {reason}"), SOON, || {
+        let explained = cluster.antfarm(&["node", "explain", node, "--json"]).exits(0).json();
+        ensure!(explained["reason"] == reason, "{explained}");
+        Ok(explained["explanation"].to_string())
+    })
+}
+
+#[test]
+fn explain_names_what_a_node_waits_for() {
+    let cluster = Cluster::spec().foragers(1).slots(1).script("rare", "echo 1").start();
+
+    let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
+    // Use a different cost class from `sleep`, so that these nodes are not queued behind it.
+    for tool in ["rare", "nowhere"] {
+        cluster.put_tool(tool, manifest);
+    }
+    cluster.submit(&json!({"id": "waiting", "nodes": {
+        "long": {"tool": "sleep", "args": {"ms": 60_000}},
+        "next": {"tool": "noop", "after": ["long"]},
+        "later": {"tool": "noop", "not_before": "2999-01-01T00:00:00Z"},
+        "lonely": {"tool": "nowhere"},
+        "pinned": {"tool": "rare", "pin": "forager-9"},
+    }}));
+    explained(&cluster, "waiting/long", "runs");
+    assert!(explained(&cluster, "waiting/next", "waits_for").contains("long"));
+    explained(&cluster, "waiting/later", "not_before");
+    assert!(explained(&cluster, "waiting/lonely", "no_forager_with_tool").contains("nowhere"));
+    assert!(explained(&cluster, "waiting/pinned", "pin_not_met").contains("forager-9"));
+    cluster.submit(&array("crowd", "sleep", 3, &json!({"ms": 0})));
+    explained(&cluster, "crowd/each", "no_free_slot");
+}
+
+#[test]
+fn an_ended_array_is_explained_by_its_failed_instance() {
+    let script = r#"test "$ANTFARM_ARRAY_INDEX" != 1 && echo 1"#;
+    let cluster = Cluster::spec().foragers(1).slots(1).script("second", script).start();
+    cluster.put_tool("second", r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#);
+    cluster.submit(&array("g", "second", 3, &json!({})));
+    let _ = cluster.antfarm(&["graph", "wait", "g"]).exits(1);
+    let explained = cluster.antfarm(&["node", "explain", "g/each"]).exits(0).stdout;
+    assert!(explained.starts_with("each[1] has failed: after 1 attempt"), "{explained}");
+}
+
+#[test]
+fn a_graph_waits_visibly_until_the_first_forager_comes() {
+    let cluster = Cluster::spec().foragers(1).start();
+    cluster.forager(1).stop();
+    cluster.submit(&array("patient", "noop", 10, &json!({})));
+    explained(&cluster, "patient/each", "no_forager_with_tool");
+    cluster.forager(1).start();
+    cluster.wait_for_success("patient", GRAPH_WITHIN);
+}

@@ -1,0 +1,55 @@
+//! What the command line does with closed pipes and with control characters in tool output.
+
+use std::path::Path;
+
+use antfarm_testkit::{Cluster, Command, Finished, binary};
+use serde_json::json;
+
+use crate::support::given::{SOON, single};
+
+/// Runs `antfarm` with a standard output whose reader has already gone.
+fn into_closed_pipe(cluster: &Cluster, arguments: &str) -> Finished {
+    let line = format!("mkfifo pipe; exec 3<>pipe >pipe 3<&-; rm pipe; exec \"$0\" {arguments}");
+    let shell = Command::with_binary(Path::new("sh"), ["-ec", &line, binary().to_str().expect("UTF-8")]);
+    shell.env("ANTFARM_SERVER", &cluster.servers()).in_folder(cluster.scratch().folder()).run()
+}
+
+#[test]
+fn a_closed_pipe_changes_neither_the_work_nor_the_exit_status() {
+    let cluster = Cluster::spec().foragers(1).start();
+    for id in ["a", "b"] {
+        cluster.scratch().write(id, &single(id, "noop", &json!(null)).to_string());
+    }
+    cluster.scratch().write("failing", "{id: failing, nodes: {only: {tool: fail, retries: 0}}}");
+    cluster.scratch().write("invalid", "{id: invalid, nodes: 1}");
+    let _ = into_closed_pipe(&cluster, "submit a b").exits(0);
+    cluster.wait_for_success("b", SOON);
+    for (arguments, status) in [("submit --wait a failing", 1), ("graph wait failing", 1), ("check invalid", 4)] {
+        let _ = into_closed_pipe(&cluster, arguments).exits(status);
+    }
+    let index = cluster.get("/v1/graphs").expect("a queen responds").headers["antfarm-index"].clone();
+    cluster.submit(&single("later", "noop", &json!(null)));
+    for arguments in ["graph list", "graph results a", &format!("events --since {index} --follow")] {
+        assert_eq!(into_closed_pipe(&cluster, &format!("--quiet {arguments}")).exits(0).stderr, "");
+    }
+}
+
+#[test]
+fn tool_output_is_escaped_in_summaries_and_exact_in_data() {
+    const OUTPUT: &str = "\x1b[2J\u{9b}\u{202e}\r.\nforged\n";
+    let script = r"printf '\033[2J\302\233\342\200\256\r.\nforged\n' >&2; exit 1";
+    let cluster = Cluster::spec().foragers(1).script("t", script).start();
+    cluster.put_tool("t", r#"{"cost_class": "io", "effects": "pure", "retries": 0}"#);
+    cluster.submit(&single("g", "t", &json!(OUTPUT)));
+    let run = |line: &str| cluster.antfarm(&line.split(' ').collect::<Vec<_>>());
+    for line in
+        ["graph wait g", "graph show g --nodes", "node show g/only", "node explain g/only", "node show g/only --json"]
+    {
+        let Finished { stdout, stderr, .. } = run(line);
+        let text = stdout + &stderr;
+        assert!(text.contains(r"\u001b[2J\u009b\u202e"), "{line}: {text:?}");
+        assert!(!text.contains(['\x1b', '\u{9b}', '\u{202e}', '\r']) && !text.contains("\nforged"), "{line}: {text:?}");
+    }
+    assert_eq!(run("node logs g/only").stdout, OUTPUT);
+    assert_eq!(run("node logs g/only --json").json()["log"], OUTPUT);
+}

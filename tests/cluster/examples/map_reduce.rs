@@ -1,0 +1,25 @@
+//! The map and reduce example counts the files that it finds, whatever their names and however few.
+
+use serde_json::json;
+
+use crate::support::dev_cluster::Dev;
+use crate::support::given::GRAPH_WITHIN;
+
+const GRAPH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/map-reduce/graph.yaml");
+
+#[test]
+fn the_words_of_discovered_files_are_added_up() {
+    let dev = Dev::start_exclusive(&["--allow-shell", "--foragers", "1"]);
+    std::fs::create_dir_all(dev.scratch.path("texts/deeper")).expect("it can be created");
+    for (name, text) in [("a.md", "one two"), ("deeper/it's $(b) c.md", "3 4\n5\n"), ("empty.md", ""), ("d.txt", "no")]
+    {
+        dev.scratch.write(&format!("texts/{name}"), text);
+    }
+    let dir = format!("dir={}/texts", dev.folder());
+    for (id, pattern, files, words) in [("some", "pattern=*.md", 3, 5), ("none", "pattern=*.csv", 0, 0)] {
+        let submit = dev.command(&["submit", "--wait", "--id", id, "--param", &dir, "--param", pattern, GRAPH]);
+        let _ = submit.within(GRAPH_WITHIN).run().exits(0);
+        let total = dev.command(&["graph", "results", id, "total"]).run().exits(0).json();
+        assert_eq!(total, json!({"files": files, "words": words}));
+    }
+}

@@ -1,0 +1,15 @@
+//! Foragers and their keepers, through crashes, pauses and restarts.
+
+mod disconnect_grace;
+mod forager_killed;
+mod forager_lost;
+mod forager_paused;
+mod forager_stopped;
+mod forager_twice;
+mod keeper_cancel;
+mod keeper_leases;
+mod keeper_restart;
+mod long_run;
+mod prefetch;
+mod settings;
+mod swarm;

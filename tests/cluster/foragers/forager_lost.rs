@@ -1,0 +1,154 @@
+//! The attempts of a lost forager are reissued soon after its lease ends, and never overlap.
+
+use std::ops::Range;
+
+use antfarm_testkit::{Attempt, Cluster, Ledger, wait_until};
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use crate::support::given::{GRAPH_WITHIN, SLACK_MS, now_ms, single};
+
+const LEASE_MS: u64 = 5_000;
+
+const HEARTBEAT_MS: u64 = 200;
+
+/// How long after the lease ends the attempt must be reissued.
+const FOUND_WITHIN_MS: u64 = 1_000;
+
+fn cluster() -> Cluster {
+    let lease = format!("[lease]\nttl = \"{LEASE_MS}ms\"\nheartbeat = \"{HEARTBEAT_MS}ms\"\n");
+    Cluster::spec().foragers(2).queen_settings(&lease).start()
+}
+
+/// The arguments of an `append` node that writes its end line only if the ledger has no higher fence.
+fn guarded(ledger: &Ledger, ms: u64) -> Value {
+    json!({"path": ledger.path(), "ms": ms, "guard": true})
+}
+
+/// Submits one guarded node, and waits until it runs.
+fn running(cluster: &Cluster, ledger: &Ledger, ms: u64) -> Attempt {
+    cluster.submit(&single("guarded", "append", &guarded(ledger, ms)));
+    wait_until("the node to run", GRAPH_WITHIN, || {
+        ledger.attempts_of("guarded", "only").pop().context("it does not run")
+    })
+}
+
+/// Waits for the next attempt, and asserts that it began one lease after the leader's timer started. `silent` is the
+/// range in which that timer started.
+fn is_given_to_another_in_time(ledger: &Ledger, first: &Attempt, silent: Range<u64>) {
+    let second = wait_until("another attempt", GRAPH_WITHIN, || {
+        let attempts = ledger.attempts_of("guarded", "only");
+        attempts.into_iter().find(|attempt| attempt.fence > first.fence).context("there is none")
+    });
+    assert_ne!(second.forager, first.forager);
+    let after = second.started_at - silent.start;
+    println!("given to another {after} ms after it fell silent, with a lease of {LEASE_MS} ms");
+    assert!(after >= LEASE_MS - SLACK_MS, "too early: its lease was not over");
+    assert!(second.started_at <= silent.end + LEASE_MS + FOUND_WITHIN_MS + SLACK_MS, "too late");
+}
+
+fn state_of(cluster: &Cluster, forager: &str) -> anyhow::Result<String> {
+    let record = cluster.get(&format!("/v1/foragers/{forager}"))?.ok()?;
+    Ok(record["state"].as_str().unwrap_or_default().to_owned())
+}
+
+#[test]
+fn a_killed_forager_is_declared_lost_in_time() {
+    let cluster = cluster();
+    let ledger = cluster.ledger();
+    let first = running(&cluster, &ledger, 3_000);
+    let before = now_ms();
+    cluster.forager_named(&first.forager).kill();
+    is_given_to_another_in_time(&ledger, &first, before..now_ms());
+    cluster.wait_for_success("guarded", GRAPH_WITHIN);
+    ledger.no_overlapping_attempts();
+}
+
+#[test]
+fn a_killed_forager_is_declared_lost_in_time_by_a_new_leader() {
+    let cluster = cluster();
+    let ledger = cluster.ledger();
+    let first = running(&cluster, &ledger, 3_000);
+    let (leader, forager) = (cluster.leader(), cluster.forager_named(&first.forager));
+    let killed_at = now_ms();
+    forager.kill();
+    leader.kill();
+    cluster.leader_other_than(leader);
+    let led_at = now_ms();
+    println!("another queen led {} ms after the kill", led_at - killed_at);
+    // The new leader counts the lease from its election. Election time is not under test here.
+    is_given_to_another_in_time(&ledger, &first, killed_at..led_at);
+    leader.start();
+    cluster.wait_for_success("guarded", GRAPH_WITHIN);
+    ledger.no_overlapping_attempts();
+    cluster.agrees();
+}
+
+#[test]
+fn a_forager_paused_for_two_leases_makes_no_late_write() {
+    let cluster = cluster();
+    let ledger = cluster.ledger();
+    let first = running(&cluster, &ledger, 2 * LEASE_MS);
+    let forager = cluster.forager_named(&first.forager);
+    let before = now_ms();
+    forager.pause();
+    let paused_at = now_ms();
+    is_given_to_another_in_time(&ledger, &first, before..paused_at);
+    wait_until("twice the lease to pass", GRAPH_WITHIN, || {
+        ensure!(now_ms() >= paused_at + 2 * LEASE_MS, "it has not passed");
+        Ok(())
+    });
+    forager.resume();
+    wait_until("the forager to be back", GRAPH_WITHIN, || {
+        let state = state_of(&cluster, forager.name())?;
+        ensure!(state == "ready", "it is {state}");
+        Ok(())
+    });
+    cluster.wait_for_success("guarded", GRAPH_WITHIN);
+    ledger.no_overlapping_attempts();
+    let attempts = ledger.attempts_of("guarded", "only");
+    assert!(attempts.len() == 2 && attempts[0].end_line.is_none() && attempts[1].end_line.is_some(), "{attempts:?}");
+}
+
+#[test]
+fn a_quickly_restarted_forager_registers_without_waiting_for_its_lease() {
+    let cluster = cluster();
+    let ledger = cluster.ledger();
+    let incarnation = |forager: &str| -> anyhow::Result<u64> {
+        let record = cluster.get(&format!("/v1/foragers/{forager}"))?.ok()?;
+        record["incarnation"].as_u64().context("it has none")
+    };
+    let first = running(&cluster, &ledger, 1_500);
+    let before = incarnation(&first.forager).expect("it is registered");
+    cluster.forager_named(&first.forager).kill_and_restart();
+    let restarted_at = now_ms();
+    wait_until("another incarnation", GRAPH_WITHIN, || {
+        let now = incarnation(&first.forager)?;
+        ensure!(now > before, "it is {now}");
+        Ok(())
+    });
+    let after = now_ms() - restarted_at;
+    println!("registered again after {after} ms");
+    assert!(after < LEASE_MS - SLACK_MS, "it waited for something");
+    cluster.wait_for_success("guarded", GRAPH_WITHIN);
+    ledger.no_overlapping_attempts();
+}
+
+#[test]
+fn a_result_lost_with_the_leader_is_resent_to_the_next_one() {
+    let cluster = Cluster::spec().default_timeouts().foragers(2).start();
+    let ledger = cluster.ledger();
+    let first = running(&cluster, &ledger, 700);
+    let leader = cluster.leader();
+    leader.pause();
+    wait_until("the end of the run", GRAPH_WITHIN, || {
+        let ended = ledger.attempts_of("guarded", "only")[0].end_line;
+        ended.map(drop).context("it runs")
+    });
+    leader.kill();
+    leader.start();
+    cluster.wait_for_success("guarded", GRAPH_WITHIN);
+    let attempts = ledger.attempts_of("guarded", "only");
+    assert!(attempts.len() == 1 && attempts[0].fence == first.fence, "{attempts:?}");
+    cluster.agrees();
+}

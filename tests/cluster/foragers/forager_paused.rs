@@ -1,0 +1,58 @@
+//! A forager that was paused beyond its lease starts no attempt that was reassigned meanwhile.
+
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
+
+use crate::support::given::{GRAPH_WITHIN, append, array};
+
+/// Short, because the test waits for it to expire.
+const LEASE_MS: u64 = 2_000;
+
+const HEARTBEAT_MS: u64 = 200;
+
+/// Fills the slots of both foragers.
+const NODES: usize = 8;
+
+/// Pauses during which the forager must have been sent work.
+const PAUSES: usize = 3;
+
+/// On a busy machine, the paused forager can become suspect before it is sent any.
+const MAX_ROUNDS: usize = 20;
+
+fn wait_for_state(cluster: &Cluster, forager: &str, state: &str) {
+    wait_until(&format!("{forager} to be {state}"), GRAPH_WITHIN, || {
+        let record = cluster.get(&format!("/v1/foragers/{forager}"))?.ok()?;
+        ensure!(record["state"] == state, "{record}");
+        Ok(())
+    });
+}
+
+fn was_assigned_to(cluster: &Cluster, graph: &str, forager: &str) -> bool {
+    (0..NODES).any(|index| {
+        let node = cluster.antfarm(&["node", "show", &format!("{graph}/each[{index}]"), "--json"]).exits(0).json();
+        node["attempt_list"][0]["forager"] == forager
+    })
+}
+
+#[test]
+fn an_attempt_with_a_lower_fence_never_starts_after_one_with_a_higher_fence() {
+    let settings = format!("[lease]\nttl = \"{LEASE_MS}ms\"\nheartbeat = \"{HEARTBEAT_MS}ms\"\n");
+    let cluster = Cluster::spec().foragers(2).slots(4).queen_settings(&settings).start();
+    let (ledger, paused) = (cluster.ledger(), cluster.forager(1));
+    let rounds = (0..MAX_ROUNDS).filter(|round| {
+        let graph = format!("round-{round}");
+        // Pause it while idle. A built-in tool frozen between its lease check and its first write would write late.
+        paused.pause();
+        cluster.submit(&array(&graph, "append", NODES, &append(&ledger, 20)));
+        wait_for_state(&cluster, paused.name(), "lost");
+        cluster.wait_for_success(&graph, GRAPH_WITHIN);
+        paused.resume();
+        wait_for_state(&cluster, paused.name(), "ready");
+        was_assigned_to(&cluster, &graph, paused.name())
+    });
+    assert_eq!(rounds.take(PAUSES).count(), PAUSES, "assignments waited in the paused forager's socket");
+    for (instance, attempts) in ledger.attempts() {
+        let rising = attempts.windows(2).all(|pair| pair[0].fence < pair[1].fence);
+        assert!(rising, "{instance:?}: {attempts:?}");
+    }
+}

@@ -1,0 +1,21 @@
+//! Foragers follow the queens' limits.
+
+use antfarm_testkit::Cluster;
+use serde_json::json;
+
+use crate::support::given::SOON;
+
+#[test]
+fn a_raised_result_limit_reaches_foragers_whatever_the_frame_limit() {
+    let limits = "[limits]\nresult_bytes = \"128KiB\"\nentry_bytes = \"256KiB\"\nframe_bytes = \"320KiB\"\n";
+    let script = "cat > /dev/null; printf '\"'; head -c 100000 /dev/zero | tr '\\0' x; printf '\"'";
+    let cluster = Cluster::spec().foragers(1).queen_settings(limits).script("large", script).start();
+    cluster.put_tool("large", r#"{"cost_class": "io", "retries": 0}"#);
+    // The assignment of `all` is larger than `frame_bytes`.
+    let nodes = json!({
+        "each": {"tool": "large", "array": {"count": 5}},
+        "all": {"tool": "large", "args": {"$ref": "each"}},
+    });
+    cluster.submit(&json!({"id": "g", "nodes": nodes}));
+    cluster.wait_for_success("g", SOON);
+}

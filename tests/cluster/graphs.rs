@@ -1,0 +1,13 @@
+//! How graphs run: order, limits, deadlines, retries and operator actions.
+
+mod cancel;
+mod cost_classes;
+mod deadlines;
+mod decisions;
+mod graph_retry;
+mod item_keys;
+pub(crate) mod limits;
+mod lingering;
+mod pause;
+mod scheduling;
+mod workflows;

@@ -1,0 +1,9 @@
+//! Installing, monitoring, restoring and upgrading a cluster.
+
+mod monitoring;
+mod packages;
+mod pid_1;
+pub(crate) mod restore;
+pub(crate) mod two_builds;
+mod upgrade;
+mod upgrade_fixtures;

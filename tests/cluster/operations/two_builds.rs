@@ -1,0 +1,238 @@
+//! Rolling upgrades and rollbacks between each released binary and this one.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{self, TryRecvError};
+
+use antfarm_model::FeatureLevel;
+use antfarm_testkit::{Cluster, Command, Queen, binary, wait_until};
+use anyhow::ensure;
+use serde_json::{Value, json};
+
+use crate::queens::schedule_failover::{start_ticking, stop_ticking};
+use crate::support::given::{GRAPH_WITHIN, SOON, append, single};
+use crate::support::hidden::{all_run, go, processes, starts, submit, with_hidden_ascii};
+
+/// The load stops by itself after this many graphs.
+const MAX_WRITES: usize = 20_000;
+
+/// Graphs submitted while a queen is down: more entries than the log keeps, so that it needs a snapshot.
+const WRITES_PER_STEP: usize = 30;
+
+pub(crate) const V0_1_0: Release = Release { version: "0.1.0", level: 1 };
+pub(crate) const V0_1_1: Release = Release { version: "0.1.1", level: 2 };
+
+#[derive(Clone, Copy)]
+pub(crate) struct Release {
+    version: &'static str,
+    level: u16,
+}
+
+impl Release {
+    pub(crate) fn binary(self) -> PathBuf {
+        let folder = std::env::var_os("ANTFARM_RELEASES").expect("ANTFARM_RELEASES is set");
+        Path::new(&folder).join(format!("antfarm-{}", self.version))
+    }
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_loaded_cluster_of_0_1_0_on_segments_is_upgraded_rolled_back_and_upgraded_again() {
+    upgrade_under_load(V0_1_0, "segments");
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_loaded_cluster_of_0_1_0_on_sled_is_upgraded_rolled_back_and_upgraded_again() {
+    upgrade_under_load(V0_1_0, "sled");
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_loaded_cluster_of_0_1_1_on_segments_is_upgraded_rolled_back_and_upgraded_again() {
+    upgrade_under_load(V0_1_1, "segments");
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_loaded_cluster_of_0_1_1_on_sled_is_upgraded_rolled_back_and_upgraded_again() {
+    upgrade_under_load(V0_1_1, "sled");
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_new_cluster_with_one_released_queen_starts_at_the_level_of_that_release() {
+    let cluster = Cluster::spec().foragers(0).start();
+    for (release, old_id) in [(V0_1_0, 1), (V0_1_0, 3), (V0_1_1, 1), (V0_1_1, 3)] {
+        let old = release.binary();
+        cluster.queens().iter().for_each(|queen| queen.kill());
+        for queen in cluster.queens() {
+            std::fs::remove_dir_all(cluster.scratch().path(queen.name())).expect("it has a data directory");
+            queen.start_with(if queen.id() == old_id { &old } else { binary() });
+        }
+        cluster.submit(&single("first", "noop", &json!({})));
+        cluster.agrees();
+        assert_eq!(levels(&cluster)[1], release.level);
+    }
+}
+
+#[test]
+#[ignore = "needs the released binaries in ANTFARM_RELEASES"]
+fn a_queen_of_any_build_with_a_foreign_log_is_not_added() {
+    let cluster = Cluster::spec().foragers(0).start();
+    let foreign = cluster.late_queen();
+    let (id, url, raft) = (foreign.id().to_string(), foreign.http().url(), cluster.raft(&foreign).to_string());
+    let (http, file) = (url.trim_start_matches("http://"), format!("{}.toml", foreign.name()));
+    let config = std::fs::read_to_string(cluster.scratch().path(&file)).expect("it has a configuration");
+    let alone = format!("initial_members = [{{ id = {id}, http = {http:?}, raft = {raft:?} }}]\n# join");
+    cluster.scratch().write(&file, &config.replace("join", &alone));
+    for build in [&V0_1_0.binary(), &V0_1_1.binary(), binary()] {
+        foreign.start_with(build);
+        wait_until("the foreign queen to lead", SOON, || {
+            ensure!(foreign.leads());
+            Ok(())
+        });
+        let refused = cluster.antfarm(&["cluster", "add", "--id", &id, "--http", http, "--raft", &raft]).exits(4);
+        assert!(refused.stderr.contains("foreign log"), "{}", refused.stderr);
+        foreign.kill();
+    }
+}
+
+fn upgrade_under_load(release: Release, engine: &str) {
+    let (old, has_schedules) = (release.binary(), release.level >= 2);
+    let storage = format!("[storage]\nengine = \"{engine}\"\nsnapshot_floor = \"1KiB\"\nentries_kept = 16\n");
+    let cluster =
+        with_hidden_ascii(Cluster::spec().binary(&old).foragers(2).default_timeouts().queen_settings(&storage));
+    submit(&cluster, "guarded");
+    let program = processes(&cluster, "guarded");
+    if has_schedules {
+        start_ticking(&cluster);
+    }
+    let test = Upgrade { cluster: &cluster, old: &old, level: release.level, acknowledged: AtomicUsize::new(0) };
+
+    for (round, build) in [binary(), &old, binary()].into_iter().enumerate() {
+        for queen in cluster.queens() {
+            if cluster.queens().iter().any(|other| other.binary() == old) {
+                test.upgrade_too_early();
+            }
+            test.under_load(|| test.replace(queen, build));
+            cluster.agrees();
+        }
+        // The second forager stays on the released binary in the end.
+        for forager in cluster.foragers().iter().take(if round == 2 { 1 } else { 2 }) {
+            assert!(forager.hang_up().success());
+            forager.start_with(build);
+            test.run_on(forager.name(), &format!("round-{round}"));
+        }
+        assert!(all_run(&program));
+    }
+
+    assert_eq!(levels(&cluster), [release.level; 3]);
+    test.under_load(|| drop(cluster.antfarm(&["cluster", "upgrade"]).exits(0)));
+    cluster.agrees();
+    assert_eq!(levels(&cluster), [FeatureLevel::LATEST.0; 3]);
+    test.run_on("forager-2", "raised");
+    test.under_load(|| test.roll_back_too_late(cluster.queen(1)));
+
+    assert!(all_run(&program));
+    go(&cluster);
+    cluster.wait_for_success("guarded", SOON);
+    assert_eq!(starts(&cluster, "guarded"), 1);
+    let acknowledged = test.acknowledged.into_inner();
+    for number in 0..acknowledged {
+        cluster.wait_for_success(&format!("load-{number}"), SOON);
+    }
+    let scheduled = if has_schedules { stop_ticking(&cluster).len() } else { 0 };
+    let attempts = cluster.ledger().attempts();
+    assert_eq!(attempts.len(), acknowledged + scheduled);
+    assert!(attempts.values().all(|attempts| attempts.len() == 1), "a guarded node started twice");
+    cluster.agrees();
+    println!("{} on {engine}: {acknowledged} submitted and {scheduled} scheduled graphs ran once", release.version);
+}
+
+fn levels(cluster: &Cluster) -> Vec<Value> {
+    cluster.queens().iter().map(|queen| queen.status().expect("it runs")["feature_level"].clone()).collect()
+}
+
+struct Upgrade<'a> {
+    cluster: &'a Cluster,
+    old: &'a Path,
+    /// The level of the release.
+    level: u16,
+    acknowledged: AtomicUsize,
+}
+
+impl Upgrade<'_> {
+    /// Runs a step while the clients of both builds submit graphs in turn, then waits for the last of them.
+    fn under_load(&self, step: impl FnOnce()) {
+        std::thread::scope(|scope| {
+            let (_running, stopped) = mpsc::channel::<()>();
+            scope.spawn(move || {
+                while stopped.try_recv() == Err(TryRecvError::Empty) && self.count() < MAX_WRITES {
+                    let graph = single(&format!("load-{}", self.count()), "append", &append(&self.cluster.ledger(), 0));
+                    let client = [self.old, binary()][self.count() % 2];
+                    let submit = Command::with_binary(client, ["submit", "-"]).stdin(&graph.to_string());
+                    let _ = submit.env("ANTFARM_SERVER", &self.cluster.servers()).run().exits(0);
+                    self.acknowledged.fetch_add(1, Ordering::Relaxed);
+                }
+            });
+            step();
+            self.await_writes();
+        });
+        self.cluster.wait_for_success(&format!("load-{}", self.count() - 1), GRAPH_WITHIN);
+    }
+
+    fn count(&self) -> usize {
+        self.acknowledged.load(Ordering::Relaxed)
+    }
+
+    fn await_writes(&self) {
+        let target = self.count() + WRITES_PER_STEP;
+        wait_until("more acknowledged submissions", GRAPH_WITHIN, || {
+            ensure!(self.count() >= target, "{} of {target}", self.count());
+            Ok(())
+        });
+    }
+
+    /// Restarts a queen from another binary and makes it the leader, so that each build leads the other.
+    fn replace(&self, queen: &Queen, build: &Path) {
+        assert!(queen.stop().success());
+        self.await_writes();
+        queen.start_with(build);
+        wait_until("the restarted queen to lead", GRAPH_WITHIN, || {
+            queen.http().post("/v1/cluster/transfer", &json!({"to": queen.id()}).to_string())?.ok()
+        });
+    }
+
+    /// While a queen runs the release, the command changes nothing.
+    fn upgrade_too_early(&self) {
+        let upgrade = self.cluster.antfarm(&["cluster", "upgrade"]);
+        if self.level > 1 && self.cluster.queens().iter().all(|queen| queen.binary() == self.old) {
+            assert!(upgrade.exits(0).stdout.contains(&format!("already at feature level {}", self.level)));
+        } else {
+            let stderr = upgrade.exits(4).stderr;
+            assert!(stderr.contains("the new version") && stderr.contains("antfarm cluster upgrade"), "{stderr}");
+        }
+    }
+
+    /// At the latest level the released binary stops with a clear message, and leaves the data usable.
+    fn roll_back_too_late(&self, queen: &Queen) {
+        assert!(queen.stop().success());
+        queen.start_with(self.old);
+        wait_until("the released binary to exit", SOON, || {
+            ensure!(!queen.runs());
+            Ok(())
+        });
+        let log = queen.log();
+        let mut newer = self.level + 1..=FeatureLevel::LATEST.0;
+        assert!(newer.any(|version| log.contains(&format!("format version {version}"))), "{log}");
+        queen.kill();
+        queen.start_with(binary());
+    }
+
+    fn run_on(&self, forager: &str, step: &str) {
+        let id = format!("{step}-{forager}");
+        self.cluster.submit(&json!({"id": id, "nodes": {"a": {"tool": "noop", "pin": forager}}}));
+        self.cluster.wait_for_success(&id, SOON);
+    }
+}

@@ -1,0 +1,44 @@
+//! Feature levels as an operator sees them on a new cluster.
+
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
+use serde_json::json;
+
+use crate::support::given::{SOON, single};
+
+#[test]
+fn a_new_cluster_starts_at_the_latest_level_and_shows_its_versions() {
+    let cluster = Cluster::spec().foragers(1).start();
+    cluster.agrees();
+    let status = cluster.antfarm(&["cluster", "status"]).exits(0).stdout;
+    let level = status.lines().find_map(|line| line.strip_prefix("level"));
+    assert!(level.is_some_and(|level| level.ends_with(" 3")) && status.contains(env!("CARGO_PKG_VERSION")), "{status}");
+    let uid = cluster.antfarm(&["cluster", "status", "--json"]).exits(0).json()["cluster_uid"].clone();
+    assert!(uid.as_str().is_some_and(|uid| uid.len() == 32 && status.contains(uid)), "{uid}: {status}");
+    let upgraded = cluster.antfarm(&["cluster", "upgrade", "--json"]).exits(0).json();
+    assert_eq!(upgraded, json!({"feature_level": 3, "previous_feature_level": 3}));
+}
+
+#[test]
+fn a_lost_forager_can_be_removed_and_can_come_back() {
+    let cluster = Cluster::spec().foragers(1).start();
+    let refused = cluster.antfarm(&["forager", "remove", "forager-1"]).exits(4);
+    assert!(refused.stderr.contains("may still hold a lease"), "{}", refused.stderr);
+    let each_tool_counts = |foragers: &str| {
+        let table = cluster.antfarm(&["tool", "list"]).exits(0).stdout;
+        assert!(table.contains("noop") && table.lines().skip(1).all(|row| row.ends_with(foragers)), "{table}");
+    };
+    each_tool_counts(" 1");
+    cluster.forager(1).pause();
+    wait_until("the lease to expire", 3 * SOON, || {
+        let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
+        ensure!(forager["state"] == "lost", "{forager}");
+        Ok(())
+    });
+    each_tool_counts(" 0");
+    let _ = cluster.antfarm(&["forager", "remove", "forager-1"]).exits(0);
+    assert!(!cluster.antfarm(&["forager", "list"]).exits(0).stdout.contains("forager-1"));
+    cluster.forager(1).resume();
+    cluster.submit(&single("after", "noop", &json!({})));
+    cluster.wait_for_success("after", SOON);
+}

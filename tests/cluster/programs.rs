@@ -1,0 +1,8 @@
+//! Programs as tools: their arguments, results, logs and secrets.
+
+mod fan_in;
+mod logs;
+mod ordinary_hosts;
+mod ordinary_programs;
+mod program;
+mod secrets;

@@ -1,0 +1,14 @@
+//! Queens through failovers, overload and membership changes.
+
+mod addresses;
+mod busy;
+mod capacity;
+mod follow;
+mod late_copy;
+mod leader_killed;
+mod leader_paused;
+mod leader_replaced;
+mod no_quorum;
+mod queen_replaced;
+mod queens_killed;
+pub(crate) mod schedule_failover;

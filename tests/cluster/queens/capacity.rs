@@ -1,0 +1,136 @@
+//! Real queens under a memory limit and on small disks.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::Command;
+
+use antfarm_testkit::{Cluster, wait_until};
+use anyhow::ensure;
+use serde_json::{Value, json};
+
+use crate::support::given::{SOON, array, single};
+
+/// Set in the copy of a test that runs in its own mount namespace.
+const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
+
+#[test]
+#[ignore = "needs prlimit"]
+fn the_quota_follows_a_memory_limit_that_is_set_after_the_start() {
+    let cluster = Cluster::spec().foragers(0).start();
+    for queen in cluster.queens() {
+        run(Command::new("prlimit").arg(format!("--pid={}", queen.pid())).arg(format!("--data={}", 640 << 20)));
+    }
+    for queen in cluster.queens() {
+        wait_until("the quota to shrink", SOON, || {
+            let limit = queen.metric("antfarm_state_limit_bytes")?;
+            ensure!(limit <= f64::from(128 << 20), "it is {limit}");
+            Ok(())
+        });
+    }
+    let file = cluster.scratch().write("wide.json", &array("wide", "noop", 1_000_000, &json!({})).to_string());
+    let refused = cluster.antfarm(&["submit", &file.to_string_lossy()]).exits(4);
+    assert!(refused.stderr.contains("limits.state_bytes"), "{}", refused.stderr);
+}
+
+#[test]
+#[ignore = "needs root, unshare and mount"]
+fn full_disks_are_survived_with_segments() {
+    in_mount_namespace("queens::capacity::full_disks_are_survived_with_segments", || survive_full_disks("segments"));
+}
+
+#[test]
+#[ignore = "needs root, unshare and mount"]
+fn full_disks_are_survived_with_sled() {
+    in_mount_namespace("queens::capacity::full_disks_are_survived_with_sled", || survive_full_disks("sled"));
+}
+
+fn survive_full_disks(engine: &str) {
+    let settings = format!("[storage]\nengine = \"{engine}\"\n");
+    let cluster = Cluster::spec().foragers(0).default_timeouts().queen_settings(&settings).start();
+    let restart = |between: &mut dyn FnMut(PathBuf)| {
+        cluster.queens().iter().for_each(|queen| queen.kill());
+        for queen in cluster.queens() {
+            between(cluster.scratch().path(queen.name()));
+            queen.start();
+        }
+    };
+    let mut disks = Vec::new();
+    restart(&mut |data| disks.push(Tmpfs::mount(data)));
+
+    let graph = |number: usize| single(&format!("g{number}"), "echo", &json!("x".repeat(400 << 10)));
+    let mut accepted = 0;
+    wait_until("a refusal and an alarm", 3 * SOON, || {
+        while submit(&cluster, &graph(accepted))? {
+            accepted += 1;
+        }
+        ensure!(cluster.queen(1).metric("antfarm_alarm{name=\"low_disk\"}")? > 0.0, "{accepted} graphs, no alarm");
+        Ok(())
+    });
+    assert!(cluster.queens().iter().all(|queen| queen.runs()));
+
+    restart(&mut |data| {
+        let mut filler = File::create(data.join("filler")).expect("a file can be created");
+        std::io::copy(&mut std::io::repeat(1), &mut filler).expect_err("the disk fills up");
+    });
+    wait_until("the status to show the full disks", SOON, || {
+        let status = cluster.antfarm(&["cluster", "status", "--all"]);
+        ensure!(status.code == Some(3) && status.stderr.contains("storage.min_free"), "{}", status.stderr);
+        ensure!(status.stdout.contains("low_disk"), "{}", status.stdout);
+        Ok(())
+    });
+    for number in 0..accepted {
+        let path = format!("/v1/graphs/g{number}");
+        cluster
+            .request(|http| http.post(&format!("{path}/cancel"), ""))
+            .and_then(|done| done.ok())
+            .expect("cancel works");
+        let deleted = cluster.request(|http| http.delete(&path)).expect("a leader responds");
+        assert!(matches!(deleted.status, 204 | 404), "{}", deleted.body);
+    }
+    wait_until("room for a new graph, with the fillers in place", SOON, || {
+        ensure!(submit(&cluster, &single("new", "noop", &json!({})))?, "{}", cluster.queen(1).status()?["alarms"]);
+        Ok(())
+    });
+    assert!(cluster.queens().iter().all(|queen| queen.runs() && queen.log().contains("alarm raised")));
+}
+
+/// Whether there was room for a graph.
+fn submit(cluster: &Cluster, graph: &Value) -> anyhow::Result<bool> {
+    let answer = cluster.request(|http| http.post("/v1/graphs", &graph.to_string()))?;
+    ensure!(matches!(answer.status, 200 | 201 | 507), "{}", answer.body);
+    Ok(answer.status != 507)
+}
+
+/// Runs the test `name` again in a mount namespace, so that no mount can outlive it.
+fn in_mount_namespace(name: &str, test: impl FnOnce()) {
+    if std::env::var_os(UNSHARED).is_some() {
+        return test();
+    }
+    let program = std::env::current_exe().expect("the test has a path");
+    let output =
+        run(Command::new("unshare").arg("-m").arg(program).args(["--ignored", "--exact", name]).env(UNSHARED, "1"));
+    assert!(output.contains(" 1 passed"), "{output}");
+}
+
+fn run(command: &mut Command) -> String {
+    let output = command.output().expect("the program is installed");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{command:?}: {text}");
+    text
+}
+
+/// A small, empty file system over a folder.
+struct Tmpfs(PathBuf);
+
+impl Tmpfs {
+    fn mount(folder: PathBuf) -> Self {
+        run(Command::new("mount").args(["-t", "tmpfs", "-o", "size=32m", "none"]).arg(&folder));
+        Self(folder)
+    }
+}
+
+impl Drop for Tmpfs {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").arg("-l").arg(&self.0).status(); // it ends with the namespace in any case
+    }
+}

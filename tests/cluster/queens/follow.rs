@@ -1,0 +1,209 @@
+//! A client that waits for a graph gets each event once and in order, through failovers and without polling.
+
+use std::time::{Duration, Instant};
+
+use antfarm_testkit::{Cluster, ClusterSpec, Events, Queen, Relay, Running, wait_until};
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use crate::support::given::{GRAPH_WITHIN, SOON, append, array, reaches, single};
+
+/// A client leaves a queen after 3 s of silence. The rest is slack for a loaded machine.
+const LEFT_WITHIN: Duration = Duration::from_secs(10);
+
+/// A cluster with few slots, so that graphs run slowly, and a relay in front of each queen.
+struct Watched {
+    relays: Vec<Relay>,
+    cluster: Cluster,
+}
+
+impl Watched {
+    fn start() -> Self {
+        Self::of(Cluster::spec())
+    }
+
+    fn with_failovers() -> Self {
+        Self::of(Cluster::spec().default_timeouts())
+    }
+
+    fn of(spec: ClusterSpec) -> Self {
+        let cluster = spec.slots(2).start();
+        let relays = cluster.queens().iter().map(|queen| Relay::before(queen.http())).collect();
+        Self { relays, cluster }
+    }
+
+    /// Starts an `antfarm` command that reaches the queens through the relays.
+    fn begin(&self, arguments: &[&str]) -> Running {
+        let servers: Vec<String> = self.relays.iter().map(Relay::url).collect();
+        let command = self.cluster.command(arguments).env("ANTFARM_SERVER", &servers.join(","));
+        command.within(GRAPH_WITHIN).start()
+    }
+
+    /// Waits until a queen that is not in `others` streams events.
+    fn streaming_but_from(&self, others: &[u16]) -> &Queen {
+        wait_until("a stream of events", SOON, || {
+            let queens = self.cluster.queens().iter().zip(&self.relays);
+            let mut streaming = queens.filter(|(queen, relay)| relay.streams() && !others.contains(&queen.id()));
+            streaming.next().map(|(queen, _)| queen).context("there is none")
+        })
+    }
+
+    /// The requests that all queens have received.
+    fn asked(&self) -> Vec<String> {
+        self.relays.iter().flat_map(Relay::asked).collect()
+    }
+}
+
+#[test]
+fn submit_wait_survives_losing_its_streaming_queen_and_the_leader() {
+    let watched = Watched::with_failovers();
+    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    let graph = array("outlived", "append", 90, &append(&ledger, 700));
+    let file = cluster.scratch().write("outlived.json", &graph.to_string());
+    let waiting = watched.begin(&["submit", "--wait", "--json", file.to_str().expect("UTF-8")]);
+
+    let first = watched.streaming_but_from(&[]);
+    reaches(&ledger, 1);
+    first.kill();
+    watched.streaming_but_from(&[first.id()]);
+    first.start();
+    let leader = cluster.leader();
+    leader.kill();
+    let next = watched.streaming_but_from(&[leader.id()]);
+    assert!(ledger.len() < 180, "the graph ended before the last stream began, from {}", next.name());
+
+    let waited = waiting.finish().exits(0);
+    let graph = &waited.json()["submitted"][0]["graph"];
+    assert_eq!((&graph["state"], &graph["nodes"]["succeeded"]), (&json!("succeeded"), &json!(90)));
+    ledger.each_node_started_exactly_once("outlived", ["each"]);
+}
+
+#[test]
+fn each_change_is_printed_once_and_in_order_across_a_failover() {
+    let watched = Watched::with_failovers();
+    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
+    cluster.submit(&array("followed", "append", 60, &append(&ledger, 700)));
+    let following = watched.begin(&["graph", "show", "followed", "--follow", "--json"]);
+    let first = watched.streaming_but_from(&[]);
+    reaches(&ledger, 20);
+    first.kill();
+    let second = watched.streaming_but_from(&[first.id()]);
+    assert!(ledger.len() < 120, "the graph ended before another stream began");
+    let followed = following.finish().exits(0);
+
+    let lines = followed.stdout.lines().map(|line| serde_json::from_str(line).expect("a document"));
+    let lines: Vec<Value> = lines.collect();
+    let [begin, events @ .., end] = lines.as_slice() else { panic!("{}", followed.stdout) };
+    let all = wait_until("a stream", SOON, || Events::of_graph_after(second.http(), "followed", start));
+    let all = all_until_ended(all);
+    assert!(events.len() <= all.len() && events == &all[all.len() - events.len()..], "{events:#?}\n\n{all:#?}");
+    assert_eq!(
+        counted_on(&begin["nodes"], events),
+        end["nodes"],
+        "no change is missing between the look and the stream"
+    );
+    assert_eq!(end["state"], "succeeded");
+}
+
+fn all_until_ended(mut events: Events) -> Vec<Value> {
+    events.read_until(|event| event["finished"] == true).expect("the graph ended")
+}
+
+/// Applies `events` to the instance counts by state in `nodes`.
+fn counted_on(nodes: &Value, events: &[Value]) -> Value {
+    let mut nodes = nodes.clone();
+    for event in events.iter().filter(|event| event["type"] == "node") {
+        let count = event["count"].as_i64().unwrap_or(1);
+        for (field, change) in [("from", -count), ("state", count)] {
+            let number = &mut nodes[event[field].as_str().expect("a state")];
+            *number = json!(number.as_i64().expect("a number") + change);
+        }
+    }
+    nodes
+}
+
+#[test]
+fn the_client_leaves_a_queen_that_stalls_while_streaming() {
+    let watched = Watched::with_failovers();
+    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    cluster.submit(&single("patient", "append", &append(&ledger, 10_000)));
+    let waiting = watched.begin(&["graph", "wait", "patient"]);
+    let still = watched.streaming_but_from(&[]);
+    reaches(&ledger, 1);
+    let began = Instant::now();
+    still.pause();
+    let next = watched.streaming_but_from(&[still.id()]);
+    println!("{} was left for {} after {:?}", still.name(), next.name(), began.elapsed());
+    assert!(began.elapsed() < LEFT_WITHIN, "{:?}", began.elapsed());
+    let waited = waiting.finish().exits(0);
+    assert!(waited.stdout.contains("patient succeeded"), "{}", waited.stdout);
+}
+
+#[test]
+fn a_queen_without_a_quorum_ends_its_streams() {
+    let cluster = Cluster::spec().default_timeouts().start();
+    let (leader, followers) = cluster.leader_and_followers();
+    let (alone, other) = (followers[0], followers[1]);
+    let start = alone.status().expect("it answers")["applied_index"].as_u64().expect("a log index");
+    let mut events = wait_until("a stream", SOON, || Events::after(alone.http(), start));
+    let began = Instant::now();
+    leader.pause();
+    other.pause();
+    let ended = events.read_until(|_| false).expect_err("nothing ends the reading but the end of the stream");
+    assert!(format!("{ended:#}").contains("the event stream ended"), "{ended:#}");
+    println!("the stream ended after {:?}", began.elapsed());
+    assert!(began.elapsed() < LEFT_WITHIN, "{:?}", began.elapsed());
+    let refused = Events::after(alone.http(), start).expect_err("another one would hear of nothing either");
+    assert!(format!("{refused:#}").contains("503"), "{refused:#}");
+    leader.resume();
+    other.resume();
+    wait_until("a stream to begin again", SOON, || Events::after(alone.http(), start));
+}
+
+#[test]
+fn a_waiting_client_does_not_poll() {
+    let watched = Watched::start();
+    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    cluster.submit(&single("quiet", "append", &append(&ledger, 7_000)));
+    let waiting = watched.begin(&["graph", "wait", "quiet"]);
+    watched.streaming_but_from(&[]);
+    reaches(&ledger, 1);
+    let before = watched.asked();
+    let waited = waiting.finish().exits(0);
+    assert!(waited.took > Duration::from_secs(3), "it took {:?}", waited.took);
+    let after = watched.asked();
+    println!("{before:?}, then {}", after.len() - before.len());
+    // Allow for the final read, and for one stream that reconnected because the machine was busy.
+    assert!(after.len() <= before.len() + 2, "{before:?}\n{after:?}");
+}
+
+#[test]
+fn a_graph_that_has_ended_is_not_waited_for() {
+    let watched = Watched::start();
+    let cluster = &watched.cluster;
+    cluster.submit(&single("well", "noop", &json!({})));
+    cluster.wait_for_success("well", GRAPH_WITHIN);
+    let badly = json!({"id": "badly", "defaults": {"retries": 0}, "nodes": {"only": {"tool": "fail"}}});
+    cluster.submit(&badly);
+    wait_until("the end of a graph", SOON, || {
+        ensure!(cluster.graph("badly")?["state"] == "failed", "it goes on");
+        Ok(())
+    });
+    let _ = watched.begin(&["graph", "wait", "well"]).finish().exits(0);
+    let _ = watched.begin(&["graph", "wait", "well", "badly"]).finish().exits(1);
+    let shown = watched.begin(&["graph", "show", "well", "--follow", "--json"]).finish().exits(0);
+    assert_eq!(shown.json()["state"], "succeeded");
+    let asked = watched.asked();
+    // A client also asks the next queen if the first is slow, so the number of requests varies.
+    assert!(asked.len() >= 4 && asked.iter().all(|asked| asked.starts_with("GET /v1/graphs/")), "{asked:?}");
+}
+
+#[test]
+fn waiting_for_an_unknown_graph_is_refused() {
+    let cluster = Cluster::start();
+    for arguments in [["graph", "wait", "nobody"].as_slice(), &["graph", "show", "nobody", "--follow"]] {
+        let refused = cluster.antfarm(arguments).exits(4);
+        assert!(refused.stderr.contains("there is no graph \"nobody\""), "{}", refused.stderr);
+    }
+}

@@ -1,0 +1,122 @@
+//! A schedule that fires every second misses and repeats nothing while leaders are killed and paused.
+
+use std::collections::BTreeSet;
+
+use antfarm_model::WallTime;
+use antfarm_testkit::{Cluster, Dice, wait_until};
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use crate::support::given::{GRAPH_WITHIN, SOON, append, now_ms};
+
+#[test]
+fn no_time_is_missed_or_doubled_through_a_kill_and_a_pause() {
+    survive("segments", 2);
+}
+
+#[test]
+fn no_time_is_missed_or_doubled_through_a_kill_and_a_pause_on_sled() {
+    survive("sled", 2);
+}
+
+#[test]
+#[ignore = "long: 100 failovers take several minutes"]
+fn long_check_no_time_is_missed_or_doubled_through_100_kills_and_pauses() {
+    survive("segments", 100);
+}
+
+fn survive(engine: &str, failovers: usize) {
+    let mut dice = Dice::named("schedule_failover");
+    let settings = format!("[storage]\nengine = \"{engine}\"\n");
+    let cluster = Cluster::spec().default_timeouts().queen_settings(&settings).start();
+    start_ticking(&cluster);
+
+    for failover in 0..failovers {
+        // Half of the faults come within milliseconds of a due time, while its entry is in flight.
+        let offset = dice.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
+        let leader = cluster.leader();
+        reach(now_ms().next_multiple_of(1_000) + offset as u64);
+        let is_kill = failover % 2 == 0;
+        if is_kill {
+            leader.kill();
+        } else {
+            leader.pause();
+        }
+        cluster.leader_other_than(leader);
+        if is_kill {
+            leader.start();
+        } else {
+            leader.resume();
+        }
+        catches_up(&cluster);
+    }
+    let expected = stop_ticking(&cluster);
+    let ran: BTreeSet<String> = cluster.ledger().attempts().into_keys().map(|(graph, ..)| graph).collect();
+    assert_eq!(ran, expected);
+    println!("{failovers} failovers, {} scheduled times, one graph and one attempt each", expected.len());
+    cluster.agrees();
+}
+
+/// Applies a schedule that appends to the ledger every second.
+pub(crate) fn start_ticking(cluster: &Cluster) {
+    let file = cluster.scratch().write("tick.json", &schedule(cluster, "1s"));
+    let _ = cluster.antfarm(&["schedule", "apply", file.to_str().expect("the path is UTF-8")]).exits(0);
+}
+
+/// Stops the schedule, asserts that each of its times ran exactly once, and returns the ids of their graphs.
+pub(crate) fn stop_ticking(cluster: &Cluster) -> BTreeSet<String> {
+    // A pause would skip queued runs. A timing that is far away stops the schedule without that.
+    let never = schedule(cluster, "3650d");
+    let stopped = cluster.request(|http| http.put("/v1/schedules/tick", &never)).and_then(|it| it.ok());
+    let stopped = stopped.expect("the schedule is valid");
+    let seconds = millis(&stopped["created_at"]) / 1_000 + 1..=millis(&stopped["updated_at"]) / 1_000;
+    let expected: BTreeSet<String> = seconds.map(graph_id).collect();
+
+    for id in &expected {
+        cluster.wait_for_success(id, GRAPH_WITHIN);
+        cluster.ledger().each_node_started_exactly_once(id, ["only"]);
+    }
+    let totals = &show(cluster).expect("it exists")["totals"];
+    assert_eq!(*totals, json!({"started": expected.len(), "skipped": 0, "refused": 0}));
+    expected
+}
+
+fn schedule(cluster: &Cluster, every: &str) -> String {
+    let graph = json!({"nodes": {"only": {"tool": "append", "args": append(&cluster.ledger(), 0)}}});
+    json!({"id": "tick", "every": every, "overlap": "allow", "catch_up": "all", "graph": graph}).to_string()
+}
+
+/// Returns at this wall time. `wait_until` is too coarse for that, so the last milliseconds are a busy wait.
+fn reach(moment_ms: u64) {
+    wait_until("the moment of the fault", SOON, || {
+        ensure!(now_ms() + 50 >= moment_ms, "it is not time");
+        Ok(())
+    });
+    while now_ms() < moment_ms {
+        std::thread::yield_now();
+    }
+}
+
+/// Waits until the graph of the current second exists.
+fn catches_up(cluster: &Cluster) {
+    let due = now_ms() / 1_000 * 1_000;
+    wait_until("the schedule to catch up", GRAPH_WITHIN, || {
+        let schedule = show(cluster)?;
+        let last = schedule.get("last").filter(|last| !last.is_null()).context("nothing has run")?;
+        ensure!(millis(&last["time"]) >= due, "the last run is {last}");
+        Ok(())
+    });
+}
+
+fn show(cluster: &Cluster) -> anyhow::Result<Value> {
+    cluster.get("/v1/schedules/tick")?.ok()
+}
+
+fn millis(time: &Value) -> u64 {
+    time.as_str().and_then(|text| text.parse::<WallTime>().ok()).expect("the API writes RFC 3339").0
+}
+
+fn graph_id(second: u64) -> String {
+    let time = WallTime(second * 1_000).to_string().replace(['-', ':'], "");
+    format!("tick-{}Z", &time[.."YYYYMMDDThhmmss".len()])
+}

@@ -1,0 +1,38 @@
+//! The guarantees of `testkit` that keep the other tests independent of load.
+
+use std::time::{Duration, Instant};
+
+use antfarm_testkit::{Cluster, binary, wait_until};
+use anyhow::ensure;
+
+use crate::support::given::SOON;
+
+#[test]
+fn a_stall_longer_than_the_default_election_timeout_changes_no_leader() {
+    let cluster = Cluster::spec().foragers(0).start();
+    let leader = cluster.leader();
+    let (epoch, began) = (leader.epoch(), Instant::now());
+    leader.pause();
+    wait_until("the end of the stall", SOON, || {
+        ensure!(began.elapsed() > Duration::from_millis(800), "it goes on");
+        Ok(())
+    });
+    leader.resume();
+    cluster.put_tool("after", r#"{"cost_class": "io"}"#);
+    assert_eq!(cluster.leader().epoch(), epoch);
+}
+
+#[test]
+fn restarted_queens_listen_at_once_and_requests_wait_for_their_election() {
+    let cluster = Cluster::spec().foragers(0).start();
+    let other = cluster.scratch().path("other-build");
+    std::os::unix::fs::symlink(binary(), &other).expect("a link can be made");
+    cluster.queens().iter().for_each(|queen| queen.kill());
+    for queen in cluster.queens() {
+        queen.start_with(&other);
+        assert_eq!(queen.http().get("/healthz").expect("it listens").status, 200);
+        let command_line = std::fs::read_to_string(format!("/proc/{}/cmdline", queen.pid())).expect("it runs");
+        assert!(command_line.contains("other-build"), "{command_line}");
+    }
+    assert_eq!(cluster.get("/v1/graphs").expect("a queen answers").status, 200);
+}

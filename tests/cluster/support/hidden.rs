@@ -1,0 +1,111 @@
+//! A test program that forks, ignores SIGTERM and records its own starts. One child hides from searches by process
+//! group, session, name or environment.
+
+use std::path::PathBuf;
+
+use antfarm_testkit::{Cluster, ClusterSpec, is_alive, sentries_of, wait_until};
+use anyhow::ensure;
+use serde_json::json;
+
+use crate::support::given::{SOON, single};
+
+/// Records its start and any live processes of earlier attempts. Starts one child in its group and one that hides,
+/// records all three pids, and exits when the file `go` exists.
+const SCRIPT: &str = r#"
+    trap '' TERM
+    dir=$(cat | tr -d '"'); mine=$dir/$ANTFARM_GRAPH
+    for pid in $(cat $mine.pids 2>/dev/null); do
+        case "$(cut -d ' ' -f 3 /proc/$pid/stat 2>/dev/null)" in ''|Z|X) ;; *) echo $pid >> $mine.overlaps ;; esac
+    done
+    echo $$ >> $mine.starts
+    (setsid env -i /bin/sh -c 'trap "" TERM; printf "cut\320" > /proc/self/comm; echo $$ >> $0; sleep 613; sleep 613' $mine.pids &)
+    sleep 613 & echo $! >> $mine.pids
+    echo $$ >> $mine.pids
+    echo "about to wait" >&2
+    until [ -e $dir/go ]; do sleep 0.05; done
+    echo '"done"'
+"#;
+
+/// The number of pids that each attempt records.
+const PROCESSES: usize = 3;
+
+/// The tools that run this program, each named after its effect class.
+pub(crate) const EFFECTS: [&str; 3] = ["guarded", "pure", "irrevocable"];
+
+/// A cluster in which each forager has the three tools.
+pub(crate) fn with_hidden(spec: ClusterSpec) -> Cluster {
+    with_script(spec, SCRIPT)
+}
+
+/// The same for a 0.1.0 keeper, which cannot kill a process whose name is not UTF-8.
+pub(crate) fn with_hidden_ascii(spec: ClusterSpec) -> Cluster {
+    with_script(spec, &SCRIPT.replace(r"\320", ""))
+}
+
+fn with_script(spec: ClusterSpec, script: &str) -> Cluster {
+    let cluster = EFFECTS.iter().fold(spec, |spec, name| spec.script(name, script)).start();
+    for name in EFFECTS {
+        let manifest = json!({"cost_class": "io", "effects": name, "retries": 2, "backoff": {"initial": "10ms"}});
+        cluster.put_tool(name, &manifest.to_string());
+    }
+    cluster
+}
+
+/// Submits a graph that has the name of its tool.
+pub(crate) fn submit(cluster: &Cluster, tool: &str) {
+    cluster.submit(&single(tool, tool, &json!(cluster.scratch().folder())));
+}
+
+/// Waits until a program has started all its processes, and returns their pids, its own first.
+pub(crate) fn processes(cluster: &Cluster, tool: &str) -> Vec<i32> {
+    wait_until(&format!("the processes of {tool}"), SOON, || {
+        let pids = lines(cluster, &format!("{tool}.pids"));
+        ensure!(pids.len() == PROCESSES, "they are {pids:?}");
+        let program = lines(cluster, &format!("{tool}.starts"));
+        Ok(program.iter().chain(pids.iter().filter(|pid| !program.contains(pid))).copied().collect())
+    })
+}
+
+/// The sentry of a program.
+pub(crate) fn sentry(cluster: &Cluster, program: i32) -> i32 {
+    let sentries = sentries_of(cluster.forager(1).data());
+    let is_its = |sentry: &i32| antfarm_testkit::child_processes(*sentry).iter().any(|(pid, _)| *pid == program);
+    sentries.into_iter().find(is_its).expect("every program has a sentry")
+}
+
+/// How often a program was started.
+pub(crate) fn starts(cluster: &Cluster, tool: &str) -> usize {
+    lines(cluster, &format!("{tool}.starts")).len()
+}
+
+/// Lets all programs end.
+pub(crate) fn go(cluster: &Cluster) {
+    cluster.scratch().write("go", "");
+}
+
+/// Asserts that no guarded or irrevocable attempt began while a process of an earlier one ran. Pure ones may overlap.
+pub(crate) fn no_attempt_met_another(cluster: &Cluster) {
+    for tool in EFFECTS.iter().filter(|tool| **tool != "pure") {
+        assert_eq!(
+            lines(cluster, &format!("{tool}.overlaps")),
+            Vec::<i32>::new(),
+            "of {tool}, these ran when the next began"
+        );
+    }
+}
+
+pub(crate) fn all_run(pids: &[i32]) -> bool {
+    pids.iter().all(|pid| is_alive(*pid))
+}
+
+pub(crate) fn none_runs(pids: &[i32]) -> anyhow::Result<()> {
+    let alive: Vec<i32> = pids.iter().copied().filter(|pid| is_alive(*pid)).collect();
+    ensure!(alive.is_empty(), "{alive:?} run");
+    Ok(())
+}
+
+fn lines(cluster: &Cluster, file: &str) -> Vec<i32> {
+    let path: PathBuf = cluster.scratch().path(file);
+    let text = std::fs::read_to_string(path).unwrap_or_default(); // missing until the first write
+    text.lines().filter_map(|line| line.parse().ok()).collect()
+}

@@ -6,7 +6,6 @@ mod crash_states;
 mod fuzz;
 mod history;
 mod model;
-mod random;
 mod real;
 mod scenes;
 mod score;
@@ -16,6 +15,7 @@ mod work;
 use std::ops::Range;
 use std::time::Instant;
 
+use antfarm_testkit::random;
 use anyhow::bail;
 use clap::{Parser, Subcommand};
 

@@ -7,10 +7,13 @@
 //! Use this crate only in tests: linking it installs an allocator that counts allocations per thread. `DESIGN.md` lists
 //! all targets.
 
-mod dice;
+mod choices;
 mod fault;
 mod measure;
 mod mutation;
+#[path = "../../testkit/src/random.rs"]
+#[allow(dead_code, unreachable_pub, unfulfilled_lint_expectations, reason = "testkit exports this file")]
+mod random;
 mod run;
 mod session;
 mod smallest;

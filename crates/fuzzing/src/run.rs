@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::dice::Dice;
 use crate::fault::Fault;
 use crate::measure::{caught, peak_bytes};
 use crate::mutation::mutated;
+use crate::random::Random;
 use crate::session::Session;
 use crate::smallest::smallest;
 use crate::target::{ALLOWANCE_BYTES, Target};
@@ -103,20 +103,20 @@ impl<'a, T> Run<'a, T> {
             }
         }
         let known = pool.len();
-        let mut dice = Dice::named(self.session.seed, self.target.name);
+        let mut random = Random::with_name(self.session.seed, self.target.name);
         let began = Instant::now();
         let mut cases = 0;
         while cases < self.session.cases && began.elapsed() < self.session.within {
             cases += 1;
-            let mut input = mutated(&mut dice, &pool, self.target.tokens);
-            if let Some(repair) = self.target.repair.filter(|_| dice.once_in(2)) {
+            let mut input = mutated(&mut random, &pool, self.target.tokens);
+            if let Some(repair) = self.target.repair.filter(|_| random.once_in(2)) {
                 repair(&mut input);
             }
             if self.case(&input, &mut tally)? {
                 if input.len() > LONGEST_FOUND_BYTES {
                     continue;
                 }
-                let at = if pool.len() < known + MAX_FOUND { pool.len() } else { known + dice.below(MAX_FOUND) };
+                let at = if pool.len() < known + MAX_FOUND { pool.len() } else { known + random.index(MAX_FOUND) };
                 if at == pool.len() { pool.push(input) } else { pool[at] = input }
             }
         }

@@ -23,8 +23,8 @@
 mod binary;
 mod cluster;
 mod command;
+mod compat;
 mod daemon;
-mod dice;
 mod events;
 mod hosts;
 mod http;
@@ -33,8 +33,11 @@ mod lock;
 mod logs;
 mod ports;
 mod processes;
+#[doc(hidden)]
+pub mod random;
 mod relay;
 mod scratch;
+mod seed;
 mod turn;
 mod wait;
 mod workflow;
@@ -42,8 +45,9 @@ mod workflow;
 pub use binary::binary;
 pub use cluster::{Cluster, ClusterSpec, Forager, Queen};
 pub use command::{Command, Finished, Running};
+#[expect(deprecated, reason = "these names were released")]
+pub use compat::Dice;
 pub use daemon::Daemon;
-pub use dice::{Dice, seed};
 pub use events::{Events, NoEvents};
 pub use hosts::{Hosts, MAX_HOSTS};
 pub use http::{Answer, Http};
@@ -53,8 +57,10 @@ pub use ports::Ports;
 pub use processes::{
     child_processes, is_alive, keeper_of, kill, pause, processes_in, resume, sentries_of, signal, state,
 };
+pub use random::Random;
 pub use relay::Relay;
 pub use scratch::{Scratch, temp_root};
+pub use seed::seed;
 pub use turn::Turn;
 pub use wait::wait_until;
 pub use workflow::{Workflow, workflows};

@@ -7,7 +7,8 @@ use anyhow::Context;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
 
 use crate::lock::Lock;
-use crate::{Dice, wait_until};
+use crate::seed::random_seed;
+use crate::{Random, wait_until};
 
 /// The first block's base port. Blocks lie below the ephemeral range, so that no outgoing connection can take a port
 /// while its daemon is down.
@@ -37,9 +38,9 @@ pub struct Ports {
 impl Ports {
     /// Reserves a block whose ports are all free.
     pub fn take() -> Self {
-        let mut dice = Dice::silent();
+        let mut random = Random::new(random_seed());
         wait_until("a free block of ports", WITHIN, || {
-            let block = dice.in_range(0..BLOCKS);
+            let block = random.in_range(0..BLOCKS);
             let base = FIRST + STRIDE * u16::try_from(block)?;
             let lock = Lock::try_take(&format!("ports-{base}")).context("another test has the block")?;
             let ports = Self { base, _lock: lock };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_testkit::{Command, Dice, Scratch, child_processes, is_alive, kill, wait_until};
+use antfarm_testkit::{Command, Random, Scratch, child_processes, is_alive, kill, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::json;
 
@@ -155,10 +155,10 @@ fn effects_of_eight_concurrent_processes_occur_in_fence_order() {
         let processes = (0..PROCESSES).map(|process| {
             let (fences, log) = (&fences, &log);
             scope.spawn(move || {
-                let mut dice = Dice::named(&format!("fences of process {process}"));
+                let mut random = Random::named(&format!("fences of process {process}"));
                 let mut admitted = Vec::new();
                 for round in 0..EACH {
-                    let fence = u64::try_from(1 + 4 * round + dice.in_range(0..40)).expect("it is small");
+                    let fence = u64::try_from(1 + 4 * round + random.in_range(0..40)).expect("it is small");
                     let shown = fence.to_string();
                     let command = ["sh", "-c", script, "effect", &shown, log];
                     match fences.command(fence, &["--wait", "2m"], &command).run().code {

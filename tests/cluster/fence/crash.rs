@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use antfarm_testkit::Dice;
+use antfarm_testkit::Random;
 
 use crate::fence::given::{Fences, text};
 
@@ -12,7 +12,7 @@ const ROUNDS: u64 = 60;
 fn an_admitted_fence_survives_a_kill_at_any_moment() {
     let fences = Fences::new();
     let log = text(fences.scratch.path("log"));
-    let mut dice = Dice::named("when to kill");
+    let mut random = Random::named("when to kill");
     let mut killed_before_it_ran = 0;
     // Within twice the time of a whole call, so about half of the kills come before its effect on any machine.
     let most_micros = 2 * fences.check(1).exits(0).took.as_micros();
@@ -21,7 +21,7 @@ fn an_admitted_fence_survives_a_kill_at_any_moment() {
         let shown = fence.to_string();
         let command = ["sh", "-c", r#"echo "$1" >> "$2""#, "effect", &shown, &log];
         let mut running = fences.command(fence, &["--wait", "1m"], &command).start();
-        let (begun, wait) = (Instant::now(), dice.in_range(0..most_micros));
+        let (begun, wait) = (Instant::now(), random.in_range(0..most_micros));
         while begun.elapsed().as_micros() < wait as u128 {
             std::thread::yield_now();
         }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use antfarm_testkit::{Dice, Ports, Scratch, wait_until};
+use antfarm_testkit::{Ports, Random, Scratch, wait_until};
 use anyhow::ensure;
 
 use crate::fence::given::text;
@@ -120,9 +120,9 @@ fn concurrent_publishers_never_lower_the_pointers_fence() {
         for process in 0..PROCESSES {
             let (publisher, store) = (&publisher, &store);
             scope.spawn(move || {
-                let mut dice = Dice::named(&format!("fences of publisher {process}"));
+                let mut random = Random::named(&format!("fences of publisher {process}"));
                 for round in 0..EACH {
-                    let fence = u64::try_from(1 + 4 * round + dice.in_range(0..20)).expect("it is small");
+                    let fence = u64::try_from(1 + 4 * round + random.in_range(0..20)).expect("it is small");
                     let (code, message) = publisher.publish(&store.url(POINTER), fence);
                     assert!(matches!(code, Some(0 | 76)), "{fence}: {code:?}: {message}");
                 }

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use antfarm_testkit::{Dice, Scratch};
+use antfarm_testkit::{Random, Scratch};
 
 use crate::fence::recipe::{bounded, program, recipe};
 
@@ -98,8 +98,9 @@ fn concurrent_overwrites_never_lower_the_fence() {
             .map(|process| {
                 let database = &database;
                 scope.spawn(move || {
-                    let mut dice = Dice::named(&format!("fences of SQL process {process}"));
-                    let draw = |round: usize| u64::try_from(1 + 4 * round + dice.in_range(0..40)).expect("it is small");
+                    let mut random = Random::named(&format!("fences of SQL process {process}"));
+                    let draw =
+                        |round: usize| u64::try_from(1 + 4 * round + random.in_range(0..40)).expect("it is small");
                     let fences: Vec<u64> = (0..EACH).map(draw).collect();
                     let text: String = fences.iter().map(|fence| overwrite(*fence)).collect();
                     let seen = database.run(&text);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_testkit::{Cluster, Dice, wait_until};
+use antfarm_testkit::{Cluster, Random, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
@@ -53,10 +53,10 @@ pub(crate) fn assigned(cluster: &Cluster, name: &str, session: &mut Session) -> 
 #[test]
 fn a_session_that_sends_garbage_is_ended() {
     let cluster = short_lease_cluster();
-    let mut dice = Dice::named("garbage of foragers");
+    let mut random = Random::named("garbage of foragers");
     unharmed(&cluster, || {
         for queen in cluster.queens() {
-            let noise: Vec<u8> = (0..4_096).map(|_| u8::try_from(dice.in_range(0..256)).expect("a byte")).collect();
+            let noise: Vec<u8> = (0..4_096).map(|_| u8::try_from(random.in_range(0..256)).expect("a byte")).collect();
             let mut stream = wire::connect(queen);
             std::io::Write::write_all(&mut stream, &noise).expect("it is read");
             wire::read_to_close(&mut stream);

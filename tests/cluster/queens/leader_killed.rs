@@ -1,6 +1,6 @@
 //! Killing the leader only delays work: every node is started exactly once.
 
-use antfarm_testkit::{Cluster, Dice, Ledger, Workflow, wait_until};
+use antfarm_testkit::{Cluster, Ledger, Random, Workflow, wait_until};
 use anyhow::ensure;
 
 use crate::support::given::{GRAPH_WITHIN, MONTAGE, append, now_ms, ran_as_recorded, reaches, single, submit_workflow};
@@ -13,11 +13,11 @@ const NODE_MS: u64 = 100;
 
 #[test]
 fn each_node_is_started_once_however_often_the_leader_is_killed() {
-    let mut dice = Dice::named("leader_killed");
+    let mut random = Random::named("leader_killed");
     // On a busy machine the graph can end before the last kill. Another run then supplies the missing ones.
     let mut missing = KILLS;
     for _ in 0..KILLS {
-        missing -= kills_during_one_graph(&mut dice, missing);
+        missing -= kills_during_one_graph(&mut random, missing);
         if missing == 0 {
             return;
         }
@@ -26,14 +26,14 @@ fn each_node_is_started_once_however_often_the_leader_is_killed() {
 }
 
 /// Runs a graph on a new cluster while up to `wanted` leaders are killed, and returns how many were.
-fn kills_during_one_graph(dice: &mut Dice, wanted: usize) -> usize {
+fn kills_during_one_graph(random: &mut Random, wanted: usize) -> usize {
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, NODE_MS);
     let last_line = 2 * workflow.tasks.len();
     let mut kills = Vec::new();
-    for moment in dice.several_in_range(wanted, 1..last_line * 3 / 4) {
+    for moment in random.several_in_range(wanted, 1..last_line * 3 / 4) {
         reaches(&ledger, moment);
         let leader = cluster.leader();
         let kill = (leader.epoch(), now_ms());
@@ -44,7 +44,7 @@ fn kills_during_one_graph(dice: &mut Dice, wanted: usize) -> usize {
         }
         kills.push(kill);
         // A queen that restarts at once must not assume that it still leads. One that restarts later must catch up.
-        if dice.in_range(0..2) == 0 {
+        if random.in_range(0..2) == 0 {
             cluster.leader();
         }
         leader.start();

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use antfarm_testkit::{Cluster, Dice, Workflow, wait_until};
+use antfarm_testkit::{Cluster, Random, Workflow, wait_until};
 use anyhow::ensure;
 
 use crate::support::given::{MONTAGE, SOON, now_ms, ran_as_recorded, reaches, submit_workflow};
@@ -12,12 +12,12 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 #[test]
 fn in_flight_work_of_a_paused_leader_has_no_effect() {
-    let mut dice = Dice::named("leader_paused");
+    let mut random = Random::named("leader_paused");
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 100);
-    let moment = dice.in_range(1..2 * workflow.tasks.len() / 3);
+    let moment = random.in_range(1..2 * workflow.tasks.len() / 3);
     reaches(&ledger, moment);
     let paused = cluster.leader();
     let epoch = paused.epoch();

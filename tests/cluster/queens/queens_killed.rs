@@ -1,6 +1,6 @@
 //! When all queens die at once, no acknowledged write is lost and no running attempt is restarted.
 
-use antfarm_testkit::{Cluster, Dice, Workflow, wait_until};
+use antfarm_testkit::{Cluster, Random, Workflow, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
@@ -8,12 +8,12 @@ use crate::support::given::{GRAPH_WITHIN, MONTAGE, append, array, ran_as_recorde
 
 #[test]
 fn acknowledged_writes_survive_the_death_of_all_queens() {
-    let mut dice = Dice::named("queens_killed");
+    let mut random = Random::named("queens_killed");
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 50);
-    let moment = dice.in_range(1..2 * workflow.tasks.len() * 3 / 4);
+    let moment = random.in_range(1..2 * workflow.tasks.len() * 3 / 4);
     let mut acknowledged = Vec::new();
     wait_until(&format!("{moment} lines in the ledger"), GRAPH_WITHIN, || {
         let id = format!("small-{}", acknowledged.len());

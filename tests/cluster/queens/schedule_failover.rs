@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use antfarm_model::WallTime;
-use antfarm_testkit::{Cluster, Dice, wait_until};
+use antfarm_testkit::{Cluster, Random, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
@@ -26,14 +26,14 @@ fn long_check_no_time_is_missed_or_doubled_through_100_kills_and_pauses() {
 }
 
 fn survive(engine: &str, failovers: usize) {
-    let mut dice = Dice::named("schedule_failover");
+    let mut random = Random::named("schedule_failover");
     let settings = format!("[storage]\nengine = \"{engine}\"\n");
     let cluster = Cluster::spec().default_timeouts().queen_settings(&settings).start();
     start_ticking(&cluster);
 
     for failover in 0..failovers {
         // Half of the faults come within milliseconds of a due time, while its entry is in flight.
-        let offset = dice.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
+        let offset = random.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
         let leader = cluster.leader();
         reach(now_ms().next_multiple_of(1_000) + offset as u64);
         let is_kill = failover % 2 == 0;

@@ -2,7 +2,7 @@
 
 mod encoders;
 
-use antfarm_testkit::Dice;
+use antfarm_testkit::Random;
 use serde_json::{Value, json};
 
 use super::*;
@@ -32,7 +32,7 @@ fn check(values: &[&str], input: &str, expected: &str) {
     }
 }
 
-fn random_text(dice: &mut Dice, characters: Range<usize>) -> String {
+fn random_text(dice: &mut Random, characters: Range<usize>) -> String {
     const PARTS: [&str; 32] = [
         "a", "n", "u", "x", "Z", "0", "7", " ", "+", "/", "\\", "\"", "'", "%", "&", "<", ">", ";", "#", "=", "$", "~",
         "\t", "\u{8}", "\u{1b}", "ä", "€", "😀", "%41", "&amp;", "\\n", "\\u0041",
@@ -41,7 +41,7 @@ fn random_text(dice: &mut Dice, characters: Range<usize>) -> String {
 }
 
 /// A secret that random text does not contain.
-fn random_secret(dice: &mut Dice) -> String {
+fn random_secret(dice: &mut Random) -> String {
     format!("{}QRSTV{}", random_text(dice, 0..12), random_text(dice, 0..12)).trim().to_owned()
 }
 
@@ -103,7 +103,7 @@ fn a_short_secret_masks_no_ordinary_text() {
 
 #[test]
 fn a_secret_is_masked_under_any_three_encoders() {
-    let mut dice = Dice::named("encoders");
+    let mut dice = Random::named("encoders");
     for _ in 0..ROUNDS {
         let secret = random_secret(&mut dice);
         let (before, after) = (random_text(&mut dice, 0..8), random_text(&mut dice, 0..8));
@@ -129,7 +129,7 @@ fn a_secret_is_masked_under_any_three_encoders() {
 
 #[test]
 fn base64_keeps_only_the_characters_that_encode_other_bytes() {
-    let mut dice = Dice::named("base64");
+    let mut dice = Random::named("base64");
     for _ in 0..ROUNDS {
         let secret = random_secret(&mut dice);
         let (before, after) = (random_text(&mut dice, 0..60), random_text(&mut dice, 0..3));
@@ -206,7 +206,7 @@ fn masking_json_changes_only_strings_and_scalars() {
 
 #[test]
 fn json_stays_valid_whichever_part_of_it_is_the_secret() {
-    let mut dice = Dice::named("json");
+    let mut dice = Random::named("json");
     for _ in 0..ROUNDS {
         let strings = [(); 2].map(|()| encoders::any_json(&random_text(&mut dice, 0..10), &mut dice));
         let rest = json!([dice.in_range(0..1_000_000), true, null, {"a": -1.5e-7}]);

@@ -1,9 +1,9 @@
 //! Encoders that follow the rules of real programs and standards.
 
-use antfarm_testkit::Dice;
+use antfarm_testkit::Random;
 use serde_json::Value;
 
-type Encoder = (&'static str, fn(&str, &mut Dice) -> String);
+type Encoder = (&'static str, fn(&str, &mut Random) -> String);
 
 /// These may be applied to the output of any other.
 pub(super) const NESTABLE: [Encoder; 13] = [
@@ -41,12 +41,12 @@ pub(super) const INNERMOST: [Encoder; 5] = [
     }),
 ];
 
-pub(super) fn pick<T: Copy>(dice: &mut Dice, choices: &[T]) -> T {
+pub(super) fn pick<T: Copy>(dice: &mut Random, choices: &[T]) -> T {
     choices[dice.in_range(0..choices.len())]
 }
 
 /// Spells each character in one of the ways that RFC 8259 allows.
-pub(super) fn any_json(text: &str, dice: &mut Dice) -> String {
+pub(super) fn any_json(text: &str, dice: &mut Random) -> String {
     let spell = |character: char| match dice.in_range(0..4) {
         0 => utf16(character, dice.in_range(0..2) == 0),
         1 if character == '/' => r"\/".to_owned(),
@@ -65,7 +65,7 @@ pub(super) fn base64(data: &[u8], symbols: &str) -> String {
     data.chunks(3).flat_map(group).collect()
 }
 
-fn any_form(text: &str, dice: &mut Dice) -> String {
+fn any_form(text: &str, dice: &mut Random) -> String {
     let spell = |character: char| match dice.in_range(0..4) {
         0 | 1 if character == ' ' => "+".to_owned(),
         0..=2 if is_in(character, "-._~") => character.to_string(),

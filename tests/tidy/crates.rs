@@ -158,9 +158,12 @@ fn clocks_tasks_and_sockets_come_from_env_and_net() {
 #[test]
 fn the_rest_of_the_queen_does_not_import_its_api() {
     let queen = packages().into_iter().find(|package| package.name == "queen").expect("it is in the workspace");
-    let may_import = ["crates/queen/src/api", "crates/queen/src/queen.rs"];
-    let mut wrong = named_in(&queen, &["crate::api", "super::api"]);
+    let may_import = ["api/", "api.rs:", "queen.rs:"].map(|path| format!("crates/queen/src/{path}"));
+    // The bare word also matches grouped imports, such as `crate::{api, events}`.
+    let mut wrong = named_in(&queen, &["api"]);
     wrong.retain(|place| !may_import.iter().any(|path| place.starts_with(path)));
+    let in_root = wrong.extract_if(.., |place| place.starts_with("crates/queen/src/lib.rs:")).count();
+    assert_eq!(in_root, 1, "lib.rs declares the API module, and must not re-export from it");
     nothing_is_wrong("only the startup code may use the API module", wrong);
 }
 

@@ -24,7 +24,6 @@ mod network;
 mod occurrence;
 mod packet_delay;
 mod preload;
-mod process;
 mod report;
 mod run;
 mod scenario;

@@ -6,14 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use antfarm_testkit::{Hosts, Http, kill, processes_in};
+use antfarm_testkit::{Hosts, Http, Process, kill, processes_in};
 use anyhow::Context;
 
 use super::config::{self, FORAGERS, Settings};
 use super::machine::Machine;
 use super::means::Means;
 use super::network::Network;
-use super::process::{Process, config_path};
 use super::setup::Setup;
 use crate::history::{QueenStatus, Scribe, What};
 
@@ -44,7 +43,7 @@ impl Cluster {
         let names: Vec<String> = queens.iter().cloned().chain(Self::forager_names()).collect();
         let processes = names.iter().map(|name| {
             let role = if queens.contains(name) { "queen" } else { "forager" };
-            Process::new(name.clone(), role, config_path(folder, name))
+            Process::new(name.clone(), role, folder.join(format!("{name}.toml")))
         });
         Ok(Self {
             setup,
@@ -72,9 +71,10 @@ impl Cluster {
         } else {
             config::forager(name, self)
         };
-        let path = config_path(&self.folder, name);
-        fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
-        self.process(name)?.start(command)
+        let process = self.process(name)?;
+        let path = process.config();
+        fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;
+        process.start(command)
     }
 
     /// The disk and clock of a queen.
@@ -123,7 +123,7 @@ impl Cluster {
     pub(super) fn process(&self, name: &str) -> anyhow::Result<&Process> {
         self.processes
             .iter()
-            .find(|process| process.name == name)
+            .find(|process| process.name() == name)
             .with_context(|| format!("no process is named {name}"))
     }
 
@@ -171,8 +171,8 @@ impl Cluster {
     /// Records and restarts the processes that exited unexpectedly.
     pub(super) fn report_deaths(&self, scribe: &mut Scribe<'_>) -> anyhow::Result<()> {
         for process in &self.processes {
-            if let Some(status) = process.death()? {
-                let (name, life) = (process.name.clone(), process.life());
+            if let Some(status) = process.try_wait()? {
+                let (name, life) = (process.name().to_owned(), process.life());
                 scribe.write(What::Died { process: name.clone(), life, status: status.to_string() });
                 self.start(&name)?;
             }

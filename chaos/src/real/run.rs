@@ -173,8 +173,8 @@ fn come_up(cluster: &Cluster) -> anyhow::Result<()> {
     let http = cluster.http(1).within(PATIENCE);
     while let Err(error) = all_ready(&http) {
         for process in cluster.processes() {
-            if let Some(status) = process.death()? {
-                bail!("{} exited during startup ({status}); see {}", process.name, process.log(1).display());
+            if let Some(status) = process.try_wait()? {
+                bail!("{} exited during startup ({status}); see {}", process.name(), process.log(1).display());
             }
         }
         ensure!(Instant::now() < until, "the cluster does not come up: {error:#}");

@@ -1,16 +1,14 @@
-//! Starts, kills, pauses, stops and restarts one process of a cluster.
+//! Controls one process of a test cluster, and fails the test if an operation fails.
 
-use std::fs::OpenOptions;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::process::{Command, ExitStatus};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
 use rustix::process::Signal;
 
-use crate::{Http, processes, wait_until};
+use crate::{Http, Process, processes, wait_until};
 
 /// The timeout for a started queen to answer HTTP requests.
 const LISTEN_WITHIN: Duration = Duration::from_mins(1);
@@ -21,21 +19,18 @@ const STOP_WITHIN: Duration = Duration::from_mins(1);
 /// A queen or forager process. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Daemon {
-    name: String,
-    role: &'static str,
-    config: PathBuf,
+    process: Process,
     log: PathBuf,
     /// Its HTTP client, if it is a queen.
     http: Option<Http>,
     binary: Mutex<PathBuf>,
-    child: Mutex<Option<Child>>,
 }
 
 impl Daemon {
     /// Creates a daemon without starting it. `role` is `queen` or `forager`.
     pub(crate) fn new(name: String, role: &'static str, config: PathBuf, binary: &Path) -> Self {
         let log = config.with_extension("log");
-        Self { name, role, config, log, http: None, binary: Mutex::new(binary.to_owned()), child: Mutex::new(None) }
+        Self { process: Process::new(name, role, config), log, http: None, binary: Mutex::new(binary.to_owned()) }
     }
 
     pub(crate) fn listening_at(mut self, http: Http) -> Self {
@@ -45,21 +40,17 @@ impl Daemon {
 
     /// Its name, such as `queen-1` or `forager-2`.
     pub fn name(&self) -> &str {
-        &self.name
+        self.process.name()
     }
 
     /// The pid of its process. Panics if there is none.
     pub fn pid(&self) -> i32 {
-        self.child().as_ref().unwrap_or_else(|| panic!("{} does not run", self.name)).id().cast_signed()
+        self.process.pid().unwrap_or_else(|| panic!("{} is not running", self.name()))
     }
 
     /// Whether its process is alive and not paused.
     pub fn runs(&self) -> bool {
-        let child = self.child();
-        child
-            .as_ref()
-            .and_then(|child| processes::state(child.id().cast_signed()))
-            .is_some_and(|state| !"TZ".contains(state))
+        self.process.pid().and_then(processes::state).is_some_and(|state| !"TZ".contains(state))
     }
 
     /// Its log so far, across all restarts.
@@ -82,29 +73,20 @@ impl Daemon {
     pub fn start(&self) {
         self.spawn();
         if let Some(http) = self.http {
-            wait_until(&format!("{} to listen", self.name), LISTEN_WITHIN, || {
+            wait_until(&format!("{} to listen", self.name()), LISTEN_WITHIN, || {
                 if self.runs() { http.get("/healthz").map(drop) } else { Ok(()) }
             });
         }
     }
 
     pub(crate) fn spawn(&self) {
-        let mut child = self.child();
-        assert!(child.is_none(), "{} runs already", self.name);
-        let log = OpenOptions::new().create(true).append(true).open(&self.log).expect("its folder can be written");
-        let mut command = Command::new(self.binary());
-        command.args([self.role, "run", "--config"]).arg(&self.config);
-        // The daemon exits when its standard input closes, which happens however this process ends.
-        command.arg("--exit-with-parent").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
-        command.process_group(0).env("RUST_BACKTRACE", "1");
-        *child = Some(command.spawn().expect("the binary can be run"));
+        self.process.start_with_log(Command::new(self.binary()), &self.log).expect("the process starts");
     }
 
     /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&self) {
-        let mut child = self.child().take().unwrap_or_else(|| panic!("{} does not run", self.name));
-        child.kill().expect("an own child can be killed");
-        child.wait().expect("an own child can be waited for");
+        let killed = self.process.kill().expect("a child process can be killed");
+        assert!(killed.is_some(), "{} is not running", self.name());
     }
 
     /// Kills the process with SIGKILL and restarts it at once.
@@ -135,29 +117,13 @@ impl Daemon {
 
     /// Kills the process, if there is one.
     pub(crate) fn end(&self) {
-        if let Some(mut child) = self.child().take() {
-            let _ = child.kill(); // it may have exited already
-            let _ = child.wait();
-        }
+        let _ = self.process.kill(); // it may have exited already
     }
 
     fn stop_by(&self, signal: Signal) -> ExitStatus {
         processes::signal(self.pid(), signal);
-        let status = wait_until(&format!("{} to stop after {signal:?}", self.name), STOP_WITHIN, || {
-            let status = self.child().as_mut().context("it runs")?.try_wait()?;
-            status.context("it still runs")
-        });
-        *self.child() = None;
-        status
-    }
-
-    fn child(&self) -> MutexGuard<'_, Option<Child>> {
-        self.child.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        self.end();
+        wait_until(&format!("{} to stop after {signal:?}", self.name()), STOP_WITHIN, || {
+            self.process.try_wait()?.context("it is still running")
+        })
     }
 }

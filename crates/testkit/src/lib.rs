@@ -32,6 +32,7 @@ mod ledger;
 mod lock;
 mod logs;
 mod ports;
+mod process;
 mod processes;
 #[doc(hidden)]
 pub mod random;
@@ -54,6 +55,8 @@ pub use http::{Answer, Http};
 pub use ledger::{Attempt, Instance, Ledger};
 pub use logs::print_log_tails;
 pub use ports::Ports;
+#[doc(hidden)]
+pub use process::Process;
 pub use processes::{
     child_processes, is_alive, keeper_of, kill, pause, processes_in, resume, sentries_of, signal, state,
 };

@@ -1,6 +1,6 @@
-//! Starts, signals and inspects one queen or forager process. Each start, called a life, has its own log file.
+//! Starts, signals and inspects one queen or forager process.
 
-use std::fs::File;
+use std::fs::OpenOptions;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -8,20 +8,21 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use antfarm_testkit::{signal, state};
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
 
+use crate::{signal, state};
+
 /// The timeout for a signal to take effect.
-const SIGNAL_WITHIN: Duration = Duration::from_secs(5);
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The interval between checks of the process state.
-const LOOK_EVERY: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// A queen or a forager. Dropping it kills it.
+/// A queen or a forager that can be started many times. Each start is called a life. Dropping it kills the process.
 #[derive(Debug)]
-pub(super) struct Process {
-    pub(super) name: String,
+pub struct Process {
+    name: String,
     role: &'static str,
     config: PathBuf,
     /// The number of times that it was started.
@@ -30,40 +31,55 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Describes a process without starting it.
-    pub(super) fn new(name: String, role: &'static str, config: PathBuf) -> Self {
+    /// Describes a process without starting it. `role` is `queen` or `forager`.
+    pub fn new(name: String, role: &'static str, config: PathBuf) -> Self {
         Self { name, role, config, lives: AtomicU32::new(0), child: Mutex::new(None) }
     }
 
+    /// Its name, such as `queen-1` or `forager-2`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The path of its configuration file.
+    pub fn config(&self) -> &Path {
+        &self.config
+    }
+
     /// The number of the current life: 1 after the first start, and 0 before it.
-    pub(super) fn life(&self) -> u32 {
+    pub fn life(&self) -> u32 {
         self.lives.load(Ordering::Acquire)
     }
 
     /// The path of the log file for one life.
-    pub(super) fn log(&self, life: u32) -> PathBuf {
+    pub fn log(&self, life: u32) -> PathBuf {
         self.config.with_file_name(format!("{}.{life}.log", self.name))
     }
 
     /// Starts the process with `command`, which runs the binary, and returns its pid. Fails if it is already running.
-    pub(super) fn start(&self, mut command: Command) -> anyhow::Result<i32> {
+    pub fn start(&self, command: Command) -> anyhow::Result<i32> {
+        self.start_with_log(command, &self.log(self.life() + 1))
+    }
+
+    /// Like [`Process::start`], but appends to `log` instead of writing one log per life.
+    pub(crate) fn start_with_log(&self, mut command: Command, log: &Path) -> anyhow::Result<i32> {
         let mut child = self.child();
-        ensure!(child.is_none(), "{} runs already", self.name);
-        let life = self.life() + 1;
-        let log = File::create(self.log(life)).with_context(|| format!("the log of {} cannot be made", self.name))?;
+        ensure!(child.is_none(), "{} is already running", self.name);
+        let file = OpenOptions::new().create(true).append(true).open(log);
+        let log = file.with_context(|| format!("cannot open {}", log.display()))?;
         command.args([self.role, "run", "--config"]).arg(&self.config);
         // The daemon exits when its standard input closes, which happens however this process ends.
         command.arg("--exit-with-parent").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
         command.process_group(0).env("RUST_BACKTRACE", "1");
-        let started = command.spawn().with_context(|| format!("{} cannot be started", self.name))?;
+        let started = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let pid = started.id().cast_signed();
         *child = Some(started);
-        self.lives.store(life, Ordering::Release);
+        self.lives.fetch_add(1, Ordering::Release);
         Ok(pid)
     }
 
     /// Sends SIGKILL and reaps the process. Returns its pid, or `None` if it was not running.
-    pub(super) fn kill(&self) -> anyhow::Result<Option<i32>> {
+    pub fn kill(&self) -> anyhow::Result<Option<i32>> {
         let Some(mut child) = self.child().take() else { return Ok(None) };
         child.kill()?;
         child.wait()?;
@@ -71,40 +87,40 @@ impl Process {
     }
 
     /// Sends SIGSTOP and waits until the process has stopped. Returns its pid, or `None` if it is not running.
-    pub(super) fn pause(&self) -> anyhow::Result<Option<i32>> {
+    pub fn pause(&self) -> anyhow::Result<Option<i32>> {
         let Some(pid) = self.pid() else { return Ok(None) };
         signal(pid, Signal::STOP);
-        let until = Instant::now() + SIGNAL_WITHIN;
+        let until = Instant::now() + SIGNAL_TIMEOUT;
         while state(pid) != Some('T') {
-            ensure!(Instant::now() < until, "{} does not stand still after SIGSTOP: {:?}", self.name, state(pid));
-            std::thread::sleep(LOOK_EVERY);
+            ensure!(Instant::now() < until, "{} did not stop after SIGSTOP: {:?}", self.name, state(pid));
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(Some(pid))
     }
 
     /// Sends SIGTERM.
-    pub(super) fn terminate(&self) {
+    pub fn terminate(&self) {
         if let Some(pid) = self.pid() {
             signal(pid, Signal::TERM);
         }
     }
 
     /// Sends SIGCONT.
-    pub(super) fn resume(&self) {
+    pub fn resume(&self) {
         if let Some(pid) = self.pid() {
             signal(pid, Signal::CONT);
         }
     }
 
     /// The resident memory in KiB, or `None` if the process is not running.
-    pub(super) fn memory_kib(&self) -> Option<u64> {
+    pub fn memory_kib(&self) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()?)).ok()?;
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
         resident.trim().strip_suffix(" kB")?.parse().ok()
     }
 
     /// The exit status, if the process exited by itself. Each exit is returned only once.
-    pub(super) fn death(&self) -> anyhow::Result<Option<ExitStatus>> {
+    pub fn try_wait(&self) -> anyhow::Result<Option<ExitStatus>> {
         let mut child = self.child();
         let Some(status) = child.as_mut().map(Child::try_wait).transpose()?.flatten() else { return Ok(None) };
         *child = None;
@@ -112,7 +128,7 @@ impl Process {
     }
 
     /// Its pid, if it was started and has not been reaped.
-    pub(super) fn pid(&self) -> Option<i32> {
+    pub fn pid(&self) -> Option<i32> {
         self.child().as_ref().map(|child| child.id().cast_signed())
     }
 
@@ -125,9 +141,4 @@ impl Drop for Process {
     fn drop(&mut self) {
         let _ = self.kill(); // it may have exited already
     }
-}
-
-/// The path of a process's configuration file.
-pub(super) fn config_path(folder: &Path, name: &str) -> PathBuf {
-    folder.join(format!("{name}.toml"))
 }

@@ -6,12 +6,11 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use antfarm_testkit::{Http, Ports, Scratch};
+use antfarm_testkit::{Http, Ports, Process, Scratch};
 use anyhow::{Context, ensure};
 use serde_json::json;
 
 use crate::history::QueenStatus;
-use crate::real::process::Process;
 use crate::real::slow_disk::SlowDisk;
 use crate::real::slow_link::{Shape, SlowLink};
 

@@ -68,7 +68,7 @@ impl<'a> Injection<'a> {
     /// Kills a process and returns its pid. If it had already exited by itself, that is recorded as a crash.
     pub(super) fn kill(&mut self, name: &str) -> anyhow::Result<Option<i32>> {
         let process = self.cluster.process(name)?;
-        if let Some(status) = process.death()? {
+        if let Some(status) = process.try_wait()? {
             self.record_crash(name, status)?;
         }
         process.kill()
@@ -97,7 +97,7 @@ impl<'a> Injection<'a> {
     /// Waits for a process to exit by itself, and kills it if it does not.
     pub(super) fn expect_exit(&mut self, expected: Goal, name: &str) -> anyhow::Result<Option<ExitStatus>> {
         let process = self.cluster.process(name)?;
-        let status = self.expect(expected, || process.death()?.with_context(|| format!("{name} is still running")));
+        let status = self.expect(expected, || process.try_wait()?.with_context(|| format!("{name} is still running")));
         process.kill()?;
         Ok(status)
     }

@@ -24,7 +24,7 @@ pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
             let text = String::from_utf8_lossy(&fs::read(process.log(life)).unwrap_or_default()).into_owned();
             let mut office = None;
             for line in text.lines() {
-                if let (Some(epoch), Some(queen)) = (number_behind(line, LEADS), queen_id(&process.name)) {
+                if let (Some(epoch), Some(queen)) = (number_behind(line, LEADS), queen_id(process.name())) {
                     office = Some((queen, epoch));
                     scribe.write(What::Leads { queen, life, epoch });
                 }
@@ -35,7 +35,7 @@ pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
                     scribe.write(What::Regressed { queen });
                 }
                 if let Some(epoch) = number_behind(line, LEARNT) {
-                    scribe.write(What::Learnt { forager: process.name.clone(), life, epoch });
+                    scribe.write(What::Learnt { forager: process.name().to_owned(), life, epoch });
                 }
             }
         }

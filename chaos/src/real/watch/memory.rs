@@ -15,7 +15,7 @@ pub(in crate::real) fn watch_memory(field: &Field<'_>) {
         for process in field.cluster.processes() {
             let life = process.life();
             if let Some(kib) = process.memory_kib().filter(|_| life == process.life()) {
-                scribe.write(What::Memory { process: process.name.clone(), life, kib });
+                scribe.write(What::Memory { process: process.name().to_owned(), life, kib });
             }
         }
         std::thread::sleep(LOOK_EVERY);

@@ -28,15 +28,8 @@ pub(super) fn with_long_election_timeouts(settings: &str) -> String {
 pub(super) fn queen(spec: &ClusterSpec, id: u16, ports: &Ports, folder: &Path) -> String {
     let members = (1..=spec.queens)
         .map(|id| format!("{{ id = {id}, http = \"{}\", raft = \"{}\" }}", ports.http(id), ports.raft(id)));
-    format!(
-        "id = {id}\ncluster_id = \"test-{}\"\ndata_dir = \"{}\"\nhttp = \"{}\"\nraft.address = \"{}\"\ninitial_members = [\n  {},\n]\n\n{}",
-        ports.base(),
-        folder.join(format!("queen-{id}")).display(),
-        ports.http(id),
-        ports.raft(id),
-        members.collect::<Vec<_>>().join(",\n  "),
-        spec.queen_settings,
-    )
+    let members = format!("initial_members = [\n  {},\n]", members.collect::<Vec<_>>().join(",\n  "));
+    any_queen(id, &members, &spec.queen_settings, ports, folder)
 }
 
 /// The configuration of a queen that joins the cluster through the Raft addresses in `join`.
@@ -48,13 +41,16 @@ pub(super) fn late_queen(
     folder: &Path,
 ) -> String {
     let join: Vec<String> = join.map(|address| format!("\"{address}\"")).collect();
+    any_queen(id, &format!("join = [{}]", join.join(", ")), settings, ports, folder)
+}
+
+fn any_queen(id: u16, members: &str, settings: &str, ports: &Ports, folder: &Path) -> String {
     format!(
-        "id = {id}\ncluster_id = \"test-{}\"\ndata_dir = \"{}\"\nhttp = \"{}\"\nraft.address = \"{}\"\njoin = [{}]\n\n{settings}",
+        "id = {id}\ncluster_id = \"test-{}\"\ndata_dir = \"{}\"\nhttp = \"{}\"\nraft.address = \"{}\"\n{members}\n\n{settings}",
         ports.base(),
         folder.join(format!("queen-{id}")).display(),
         ports.http(id),
         ports.raft(id),
-        join.join(", "),
     )
 }
 

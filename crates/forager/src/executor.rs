@@ -3,6 +3,8 @@
 mod arguments;
 mod built_in;
 mod exit;
+#[cfg(test)]
+mod harness;
 mod job;
 mod log;
 mod program;
@@ -11,8 +13,6 @@ mod secret;
 mod stack_trace;
 mod stop;
 mod tools;
-#[cfg(test)]
-mod trial;
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use built_in::BUILT_IN;
 pub(crate) use exit::{ExitRules, end_of};
-pub(crate) use job::{Job, ResultLimit, Surroundings};
+pub(crate) use job::{Context, Job, ResultLimit};
 pub(crate) use log::Log;
 pub(crate) use run::Run;
 pub(crate) use secret::read_secret;
@@ -33,7 +33,7 @@ use crate::process::ProcessMark;
 
 /// An event about an attempt, sent to the event loop.
 #[derive(Debug)]
-pub(crate) enum Happening {
+pub(crate) enum AttemptEvent {
     /// The attempt's program has started.
     Process(ProcessMark),
     /// The attempt has ended, and none of its processes remains.
@@ -56,7 +56,7 @@ pub(crate) enum Happening {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum End {
     /// It ended without being stopped.
-    Itself(Outcome),
+    Finished(Outcome),
     /// It was stopped.
     Stopped {
         cause: StopCause,
@@ -66,34 +66,34 @@ pub(crate) enum End {
 }
 
 /// The channel that carries attempt events to the event loop.
-pub(crate) type Happenings = mpsc::Sender<(AttemptRef, Happening)>;
+pub(crate) type AttemptEvents = mpsc::Sender<(AttemptRef, AttemptEvent)>;
 
-/// Starts an attempt in the background. Exactly one [`Happening::Ended`] follows. If the forager exits first, the
+/// Starts an attempt in the background. Exactly one [`AttemptEvent::Ended`] follows. If the forager exits first, the
 /// keeper reports a program's end to the next forager process.
-pub(crate) fn start(tool: Tool, job: Job, surroundings: &Arc<Surroundings>, happenings: Happenings) -> Run {
+pub(crate) fn start(tool: Tool, job: Job, context: &Arc<Context>, events: AttemptEvents) -> Run {
     let attempt = job.assign.attempt;
     match tool {
-        Tool::Program(program) => match program::prepare(&program, &job, surroundings.result_bytes.bytes()) {
+        Tool::Program(program) => match program::prepare(&program, &job, context.result_bytes.bytes()) {
             Ok((start, options)) => {
-                surroundings.keeper.start(start, options, job.grace);
-                Run::kept(attempt, surroundings.keeper.clone())
+                context.keeper.start(start, options, job.grace);
+                Run::program(attempt, context.keeper.clone())
             }
             Err(error) => {
-                let end = End::Itself(exit::failure(FailureKind::NotStarted, error.to_string()));
-                surroundings.env.spawn(async move {
+                let end = End::Finished(exit::failure(FailureKind::NotStarted, error.to_string()));
+                context.env.spawn(async move {
                     // The event loop may have exited.
-                    let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await;
+                    let _ = events.send((attempt, AttemptEvent::Ended { end, log: None, masked: false })).await;
                 });
                 Run::built_in(oneshot::channel().0)
             }
         },
         Tool::BuiltIn(tool) => {
             let (stop, stopped) = oneshot::channel();
-            let around = Arc::clone(surroundings);
-            surroundings.env.spawn(async move {
-                let end = built_in::run(tool, &job, &around, StopSignal::new(stopped)).await;
+            let task_context = Arc::clone(context);
+            context.env.spawn(async move {
+                let end = built_in::run(tool, &job, &task_context, StopSignal::new(stopped)).await;
                 // The event loop may have exited.
-                let _ = happenings.send((attempt, Happening::Ended { end, log: None, masked: false })).await;
+                let _ = events.send((attempt, AttemptEvent::Ended { end, log: None, masked: false })).await;
             });
             Run::built_in(stop)
         }

@@ -14,23 +14,23 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use crate::binding_file::BindingFile;
 use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
+use crate::event_loop::{Binding, EventLoop, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
 use crate::executor::{self, ResultLimit, Run, StopCause, Tools};
-use crate::foreman::{Binding, Foreman, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
 use crate::history::History;
 use crate::host::Host;
-use crate::keeper::{self, Due, Keeper};
+use crate::keeper::{self, Deadlines, KeeperClient};
 use crate::logs::LogStore;
-use crate::memory::Memory;
 use crate::process::open_files;
+use crate::recovery::{recover, unjournaled};
 use crate::session;
 use crate::status::Status;
-use crate::take_over::{take_over, unwanted};
+use crate::stored_state::StoredState;
 
 /// The capacity of the channel from sessions to the event loop, in frames.
 const EVENTS: usize = 1_024;
 
 /// The capacity of the channel from running attempts to the event loop.
-const HAPPENINGS: usize = 4_096;
+const ATTEMPT_EVENTS: usize = 4_096;
 
 /// The capacity of the channel from the handle to the event loop.
 const ORDERS: usize = 4;
@@ -89,31 +89,31 @@ impl Forager {
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
         let folder = DataFolderLock::acquire(disk.as_ref(), &data)?;
-        let Memory { epoch, mut journal, mut remembered } = Memory::open(&disk, &data)?;
+        let StoredState { epoch, mut journal, mut journaled } = StoredState::open(&disk, &data)?;
         let binding = Binding::new(BindingFile::open(Arc::clone(&disk), data.join("cluster"))?);
-        let former = remembered.registered.as_ref().map(|registered| registered.incarnation);
-        let identity = Identity::new(remembered.registered.take(), env.random(), Arc::clone(&host.boot_id));
+        let former = journaled.registered.as_ref().map(|registered| registered.incarnation);
+        let identity = Identity::new(journaled.registered.take(), env.random(), Arc::clone(&host.boot_id));
         let found = keeper::find(&env, &host.keeper, &data).await?;
-        take_over(&mut journal, &mut remembered, (&host.keeper, found.as_ref()), &data, identity.rebooted()).await?;
-        let history = History::open(&disk, &data.join("history"), (&remembered, former), env.wall_ms())?;
-        let unwanted = unwanted(&remembered, found.as_ref());
-        let work = data.join(keeper::WORK_FOLDER);
-        let tidied = host.keeper.tidy(&work, found.as_ref()).await;
-        tidied.map_err(|source| system("cleaning up the working directories", source))?;
+        recover(&mut journal, &mut journaled, (&host.keeper, found.as_ref()), &data, identity.rebooted()).await?;
+        let history = History::open(&disk, &data.join("history"), (&journaled, former), env.wall_ms())?;
+        let unjournaled = unjournaled(&journaled, found.as_ref());
+        let work = data.join(keeper::WORK_DIR);
+        let prepared = host.keeper.prepare_work_dir(&work, found.as_ref()).await;
+        prepared.map_err(|source| system("cleaning up the working directories", source))?;
 
         let (orders, orders_in) = mpsc::channel(ORDERS);
         let (events, events_in) = mpsc::channel(EVENTS);
-        let (happenings, happenings_in) = mpsc::channel(HAPPENINGS);
+        let (attempt_events, attempt_events_in) = mpsc::channel(ATTEMPT_EVENTS);
         let (status_out, status) = watch::channel(Status::default());
         let limits = Limits::default();
         let result_bytes = ResultLimit::new(limits.result_bytes as usize);
-        let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), happenings.clone());
-        let line = keeper::Surroundings {
+        let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), attempt_events.clone());
+        let line = keeper::Context {
             env: env.clone(),
-            keeping: host.keeper.clone(),
+            keeper_kind: host.keeper.clone(),
             data,
             result_bytes: result_bytes.clone(),
-            happenings: happenings.clone(),
+            events: attempt_events.clone(),
         };
         let found = match found {
             // Start the keeper early, so that a failure is reported at startup and not by each attempt.
@@ -123,15 +123,15 @@ impl Forager {
         if let Some(keeper) = found.as_ref().and_then(keeper::Connection::process) {
             open_files::fit_slots(&mut config, keeper.id());
         }
-        let lease = found.as_ref().map_or(Due::PAST, |found| found.inventory.lease);
+        let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let level = found.as_ref().map_or(FeatureLevel::LATEST, |found| found.inventory.level);
         let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
-        let keeper = Keeper::open(line, found);
-        for attempt in unwanted {
+        let keeper = KeeperClient::open(line, found);
+        for attempt in unjournaled {
             tracing::warn!(%attempt, "the keeper has an attempt that is not in the journal; terminating it");
             keeper.stop(attempt, Duration::ZERO, StopCause::Interrupted);
         }
-        let around = executor::Surroundings {
+        let context = executor::Context {
             env: env.clone(),
             disk,
             forager: config.name.clone(),
@@ -139,7 +139,7 @@ impl Forager {
             keeper: keeper.clone(),
             result_bytes,
         };
-        let lines = session::Surroundings {
+        let lines = session::Context {
             env: env.clone(),
             net,
             events,
@@ -149,37 +149,37 @@ impl Forager {
                 .filter(|_| options.tls.is_some() && options.tls_files().is_none()),
             frame_bytes: limits.frame_bytes as usize,
             next: AtomicU64::new(0),
-            hurry: Notify::new(),
+            retry_now: Notify::new(),
             level,
             goodbye: std::sync::OnceLock::new(),
             labels: session::announce(&config.labels),
             reachability: std::sync::Mutex::default(),
         };
-        let foreman = Foreman::new(Parts {
+        let event_loop = EventLoop::new(Parts {
             tools: Tools::of(&config, &options, level),
-            around: Arc::new(around),
-            happenings,
+            context: Arc::new(context),
+            attempt_events,
             folder,
             journal,
             history,
             epoch,
             binding,
             identity,
-            holdings: Holdings::of(remembered, |attempt| Run::kept(attempt, keeper.clone())),
+            holdings: Holdings::of(journaled, |attempt| Run::program(attempt, keeper.clone())),
             sessions: Sessions::new(Lines::new(Arc::new(lines), config.queens.clone())),
             status: status_out,
             graces,
             lease,
-            keeping: host.keeper,
+            keeper_kind: host.keeper,
             logs,
             auto_prefetch: options.auto_prefetch && config.prefetch == 0,
             config: Arc::new(config),
         });
         let (ending, ended) = oneshot::channel();
         env.spawn(async move {
-            let inboxes = Inboxes { orders: orders_in, events: events_in, happenings: happenings_in };
+            let inboxes = Inboxes { orders: orders_in, events: events_in, attempt_events: attempt_events_in };
             // The handle may have been dropped.
-            let _ = ending.send(foreman.run(inboxes).await);
+            let _ = ending.send(event_loop.run(inboxes).await);
         });
         Ok(ForagerHandle { orders, status, ended })
     }

@@ -5,7 +5,7 @@ use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo}
 use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, Outcome, RejectReason};
 
 use crate::config::{ForagerConfig, QueenAddress};
-use crate::journal::{Record, Remembered, decode, encode};
+use crate::journal::{JournalState, Record, decode, encode};
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::{binding_file, epoch_file};
@@ -37,7 +37,7 @@ fn records() -> Vec<Record> {
         Record::Ended(vec![Report::cancelled(attempt(3), true)]),
         Record::Ended(vec![Report::rejected(attempt(4), RejectReason::NoSlot)]),
         Record::Ended(vec![Report::returned(attempt(5))]),
-        Record::Forgotten(vec![attempt(1), attempt(3)]),
+        Record::Confirmed(vec![attempt(1), attempt(3)]),
     ]
 }
 
@@ -63,8 +63,8 @@ fn records_of_the_journal() {
         .run(decode, |_, records| {
             let bytes = written(&records);
             assert_eq!(decode(&bytes).unwrap_or_default(), records);
-            let mut remembered = Remembered::default();
-            let _ = records.into_iter().try_for_each(|record| remembered.take(record));
+            let mut journaled = JournalState::default();
+            let _ = records.into_iter().try_for_each(|record| journaled.apply(record));
         });
 }
 

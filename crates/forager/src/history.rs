@@ -19,7 +19,7 @@ use antfarm_protocol::{
 use antfarm_storage::{Disk, JournalFile, StorageError};
 use serde::{Deserialize, Serialize};
 
-use crate::journal::Remembered;
+use crate::journal::JournalState;
 use crate::report::Report;
 
 /// The ended attempts that are kept: this many irrevocable ones, and as many others.
@@ -66,7 +66,7 @@ impl History {
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         path: &Path,
-        (remembered, incarnation): (&Remembered, Option<Incarnation>),
+        (journaled, incarnation): (&JournalState, Option<Incarnation>),
         now: u64,
     ) -> Result<Self, StorageError> {
         let (file, records) = match JournalFile::open(Arc::clone(disk), path) {
@@ -92,15 +92,15 @@ impl History {
             history.apply(Change::Since { irrevocable: now, others: now });
             history.incarnation = incarnation;
         }
-        history.catch_up(remembered, now);
+        history.catch_up(journaled, now);
         history.compact()?; // also drops unreadable records, which would shorten the history at every start
         Ok(history)
     }
 
-    fn catch_up(&mut self, remembered: &Remembered, now: u64) {
+    fn catch_up(&mut self, journaled: &JournalState, now: u64) {
         let running = self.attempts.values().filter(|past| past.end.is_none()).map(|past| past.attempt);
-        for attempt in running.filter(|attempt| !remembered.open.contains_key(attempt)).collect::<Vec<_>>() {
-            match remembered.reports.get(&attempt) {
+        for attempt in running.filter(|attempt| !journaled.open.contains_key(attempt)).collect::<Vec<_>>() {
+            match journaled.reports.get(&attempt) {
                 Some(report) => self.ended(report, now),
                 None => {
                     self.apply(Change::Ended(
@@ -110,7 +110,7 @@ impl History {
                 }
             }
         }
-        for (&attempt, open) in &remembered.open {
+        for (&attempt, open) in &journaled.open {
             let nameless = PastAttempt { attempt, effects: open.effects, start: None, end: None };
             self.attempts.entry((attempt.fence, attempt)).or_insert(nameless);
         }
@@ -118,7 +118,7 @@ impl History {
 
     pub(crate) fn registered(&mut self, incarnation: Incarnation) {
         self.must_sync = true;
-        self.note(Change::Registered(incarnation));
+        self.record(Change::Registered(incarnation));
     }
 
     /// The start of an irrevocable attempt is durable after the next [`History::commit`].
@@ -136,7 +136,7 @@ impl History {
             args_digest,
         };
         self.must_sync |= is_irrevocable;
-        self.note(Change::Started(PastAttempt {
+        self.record(Change::Started(PastAttempt {
             attempt: *attempt,
             effects: work.effects,
             start: Some(start),
@@ -154,7 +154,7 @@ impl History {
         let change = outcome_of(report).map_or(Change::NeverRan(attempt), |(outcome, result)| {
             Change::Ended(attempt, PastEnd { at: now, outcome, result: result.filter(is_kept).map(Arc::from) })
         });
-        self.note(change);
+        self.record(change);
     }
 
     /// Writes the changes since the last call.
@@ -182,7 +182,7 @@ impl History {
         }
     }
 
-    fn note(&mut self, change: Change) {
+    fn record(&mut self, change: Change) {
         self.unwritten.push(change.clone());
         self.apply(change);
     }

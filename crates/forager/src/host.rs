@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::keeper::{KeeperCommand, Keeping};
+use crate::keeper::{KeeperCommand, KeeperKind};
 use crate::process::boot_id;
 
 /// What a forager needs from its machine besides clocks, disk and network.
@@ -12,7 +12,7 @@ pub struct Host {
     /// Identifies the current boot. No process from another boot can still be running.
     pub boot_id: Arc<str>,
     /// The kind of keeper that runs the forager's programs.
-    pub keeper: Keeping,
+    pub keeper: KeeperKind,
 }
 
 impl Host {

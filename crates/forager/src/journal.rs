@@ -1,18 +1,18 @@
 //! The journal, which preserves the state of attempts across forager restarts.
 
 mod record;
-mod remembered;
+mod state;
 
 use std::path::Path;
 use std::sync::Arc;
 
 use antfarm_storage::{Disk, JournalFile, StorageError};
 
-use record::MAX_ENDS;
+use record::MAX_REPORTS;
 pub(crate) use record::Record;
 #[cfg(test)]
 pub(crate) use record::{decode, encode};
-pub(crate) use remembered::{Open, Registered, Remembered};
+pub(crate) use state::{JournalState, OpenAttempt, Registration};
 
 use crate::error::StartError;
 use crate::report::Report;
@@ -26,9 +26,10 @@ const BUFFER_BYTES: usize = 1 << 20;
 /// The journal. Records are buffered during an iteration of the event loop, and written together at its end.
 pub(crate) struct Journal {
     file: JournalFile,
-    /// Reports that are not in `buffer` yet, so that adjacent ones share a record. `batch_ends` counts the whole batch.
-    ends: Vec<Report>,
-    batch_ends: usize,
+    /// Reports that are not in `buffer` yet, so that adjacent ones share a record.
+    reports: Vec<Report>,
+    /// The number of reports in the whole batch.
+    batch_reports: usize,
     buffer: Vec<u8>,
     must_sync: bool,
     unsynced: bool,
@@ -37,43 +38,43 @@ pub(crate) struct Journal {
 
 impl Journal {
     /// Opens the journal, and replays it into the state of the previous process.
-    pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Remembered), StartError> {
+    pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, JournalState), StartError> {
         let (file, batches) = JournalFile::open(disk, path)?;
-        let mut remembered = Remembered::default();
+        let mut journaled = JournalState::default();
         for batch in &batches {
             for record in record::decode(batch).ok_or(StartError::JournalVersion)? {
-                remembered.take(record).ok_or(StartError::JournalVersion)?;
+                journaled.apply(record).ok_or(StartError::JournalVersion)?;
             }
         }
         let live_bytes = file.length();
-        let (ends, buffer) = (Vec::new(), Vec::new());
-        Ok((Self { file, ends, batch_ends: 0, buffer, must_sync: false, unsynced: false, live_bytes }, remembered))
+        let (reports, buffer) = (Vec::new(), Vec::new());
+        Ok((Self { file, reports, batch_reports: 0, buffer, must_sync: false, unsynced: false, live_bytes }, journaled))
     }
 
     /// Buffers a record. After the next commit it survives a process crash.
-    pub(crate) fn note(&mut self, record: &Record) -> Result<(), StorageError> {
-        self.gather_ends();
+    pub(crate) fn append(&mut self, record: &Record) -> Result<(), StorageError> {
+        self.encode_reports();
         record::encode(record, &mut self.buffer);
         if self.buffer.len() > BUFFER_BYTES { self.write() } else { Ok(()) }
     }
 
     /// Buffers a record that must also survive a power cut, so the next commit syncs.
-    pub(crate) fn note_durably(&mut self, record: &Record) -> Result<(), StorageError> {
+    pub(crate) fn append_synced(&mut self, record: &Record) -> Result<(), StorageError> {
         self.must_sync = true;
-        self.note(record)
+        self.append(record)
     }
 
-    /// Buffers an attempt's final report, like [`Journal::note`].
-    pub(crate) fn note_end(&mut self, report: Report) -> Result<(), StorageError> {
-        self.ends.push(report);
-        self.batch_ends += 1;
-        if self.batch_ends >= MAX_ENDS { self.write() } else { Ok(()) }
+    /// Buffers an attempt's final report, like [`Journal::append`].
+    pub(crate) fn append_report(&mut self, report: Report) -> Result<(), StorageError> {
+        self.reports.push(report);
+        self.batch_reports += 1;
+        if self.batch_reports >= MAX_REPORTS { self.write() } else { Ok(()) }
     }
 
-    /// Buffers an attempt's final report, like [`Journal::note_durably`].
-    pub(crate) fn note_end_durably(&mut self, report: Report) -> Result<(), StorageError> {
+    /// Buffers an attempt's final report, like [`Journal::append_synced`].
+    pub(crate) fn append_report_synced(&mut self, report: Report) -> Result<(), StorageError> {
         self.must_sync = true;
-        self.note_end(report)
+        self.append_report(report)
     }
 
     /// Writes all buffered records, and syncs if any of them must be durable.
@@ -108,15 +109,15 @@ impl Journal {
         Ok(())
     }
 
-    fn gather_ends(&mut self) {
-        if !self.ends.is_empty() {
-            record::encode(&Record::Ended(std::mem::take(&mut self.ends)), &mut self.buffer);
+    fn encode_reports(&mut self) {
+        if !self.reports.is_empty() {
+            record::encode(&Record::Ended(std::mem::take(&mut self.reports)), &mut self.buffer);
         }
     }
 
     fn write(&mut self) -> Result<(), StorageError> {
-        self.gather_ends();
-        self.batch_ends = 0;
+        self.encode_reports();
+        self.batch_reports = 0;
         if self.buffer.is_empty() {
             return Ok(());
         }

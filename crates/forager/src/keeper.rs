@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  forager ── socket ── keeper ──┬── sentry ── program ── whatever that starts
-//!   Line                House    ├── sentry ── program
+//!   client              server   ├── sentry ── program
 //!                                └── …         one sentry for each attempt that runs
 //! ```
 //!
@@ -12,44 +12,44 @@
 //! `DESIGN.md` has the proof.
 
 mod address;
+mod channel;
+mod client;
 mod command;
+mod deadlines;
 mod descriptors;
-mod due;
 mod error;
 mod frame;
 #[cfg(test)]
 mod fuzz;
-mod house;
-mod keeping;
-mod line;
-mod mail;
+mod kind;
+mod protocol;
 mod sentry;
+mod server;
 mod simulated;
-mod wire;
 
 pub use command::KeeperCommand;
 pub use error::KeeperError;
-pub use house::run_keeper;
-pub use keeping::Keeping;
+pub use kind::KeeperKind;
 pub use sentry::run_sentry;
-pub use simulated::{ProgramCall, ProgramEnd, SimulatedKeeper, Workshop};
+pub use server::run_keeper;
+pub use simulated::{ProgramCall, ProgramEnd, ProgramSimulator, SimulatedKeeper};
 
-pub(crate) use due::{Due, Suspension};
-pub(crate) use line::{Connection, Keeper, Surroundings, find, start};
-pub(crate) use wire::{Ended, Exit, SIGKILL, Start, StartOptions};
+pub(crate) use client::{Connection, Context, KeeperClient, find, start};
+pub(crate) use deadlines::{Deadlines, Suspension};
+pub(crate) use protocol::{Exit, ExitReport, SIGKILL, Start, StartOptions};
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// The subdirectory of the data directory for the keeper's socket, lock and log.
-const FOLDER: &str = "keeper";
+const KEEPER_DIR: &str = "keeper";
 
 /// The subdirectory of the data directory for the working directories of programs.
-pub(crate) const WORK_FOLDER: &str = "work";
+pub(crate) const WORK_DIR: &str = "work";
 
 /// The mark in the environment of reusable sentries. It is derived from the data directory, so that a forager can find
 /// them after their keeper has died.
-pub(crate) fn spare_mark(data: &Path) -> Result<u64, KeeperError> {
+pub(crate) fn reusable_sentry_mark(data: &Path) -> Result<u64, KeeperError> {
     match std::fs::metadata(data) {
         Ok(folder) => Ok(folder.ino().rotate_left(32) ^ folder.dev()),
         // The mark is lost with the directory. Programs are still found by their own marks and groups.

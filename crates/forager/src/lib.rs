@@ -1,25 +1,26 @@
 //! The forager: a worker that keeps a session with every queen, runs attempts, and journals their state.
 //!
 //! ```text
-//!  queens ── WebSocket ── sessions ──▶ foreman ──▶ executor ── built-in tools
+//!  queens ── WebSocket ── sessions ─▶ event loop ▶ executor ── built-in tools
 //!                            ▲           │  │          │
 //!                            └───────────┘  ▼          └── keeper (a process of its own) ── programs
 //!                                    journal, epoch                 │
-//!                                             foreman ◀── ends ─────┘
+//!                                          event loop ◀── ends ─────┘
 //! ```
 //!
-//! The event loop (`foreman`) owns all state. Each iteration reads input, decides, writes the journal, and only then
+//! The event loop (`event_loop`) owns all state. Each iteration reads input, decides, writes the journal, and only then
 //! starts programs and sends messages. The forager uses no globals or signals, and reaches queens only through `Net`.
 
 mod binding_file;
 mod calls;
 mod cluster_identity;
+mod compat;
 mod config;
 mod epoch_file;
 mod error;
+mod event_loop;
 mod executor;
 mod forager;
-mod foreman;
 #[cfg(test)]
 mod fuzz;
 mod history;
@@ -27,15 +28,16 @@ mod host;
 mod journal;
 mod keeper;
 mod logs;
-mod memory;
 mod process;
+mod recovery;
 mod remove_tree;
 mod report;
 mod session;
 mod status;
-mod take_over;
+mod stored_state;
 
 pub use calls::Calls;
+pub use compat::{Keeping, Workshop};
 pub use config::{
     ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, ForagerLogs, ForagerOptions,
     ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked, ProgramOptions, QueenAddress, Template,
@@ -45,7 +47,8 @@ pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};
 pub use host::Host;
 pub use keeper::{
-    KeeperCommand, KeeperError, Keeping, ProgramCall, ProgramEnd, SimulatedKeeper, Workshop, run_keeper, run_sentry,
+    KeeperCommand, KeeperError, KeeperKind, ProgramCall, ProgramEnd, ProgramSimulator, SimulatedKeeper, run_keeper,
+    run_sentry,
 };
 pub use process::{InvalidProcessMark, ProcessMark, SENTRY_VARIABLE};
 pub use status::Status;

@@ -1,7 +1,7 @@
 //! The log store: keeps the logs of attempts on disk, without ever making the event loop wait for it.
 //!
 //! ```text
-//!  keeper ── snapshots ──▶ foreman ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
+//!  keeper ── snapshots ──▶ event loop ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
 //! ```
 //!
 //! A log stays in memory until it is written. If that fails it stays longer, within the same bound.
@@ -21,7 +21,7 @@ use antfarm_protocol::AttemptRef;
 use antfarm_storage::Disk;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::executor::{Happening, Happenings};
+use crate::executor::{AttemptEvent, AttemptEvents};
 use crate::session::SessionNo;
 pub(crate) use content::{Buffer, Slice, Snapshot};
 use files::Files;
@@ -87,7 +87,13 @@ impl Shared {
 
 impl LogStore {
     /// Starts the worker, which loads the directory in the background.
-    pub(crate) fn open(env: &Env, disk: Arc<dyn Disk>, data: &Path, retention: Retention, replies: Happenings) -> Self {
+    pub(crate) fn open(
+        env: &Env,
+        disk: Arc<dyn Disk>,
+        data: &Path,
+        retention: Retention,
+        replies: AttemptEvents,
+    ) -> Self {
         let (shared, (reads, requested), (done, closed)) =
             (Arc::default(), mpsc::channel(MAX_READS), oneshot::channel());
         let files = Arc::new(Mutex::new(Files::new(disk, data.join("logs"), retention)));
@@ -107,7 +113,7 @@ impl LogStore {
         self.shared.has_work.notify_one();
     }
 
-    /// Returns a slice that is in memory. Otherwise the reply follows as [`Happening::StoredLog`].
+    /// Returns a slice that is in memory. Otherwise the reply follows as [`AttemptEvent::StoredLog`].
     pub(crate) fn read(&self, attempt: AttemptRef, request: Request) -> Option<Slice> {
         let slice = self.shared.unsaved().find(&attempt).map(|snapshot| snapshot.slice(request.offset));
         if slice.is_none() {
@@ -137,7 +143,7 @@ struct Worker {
     shared: Arc<Shared>,
     files: Arc<Mutex<Files>>,
     retention: Retention,
-    replies: Happenings,
+    replies: AttemptEvents,
     warned_at: Option<Duration>,
 }
 
@@ -162,7 +168,7 @@ impl Worker {
             self.write().await;
             if let Some((attempt, request)) = read {
                 let slice = self.with_files(move |files, now| files.read(&attempt, request.offset, now)).await;
-                let _ = self.replies.try_send((attempt, Happening::StoredLog { request, slice })); // as in `read`
+                let _ = self.replies.try_send((attempt, AttemptEvent::StoredLog { request, slice })); // as in `read`
             }
         }
         self.write().await;

@@ -2,28 +2,28 @@
 //!
 //! A lookup has three results: found, gone, or an error. An error never counts as gone.
 
+mod backoff;
 mod group;
-mod held;
 mod leftovers;
 mod mark;
 pub(crate) mod open_files;
-mod pauses;
+mod pinned;
 mod proc_files;
 mod requirements;
 mod search;
 mod tree;
 
+pub(crate) use backoff::Backoff;
 pub(crate) use group::Group;
-pub(crate) use held::Held;
-#[cfg(test)]
-pub(crate) use held::is_running;
-pub(crate) use leftovers::{Leftover, end_leftovers};
+pub(crate) use leftovers::{Leftover, kill_leftovers};
 pub use mark::{InvalidProcessMark, ProcessMark};
-pub(crate) use pauses::Pauses;
+pub(crate) use pinned::PinnedProcess;
+#[cfg(test)]
+pub(crate) use pinned::is_running;
 pub(crate) use proc_files::{boot_id, lease_sentry_mark, load_average_percent, sentry_mark};
 pub(crate) use requirements::check_requirements;
 pub(crate) use search::{Search, sum_all};
-pub(crate) use tree::{children, kill_below};
+pub(crate) use tree::{children, kill_descendants};
 
 /// The environment variable that identifies a sentry. Programs do not inherit it.
 pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";

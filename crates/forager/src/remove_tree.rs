@@ -106,7 +106,7 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::take_over::tidy;
+    use crate::recovery::prepare_work_dir;
 
     #[tokio::test]
     async fn a_start_removes_read_only_leftovers_and_leaves_link_targets_alone() {
@@ -116,7 +116,7 @@ mod tests {
             chmod 500 outside/kept outside work/1 work; chmod 0 work/1/a/b work/1/a";
         assert!(Command::new("sh").args(["-ec", script]).current_dir(&root).status().expect("sh runs").success());
         let work = root.path().join("work");
-        tidy(&work, None).await.expect("leftovers do not block a start");
+        prepare_work_dir(&work, None).await.expect("leftovers do not block a start");
         assert_eq!(fs::read_dir(work).expect("it stays").count(), 0);
         for kept in ["outside", "outside/kept"] {
             assert_eq!(fs::metadata(root.path().join(kept)).expect("it stays").mode() & 0o777, 0o500);

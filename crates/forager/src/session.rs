@@ -1,8 +1,8 @@
 //! Connections to queens. Each address has one task, which keeps a session open and reconnects when it closes.
 
+mod connector;
 mod labels;
 mod large_arguments;
-mod line;
 mod pump;
 mod reachability;
 mod socket;
@@ -14,8 +14,8 @@ use tokio::sync::mpsc;
 use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
+pub(crate) use connector::{Connector, Context};
 pub(crate) use labels::announce;
-pub(crate) use line::{Line, Surroundings};
 pub(crate) use socket::secure;
 
 /// The capacity of a session's send queue, four times that of a hello with all reports. A full queue ends the session.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use antfarm_protocol::{FailureKind, JsonText, Outcome};
 use serde::Deserialize;
 
-use crate::executor::{End, Job, StopSignal, Surroundings};
+use crate::executor::{Context, End, Job, StopSignal};
 
 /// The names of all built-in tools.
 pub(crate) const BUILT_IN: [&str; 6] = ["append", "echo", "fail", "noop", "sleep", "spin"];
@@ -56,7 +56,7 @@ impl BuiltIn {
     }
 
     /// Returns the outcome of a tool that finishes instantly, and so needs no task and no start record in the journal.
-    pub(crate) fn at_once(self, args: &JsonText, result_bytes: usize) -> Option<Outcome> {
+    pub(crate) fn instant_outcome(self, args: &JsonText, result_bytes: usize) -> Option<Outcome> {
         match self {
             Self::Noop => Some(succeeded()),
             Self::Echo if args.as_str().len() > result_bytes => Some(too_large(result_bytes)),
@@ -68,25 +68,25 @@ impl BuiltIn {
 }
 
 /// Runs a tool to its end, or until it is stopped.
-pub(super) async fn run(tool: BuiltIn, job: &Job, around: &Surroundings, mut stop: StopSignal) -> End {
+pub(super) async fn run(tool: BuiltIn, job: &Job, context: &Context, mut stop: StopSignal) -> End {
     let args = &job.assign.work.args;
     let work = async {
         match tool {
-            BuiltIn::Append => append::append(job, around).await,
+            BuiltIn::Append => append::append(job, context).await,
             BuiltIn::Sleep => {
                 with_args(args, |Milliseconds { ms }| tokio::time::sleep(Duration::from_millis(ms))).await
             }
             BuiltIn::Spin => {
-                with_args(args, |Milliseconds { ms }| spin::spin(&around.env, Duration::from_millis(ms))).await
+                with_args(args, |Milliseconds { ms }| spin::spin(&context.env, Duration::from_millis(ms))).await
             }
             BuiltIn::Noop | BuiltIn::Echo | BuiltIn::Fail => {
-                tool.at_once(args, around.result_bytes.bytes()).unwrap_or_else(succeeded)
+                tool.instant_outcome(args, context.result_bytes.bytes()).unwrap_or_else(succeeded)
             }
         }
     };
     tokio::select! {
         biased;
-        outcome = work => End::Itself(outcome),
+        outcome = work => End::Finished(outcome),
         cause = stop.wait() => End::Stopped { cause, own: None },
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::config::OnMasked;
 use crate::executor::{End, Log, stack_trace};
-use crate::keeper::{Ended, Exit, SIGKILL};
+use crate::keeper::{Exit, ExitReport, SIGKILL};
 
 /// `EX_TEMPFAIL`: failed, and worth a retry.
 const TEMPORARY: i32 = 75;
@@ -45,7 +45,7 @@ pub(crate) struct ExitRules {
 }
 
 /// Returns how an attempt ended, and its log: standard error, then standard output unless that became the result.
-pub(crate) fn end_of(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> (End, Arc<Log>) {
+pub(crate) fn end_of(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> (End, Arc<Log>) {
     let log = Arc::new(Log::default());
     log.push(&ended.log);
     let own = outcome(ended, rules, result_bytes);
@@ -54,7 +54,7 @@ pub(crate) fn end_of(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> (
     }
     let end = match ended.stopped {
         Some(cause) => End::Stopped { cause, own: matches!(ended.exit, Exit::Code(_)).then_some(own) },
-        None => End::Itself(own),
+        None => End::Finished(own),
     };
     (end, log)
 }
@@ -65,7 +65,7 @@ pub(super) fn failure(kind: FailureKind, mut message: String) -> Outcome {
     Outcome::Failed { kind, message: message.into() }
 }
 
-fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
+fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcome {
     let is_foreign = ended.stopped.is_none();
     let (kind, mut what) = match &ended.exit {
         Exit::Code(0) => match result(ended, rules, result_bytes) {
@@ -84,7 +84,7 @@ fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
         Exit::Signal(SIGKILL) => (FailureKind::Signal, format!("ended by signal 9 (SIGKILL, {FOREIGN_KILL})")),
         Exit::Signal(signal) => (FailureKind::Signal, format!("ended by signal {signal}")),
         Exit::NotStarted(why) => return failure(FailureKind::NotStarted, why.clone()),
-        Exit::Unseen => return Outcome::Interrupted,
+        Exit::Unknown => return Outcome::Interrupted,
     };
     if matches!(ended.exit, Exit::Code(code) if rules.no_retry_exit_codes.contains(&code)) {
         what.insert_str(0, PERMANENT_FAILURE);
@@ -94,7 +94,7 @@ fn outcome(ended: &Ended, rules: &ExitRules, result_bytes: usize) -> Outcome {
 }
 
 /// The result of a program that exited with status 0.
-fn result(ended: &Ended, rules: &ExitRules, limit: usize) -> Result<JsonText, (FailureKind, String)> {
+fn result(ended: &ExitReport, rules: &ExitRules, limit: usize) -> Result<JsonText, (FailureKind, String)> {
     let set = |value| if rules.is_shell { format!("`output: {value}`") } else { format!("`output = \"{value}\"`") };
     let too_large = || {
         let message = format!(
@@ -146,7 +146,7 @@ fn with_tail(what: String, printed: &[u8]) -> String {
 }
 
 /// Standard output may displace at most half of the last 64 KiB, which is all that a 0.1.0 queen shows.
-fn append_output(log: &Log, ended: &Ended) {
+fn append_output(log: &Log, ended: &ExitReport) {
     if ended.output.is_empty() {
         return;
     }

@@ -9,7 +9,7 @@ use antfarm_model::{Name, Span};
 use antfarm_protocol::Assign;
 use antfarm_storage::Disk;
 
-use crate::keeper::Keeper;
+use crate::keeper::KeeperClient;
 
 /// An attempt to execute.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Job {
 }
 
 /// The context that all attempts of a forager share.
-pub(crate) struct Surroundings {
+pub(crate) struct Context {
     pub(crate) env: Env,
     /// The disk on which `append` writes its ledgers.
     pub(crate) disk: Arc<dyn Disk>,
@@ -33,7 +33,7 @@ pub(crate) struct Surroundings {
     /// The directories that `append` is confined to, if it is.
     pub(crate) append_dirs: Option<Vec<PathBuf>>,
     /// The keeper client, through which programs are started.
-    pub(crate) keeper: Keeper,
+    pub(crate) keeper: KeeperClient,
     pub(crate) result_bytes: ResultLimit,
 }
 

@@ -4,7 +4,7 @@ use antfarm_protocol::AttemptRef;
 use tokio::sync::oneshot;
 
 use crate::executor::{Stop, StopCause};
-use crate::keeper::Keeper;
+use crate::keeper::KeeperClient;
 
 /// A handle for stopping a running attempt.
 #[derive(Debug)]
@@ -15,7 +15,7 @@ enum Kind {
     /// A task in this process. Dropping the handle stops it.
     BuiltIn(Option<oneshot::Sender<StopCause>>),
     /// A program under the keeper. It keeps running when the handle is dropped.
-    Kept(AttemptRef, Keeper),
+    Program(AttemptRef, KeeperClient),
 }
 
 impl Run {
@@ -23,13 +23,13 @@ impl Run {
         Self(Kind::BuiltIn(Some(stop)))
     }
 
-    pub(crate) fn kept(attempt: AttemptRef, keeper: Keeper) -> Self {
-        Self(Kind::Kept(attempt, keeper))
+    pub(crate) fn program(attempt: AttemptRef, keeper: KeeperClient) -> Self {
+        Self(Kind::Program(attempt, keeper))
     }
 
     /// Whether the attempt runs under the keeper, and so outlives this process.
-    pub(crate) fn is_kept(&self) -> bool {
-        matches!(self.0, Kind::Kept(..))
+    pub(crate) fn is_program(&self) -> bool {
+        matches!(self.0, Kind::Program(..))
     }
 
     /// Stops the attempt. If it is stopped twice, the earlier deadline and the first cause apply.
@@ -39,7 +39,7 @@ impl Run {
                 // The task may have been stopped already, or may have just finished.
                 let _ = stop.take().map(|stop| stop.send(cause));
             }
-            Kind::Kept(attempt, keeper) => keeper.stop(*attempt, grace, cause),
+            Kind::Program(attempt, keeper) => keeper.stop(*attempt, grace, cause),
         }
     }
 }

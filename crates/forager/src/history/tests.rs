@@ -15,7 +15,8 @@ fn disk() -> Arc<dyn Disk> {
 }
 
 fn open(disk: &Arc<dyn Disk>, incarnation: Option<u64>, now: u64) -> History {
-    History::open(disk, Path::new(PATH), (&Remembered::default(), incarnation.map(Incarnation)), now).expect("it opens")
+    History::open(disk, Path::new(PATH), (&JournalState::default(), incarnation.map(Incarnation)), now)
+        .expect("it opens")
 }
 
 fn start(history: &mut History, fence: u64, effects: EffectClass) -> AttemptRef {

@@ -14,7 +14,7 @@ const VERSION: u16 = 1;
 const HEADER_BYTES: usize = 2;
 
 /// The maximum number of final reports in a batch.
-pub(super) const MAX_ENDS: usize = MAX_ATTEMPTS;
+pub(super) const MAX_REPORTS: usize = MAX_ATTEMPTS;
 
 /// A journal record.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,18 +29,18 @@ pub(crate) enum Record {
     /// Attempts have ended, or will never start.
     Ended(Vec<Report>),
     /// The leader has confirmed the reports of these attempts.
-    Forgotten(Vec<AttemptRef>),
+    Confirmed(Vec<AttemptRef>),
 }
 
 /// Directly before an `Ended` in its batch, marks those results as masked. Versions up to 0.1.1 never write this record
 /// and read it as a no-op, whereas a new variant would keep them from starting after a rollback.
-const MASKED: Record = Record::Forgotten(Vec::new());
+const MASKED: Record = Record::Confirmed(Vec::new());
 
 /// graph, node, index, fence
 type AttemptV1 = (u64, u32, u32, u64);
 
 /// Defines the frozen stored form of a fieldless enum, with conversions in both directions.
-macro_rules! twin {
+macro_rules! stored_enum {
     ($name:ident = $frozen:ident { $($variant:ident),* }) => {
         #[derive(Serialize, Deserialize)]
         enum $frozen { $($variant),* }
@@ -59,8 +59,8 @@ macro_rules! twin {
     };
 }
 
-twin!(CostClass = ClassV1 { Cpu, Io, Model });
-twin!(EffectClass = EffectsV1 { Pure, Idempotent, Guarded, Irrevocable });
+stored_enum!(CostClass = ClassV1 { Cpu, Io, Model });
+stored_enum!(EffectClass = EffectsV1 { Pure, Idempotent, Guarded, Irrevocable });
 
 #[derive(Serialize, Deserialize)]
 enum RecordV1 {
@@ -92,15 +92,15 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
             RecordV1::Registered { incarnation: incarnation.0, boot_id: boot_id.clone() }
         }
         Record::Started { attempt, mark, class, effects } => RecordV1::Started {
-            attempt: freeze(attempt),
+            attempt: to_stored(attempt),
             mark: *mark,
             class: (*class).into(),
             effects: (*effects).into(),
         },
         Record::Process { attempt, process: ProcessMark { id, started_ticks } } => {
-            RecordV1::Process { attempt: freeze(attempt), id: *id, started_ticks: *started_ticks }
+            RecordV1::Process { attempt: to_stored(attempt), id: *id, started_ticks: *started_ticks }
         }
-        Record::Forgotten(attempts) => RecordV1::Forgotten { attempts: attempts.iter().map(freeze).collect() },
+        Record::Confirmed(attempts) => RecordV1::Forgotten { attempts: attempts.iter().map(to_stored).collect() },
     };
     batch.extend_from_slice(&antfarm_binary::encode(&frozen));
 }
@@ -120,31 +120,31 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                 Record::Registered { incarnation: Incarnation(incarnation), boot_id }
             }
             RecordV1::Started { attempt, mark, class, effects } => {
-                Record::Started { attempt: thaw(attempt), mark, class: class.into(), effects: effects.into() }
+                Record::Started { attempt: from_stored(attempt), mark, class: class.into(), effects: effects.into() }
             }
             RecordV1::Process { attempt, id, started_ticks } => {
-                Record::Process { attempt: thaw(attempt), process: ProcessMark { id, started_ticks } }
+                Record::Process { attempt: from_stored(attempt), process: ProcessMark { id, started_ticks } }
             }
             RecordV1::Ended { report } => {
                 let reports = Report::decode(&report)?;
                 ends += reports.len();
-                if ends > MAX_ENDS {
+                if ends > MAX_REPORTS {
                     return None;
                 }
                 let masked = records.pop_if(|last| *last == MASKED && reports.iter().all(Report::is_success)).is_some();
                 Record::Ended(reports.into_iter().map(|report| report.with_masked(masked)).collect())
             }
-            RecordV1::Forgotten { attempts } => Record::Forgotten(attempts.into_iter().map(thaw).collect()),
+            RecordV1::Forgotten { attempts } => Record::Confirmed(attempts.into_iter().map(from_stored).collect()),
         };
         records.push(record);
     }
     Some(records)
 }
 
-fn freeze(attempt: &AttemptRef) -> AttemptV1 {
+fn to_stored(attempt: &AttemptRef) -> AttemptV1 {
     (attempt.graph.0, attempt.node.0, attempt.index, attempt.fence.0)
 }
 
-fn thaw((graph, node, index, fence): AttemptV1) -> AttemptRef {
+fn from_stored((graph, node, index, fence): AttemptV1) -> AttemptRef {
     AttemptRef { graph: GraphNo(graph), node: NodeNo(node), index, fence: Fence(fence) }
 }

@@ -20,7 +20,7 @@ fn disk() -> MemoryDisk {
     disk
 }
 
-fn open(disk: &MemoryDisk) -> (Journal, Remembered) {
+fn open(disk: &MemoryDisk) -> (Journal, JournalState) {
     Journal::open(Arc::new(disk.clone()), Path::new(PATH)).expect("it is whole")
 }
 
@@ -36,7 +36,7 @@ fn all() -> Vec<Record> {
         started(2, 10),
         Record::Ended(vec![Report::result(attempt(2), Outcome::Interrupted)]),
         Record::Ended(vec![Report::rejected(attempt(3), RejectReason::NoSlot)]),
-        Record::Forgotten(vec![attempt(3)]),
+        Record::Confirmed(vec![attempt(3)]),
     ]
 }
 
@@ -44,26 +44,26 @@ fn all() -> Vec<Record> {
 fn replay_restores_open_attempts_and_unconfirmed_reports() {
     let disk = disk();
     let (mut journal, nothing) = open(&disk);
-    assert_eq!(nothing, Remembered::default());
-    all().iter().try_for_each(|record| journal.note(record)).expect("memory takes everything");
+    assert_eq!(nothing, JournalState::default());
+    all().iter().try_for_each(|record| journal.append(record)).expect("memory takes everything");
     journal.commit().expect("memory takes everything");
-    let (_, remembered) = open(&disk);
-    assert_eq!(remembered.registered.map(|registered| registered.incarnation), Some(Incarnation(5)));
+    let (_, journaled) = open(&disk);
+    assert_eq!(journaled.registered.map(|registered| registered.incarnation), Some(Incarnation(5)));
     let process = Some(ProcessMark { id: 300, started_ticks: 70_000 });
-    let open = Open { mark: 9, class: CostClass::Model, effects: EffectClass::Irrevocable, process };
-    assert_eq!(remembered.open.into_iter().collect::<Vec<_>>(), [(attempt(1), open)]);
-    assert_eq!(remembered.reports.into_keys().collect::<Vec<_>>(), [attempt(2)]);
+    let open = OpenAttempt { mark: 9, class: CostClass::Model, effects: EffectClass::Irrevocable, process };
+    assert_eq!(journaled.open.into_iter().collect::<Vec<_>>(), [(attempt(1), open)]);
+    assert_eq!(journaled.reports.into_keys().collect::<Vec<_>>(), [attempt(2)]);
 }
 
 #[test]
 fn only_synced_records_survive_a_power_cut() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
-    journal.note(&started(1, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
+    journal.append(&started(1, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
     disk.crash();
-    let (mut journal, remembered) = open(&disk);
-    assert!(remembered.open.is_empty());
-    journal.note_durably(&started(2, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
+    let (mut journal, journaled) = open(&disk);
+    assert!(journaled.open.is_empty());
+    journal.append_synced(&started(2, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
     disk.crash();
     assert_eq!(open(&disk).1.open.into_keys().collect::<Vec<_>>(), [attempt(2)]);
 }
@@ -72,15 +72,15 @@ fn only_synced_records_survive_a_power_cut() {
 fn compaction_keeps_only_the_given_records() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
-    all().iter().try_for_each(|record| journal.note(record)).expect("memory takes everything");
+    all().iter().try_for_each(|record| journal.append(record)).expect("memory takes everything");
     journal.commit().expect("memory takes everything");
     let kept = Record::Ended(vec![Report::cancelled(attempt(8), true)]);
     journal.compact(std::iter::once(kept)).expect("memory takes everything");
-    journal.note(&started(9, 0)).expect("memory takes everything");
+    journal.append(&started(9, 0)).expect("memory takes everything");
     journal.commit().expect("memory takes everything");
-    let (_, remembered) = open(&disk);
-    assert_eq!(remembered.reports.into_keys().collect::<Vec<_>>(), [attempt(8)]);
-    assert_eq!(remembered.open.into_keys().collect::<Vec<_>>(), [attempt(9)]);
+    let (_, journaled) = open(&disk);
+    assert_eq!(journaled.reports.into_keys().collect::<Vec<_>>(), [attempt(8)]);
+    assert_eq!(journaled.open.into_keys().collect::<Vec<_>>(), [attempt(9)]);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn compaction_is_due_once_the_journal_exceeds_its_size_threshold() {
     let large = Record::Ended(vec![Report::result(attempt(1), Outcome::Succeeded { result })]);
     for _ in 0..16 {
         assert!(!journal.wants_compaction());
-        journal.note(&large).and_then(|()| journal.commit()).expect("memory takes everything");
+        journal.append(&large).and_then(|()| journal.commit()).expect("memory takes everything");
     }
     assert!(journal.wants_compaction());
     journal.compact(std::iter::once(large)).expect("memory takes everything");
@@ -127,11 +127,11 @@ fn masked_results_keep_their_flag_through_restarts_and_compaction() {
     let reports: Vec<Report> = (1..).zip(flags).map(report).collect();
     let disk = disk();
     let (mut journal, _) = open(&disk);
-    reports.iter().try_for_each(|report| journal.note_end(report.clone())).expect("memory takes everything");
+    reports.iter().try_for_each(|report| journal.append_report(report.clone())).expect("memory takes everything");
     journal.commit().expect("memory takes everything");
-    let (mut journal, remembered) = open(&disk);
-    assert!(remembered.reports.values().map(Report::is_masked).eq(flags));
-    journal.compact(remembered.reports.into_values().map(|report| Record::Ended(vec![report]))).expect("it fits");
+    let (mut journal, journaled) = open(&disk);
+    assert!(journaled.reports.values().map(Report::is_masked).eq(flags));
+    journal.compact(journaled.reports.into_values().map(|report| Record::Ended(vec![report]))).expect("it fits");
     assert!(open(&disk).1.reports.into_values().eq(reports));
 }
 
@@ -140,7 +140,7 @@ fn a_masked_result_is_stored_as_records_that_0_1_1_reads() {
     let report = Report::result(attempt(1), Outcome::Succeeded { result: JsonText::null() });
     let (mut masked, mut released) = (Vec::new(), Vec::new());
     encode(&Record::Ended(vec![report.clone().with_masked(true)]), &mut masked);
-    encode(&Record::Forgotten(Vec::new()), &mut released);
+    encode(&Record::Confirmed(Vec::new()), &mut released);
     encode(&Record::Ended(vec![report]), &mut released);
     assert_eq!(masked, released);
 }

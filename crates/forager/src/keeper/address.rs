@@ -19,7 +19,7 @@ pub(super) struct Address {
 }
 
 impl Address {
-    pub(super) fn in_folder(folder: &Path) -> io::Result<Self> {
+    pub(super) fn in_dir(folder: &Path) -> io::Result<Self> {
         Ok(Self { folder: File::open(folder)? })
     }
 
@@ -42,7 +42,7 @@ impl Address {
 }
 
 /// Creates the keeper's directory with mode 0700.
-pub(super) fn make_folder(folder: &Path) -> Result<(), KeeperError> {
+pub(super) fn create_private_dir(folder: &Path) -> Result<(), KeeperError> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
     let made = made.and_then(|()| fs::set_permissions(folder, Permissions::from_mode(0o700)));
     made.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })

@@ -48,7 +48,7 @@ impl Control {
     }
 
     /// Switches between blocking and non-blocking reads.
-    pub(super) fn wait_when_reading(&mut self, waits: bool) {
+    pub(super) fn set_blocking(&mut self, waits: bool) {
         self.flags.set(RecvFlags::DONTWAIT, !waits);
     }
 }

@@ -16,7 +16,7 @@ const MAX_BYTES: usize = antfarm_protocol::LARGEST_ARGS_BYTES + (8 << 20);
 const LENGTH_BYTES: usize = 4;
 
 /// The initial buffer size, which is enough for most frames.
-const ROOM_BYTES: usize = 4 << 10;
+const INITIAL_BYTES: usize = 4 << 10;
 
 /// Why a frame cannot be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +53,7 @@ pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unp
     };
     let length = length_of(length)?;
     // The buffer grows as data arrives, so a false length cannot force a large allocation.
-    let mut body = Vec::with_capacity(length.min(ROOM_BYTES));
+    let mut body = Vec::with_capacity(length.min(INITIAL_BYTES));
     stream.take(length as u64).read_to_end(&mut body).await?;
     if body.len() < length {
         return Err(FrameError::Io(io::ErrorKind::UnexpectedEof.into()));
@@ -63,12 +63,12 @@ pub(crate) async fn read<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unp
 
 /// Buffers partial frames for a reader that must not block.
 #[derive(Debug, Default)]
-pub(crate) struct Inbox(Vec<u8>);
+pub(crate) struct FrameBuffer(Vec<u8>);
 
-impl Inbox {
+impl FrameBuffer {
     /// Reads the available bytes. Returns `false` if the peer has closed. `WouldBlock` is passed on as an error.
     pub(crate) fn fill(&mut self, stream: &mut impl Read) -> io::Result<bool> {
-        let mut chunk = [0; ROOM_BYTES];
+        let mut chunk = [0; INITIAL_BYTES];
         let count = stream.read(&mut chunk)?;
         self.0.extend_from_slice(&chunk[..count]);
         Ok(count > 0)
@@ -81,7 +81,7 @@ impl Inbox {
         let Some(body) = rest.get(..length) else { return Ok(None) };
         let message = decode(body)?;
         self.0.drain(..LENGTH_BYTES + length);
-        self.0.shrink_to(2 * ROOM_BYTES); // large arguments would stay allocated for the life of a sentry
+        self.0.shrink_to(2 * INITIAL_BYTES); // large arguments would stay allocated for the life of a sentry
         Ok(Some(message))
     }
 }
@@ -105,21 +105,21 @@ mod tests {
         let (mut one, two) = (encode(&"one").expect("it is short"), encode(&"two").expect("it is short"));
         assert_eq!(one, [5, 0, 0, 0, 1, 3, b'o', b'n', b'e']);
         one.extend(&two);
-        let mut inbox = Inbox::default();
+        let mut frames = FrameBuffer::default();
         for (at, byte) in one.iter().enumerate() {
-            assert!(inbox.fill(&mut &[*byte][..]).expect("memory can be read"));
+            assert!(frames.fill(&mut &[*byte][..]).expect("memory can be read"));
             let expected = [(8, "one"), (17, "two")].iter().find(|(whole, _)| *whole == at).map(|(_, text)| *text);
-            assert_eq!(inbox.next::<String>().expect("it is sound").as_deref(), expected);
+            assert_eq!(frames.next::<String>().expect("it is sound").as_deref(), expected);
         }
-        assert!(!inbox.fill(&mut &[][..]).expect("memory can be read"));
+        assert!(!frames.fill(&mut &[][..]).expect("memory can be read"));
     }
 
     #[test]
     fn oversized_and_unknown_frames_are_refused_before_allocation() {
         let refused = |bytes: &[u8]| {
-            let mut inbox = Inbox::default();
-            inbox.fill(&mut &bytes[..]).expect("memory can be read");
-            inbox.next::<String>().expect_err("it is refused")
+            let mut frames = FrameBuffer::default();
+            frames.fill(&mut &bytes[..]).expect("memory can be read");
+            frames.next::<String>().expect_err("it is refused")
         };
         assert!(matches!(refused(&[0xff; 4]), FrameError::TooLong(_)));
         assert!(matches!(refused(&[0, 0, 0, 0]), FrameError::Unknown), "no version");

@@ -7,8 +7,8 @@ use futures_util::FutureExt as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::frame::{self, Inbox};
-use super::wire::{Order, SentryOrder, SentryTale, Tale, golden};
+use super::frame::{self, FrameBuffer};
+use super::protocol::{KeeperEvent, KeeperRequest, SentryEvent, SentryRequest, golden};
 use crate::fuzz::{FOLDER, GROWTH};
 
 fn from_hex(digits: &str) -> Vec<u8> {
@@ -16,24 +16,24 @@ fn from_hex(digits: &str) -> Vec<u8> {
     bytes.collect::<Result<_, _>>().expect("golden bytes are hexadecimal")
 }
 
-/// Decodes a frame with the async reader. `agrees` compares the result with that of `Inbox`.
+/// Decodes a frame with the async reader. `agrees` compares the result with that of `FrameBuffer`.
 fn read<T: DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> Option<T> {
     let mut stream = bytes;
     frame::read(&mut stream).now_or_never().expect("a slice never waits").ok()?
 }
 
 fn agrees<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8], message: &T) {
-    let (mut inbox, mut rest) = (Inbox::default(), bytes);
+    let (mut frames, mut rest) = (FrameBuffer::default(), bytes);
     while !rest.is_empty() {
-        inbox.fill(&mut rest).expect("memory can be read");
+        frames.fill(&mut rest).expect("memory can be read");
     }
-    assert_eq!(inbox.next::<T>().expect("it is sound").as_ref(), Some(message));
+    assert_eq!(frames.next::<T>().expect("it is sound").as_ref(), Some(message));
     assert_eq!(read::<T>(&frame::encode(message).expect("it is no longer than it was")).as_ref(), Some(message));
 }
 
 /// Rewrites the length prefix to match the mutated frame.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
-fn mend_length(bytes: &mut Vec<u8>) {
+fn repair_length(bytes: &mut Vec<u8>) {
     let Some(length) = bytes.len().checked_sub(4) else { return };
     bytes[..4].copy_from_slice(&u32::try_from(length).expect("short").to_le_bytes());
 }
@@ -41,7 +41,7 @@ fn mend_length(bytes: &mut Vec<u8>) {
 fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str, samples: &[&str]) {
     Target::new(FOLDER, name)
         .samples(samples.iter().map(|digits| from_hex(digits)))
-        .repaired_by(mend_length)
+        .repaired_by(repair_length)
         // Two input bytes can decode to an environment entry of two `Vec`s.
         .takes(GROWTH + GROWTH * size_of::<(Vec<u8>, Vec<u8>)>() / 2)
         .dense(|_| vec![0xff, 0xff, 0x7f, 0])
@@ -50,20 +50,20 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
 
 #[test]
 fn orders_to_keepers() {
-    fuzz::<Order>("orders_to_keepers", &[&golden::ORDERS[..], &[golden::START_WITH_OPTIONS]].concat());
+    fuzz::<KeeperRequest>("orders_to_keepers", &[&golden::REQUESTS[..], &[golden::START_WITH_OPTIONS]].concat());
 }
 
 #[test]
 fn tales_of_keepers() {
-    fuzz::<Tale>("tales_of_keepers", &[&golden::TALES[..], &[golden::RULES]].concat());
+    fuzz::<KeeperEvent>("tales_of_keepers", &[&golden::EVENTS[..], &[golden::RULES]].concat());
 }
 
 #[test]
 fn orders_to_sentries() {
-    fuzz::<SentryOrder>("orders_to_sentries", &golden::SENTRY_ORDERS);
+    fuzz::<SentryRequest>("orders_to_sentries", &golden::SENTRY_REQUESTS);
 }
 
 #[test]
 fn tales_of_sentries() {
-    fuzz::<SentryTale>("tales_of_sentries", &golden::SENTRY_TALES);
+    fuzz::<SentryEvent>("tales_of_sentries", &golden::SENTRY_EVENTS);
 }

@@ -18,24 +18,24 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, getpid, pidfd_open, set_child_subreaper, setsid};
 
 use crate::keeper::descriptors::Control;
-use crate::keeper::frame::{Inbox, encode};
-use crate::keeper::wire::{Exit, SentryOrder, SentryTale};
-use crate::keeper::{Due, Suspension};
-use crate::process::{Group, Pauses, ProcessMark, kill_below, open_files};
+use crate::keeper::frame::{FrameBuffer, encode};
+use crate::keeper::protocol::{Exit, SentryEvent, SentryRequest};
+use crate::keeper::{Deadlines, Suspension};
+use crate::process::{Backoff, Group, ProcessMark, kill_descendants, open_files};
 use oom::OomScore;
 use program::Program;
 use reap::Children;
 use timer::Timer;
 
 /// The longest interval between checks for a suspension and for exited orphans.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The start of a program that exits within this time is not reported, because sending and handling that report costs
 /// as much as running a short program.
-const BRIEF: Duration = Duration::from_millis(50);
+const START_REPORT_DELAY: Duration = Duration::from_millis(50);
 
 /// The longest duration that the timer is set to.
-const LONGEST: Duration = Duration::from_hours(24);
+const MAX_TIMER: Duration = Duration::from_hours(24);
 
 /// Runs the programs that the keeper sends on standard input, one at a time, until the keeper closes the connection. It
 /// reports an exit, and takes the next program, only when no descendant remains, even one that daemonized.
@@ -44,85 +44,86 @@ const LONGEST: Duration = Duration::from_hours(24);
 pub fn run_sentry() -> io::Result<()> {
     open_files::restore();
     let mut control = Control::new(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?));
-    let mut inbox = Inbox::default();
+    let mut frames = FrameBuffer::default();
     let timer = Timer::new()?;
-    let is_alone = alone();
+    let setup = become_subreaper();
     let oom_score = OomScore::open();
     // The loop ends when the keeper exits or closes the connection.
-    while let Some((program, guarded, due)) = next(&mut control, &mut inbox)? {
-        control.wait_when_reading(false);
-        let (exit, stopped) = if SystemClocks::boot_time() >= due.stop_at {
+    while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames)? {
+        control.set_blocking(false);
+        let (exit, stopped) = if SystemClocks::boot_time() >= deadlines.stop_at {
             (Exit::NotStarted("its lease expired before it started".to_owned()), true)
         } else {
-            match is_alone.clone().and_then(|()| oom_score.raised(|| program.spawn())) {
-                Ok(program) => guard(program, &mut control, &mut inbox, &timer, guarded, due),
+            match setup.clone().and_then(|()| oom_score.raised(|| program.spawn())) {
+                Ok(program) => supervise(program, &mut control, &mut frames, &timer, guarded, deadlines),
                 Err(message) => (Exit::NotStarted(message), false),
             }
         };
-        control.wait_when_reading(true);
-        tell(&mut control, &SentryTale::Ended { exit, stopped })?;
+        control.set_blocking(true);
+        send(&mut control, &SentryEvent::Ended { exit, stopped })?;
     }
     Ok(())
 }
 
 /// Supervises a started program until none of its processes remains. Returns its exit, and whether it was stopped. This
 /// must not fail.
-fn guard(
+fn supervise(
     program: Pid,
     control: &mut Control,
-    inbox: &mut Inbox,
+    frames: &mut FrameBuffer,
     timer: &Timer,
     guarded: bool,
-    due: Due,
+    deadlines: Deadlines,
 ) -> (Exit, bool) {
     let suspension = Suspension::since(SystemClocks::boot_time(), SystemClocks::monotonic());
-    let is_told = false;
-    Watch { control, inbox, program, timer, guarded, due, is_told, stopped: false, suspension }.until_nothing_is_left()
+    let is_start_reported = false;
+    Supervisor { control, frames, program, timer, guarded, deadlines, is_start_reported, stopped: false, suspension }
+        .run()
 }
 
 /// Starts a new session, so that signals to the keeper's group miss this process, and becomes a child subreaper.
-fn alone() -> Result<(), String> {
+fn become_subreaper() -> Result<(), String> {
     // Fails only if this process already leads a group, as when it is started from a shell.
     let _ = setsid();
     set_child_subreaper(Some(getpid())).map_err(|error| format!("its sentry cannot become a child subreaper: {error}"))
 }
 
 /// Reads the next program, whether it is guarded, and its deadlines. Late deadlines for the previous one are ignored.
-fn next(control: &mut Control, inbox: &mut Inbox) -> io::Result<Option<(Program, bool, Due)>> {
+fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(Program, bool, Deadlines)>> {
     loop {
-        match inbox.next().map_err(io::Error::other)? {
-            Some(SentryOrder::Start { command, environment, folder, input, guarded, due }) => {
+        match frames.next().map_err(io::Error::other)? {
+            Some(SentryRequest::Start { command, environment, folder, input, guarded, deadlines }) => {
                 let pipes = control.descriptors().ok_or(io::ErrorKind::InvalidData)?;
-                return Ok(Some((Program { command, environment, folder, input, pipes }, guarded, due)));
+                return Ok(Some((Program { command, environment, folder, input, pipes }, guarded, deadlines)));
             }
-            Some(SentryOrder::Due(_)) => {}
-            None if inbox.fill(control)? => {}
+            Some(SentryRequest::Deadlines(_)) => {}
+            None if frames.fill(control)? => {}
             None => return Ok(None),
         }
     }
 }
 
-fn tell(control: &mut Control, tale: &SentryTale) -> io::Result<()> {
-    control.write_all(&encode(tale).map_err(io::Error::other)?)
+fn send(control: &mut Control, event: &SentryEvent) -> io::Result<()> {
+    control.write_all(&encode(event).map_err(io::Error::other)?)
 }
 
 /// The supervision of a running program.
-struct Watch<'a> {
+struct Supervisor<'a> {
     control: &'a mut Control,
-    inbox: &'a mut Inbox,
+    frames: &'a mut FrameBuffer,
     program: Pid,
     timer: &'a Timer,
     guarded: bool,
-    due: Due,
+    deadlines: Deadlines,
     /// Whether the start has been reported to the keeper.
-    is_told: bool,
+    is_start_reported: bool,
     stopped: bool,
     suspension: Suspension,
 }
 
-impl Watch<'_> {
+impl Supervisor<'_> {
     /// Waits for the program to exit, or kills it at its deadline. Then kills and reaps all its descendants.
-    fn until_nothing_is_left(mut self) -> (Exit, bool) {
+    fn run(mut self) -> (Exit, bool) {
         let mut children = Children::of(self.program);
         let group = Group::of(self.id());
         // Without a pidfd the sentry cannot wait for the program, so it kills it.
@@ -136,10 +137,10 @@ impl Watch<'_> {
             group.inspect(|group| group.kill());
         }
         let own = getpid().as_raw_nonzero().get().cast_unsigned();
-        let mut pauses = Pauses::new();
+        let mut backoff = Backoff::new();
         while !children.reap() {
-            let _ = kill_below(own); // only `reap` ends this loop, so a failure is retried
-            let _ = poll(&mut [], Some(&timespec(pauses.next()))); // a signal only shortens the sleep
+            let _ = kill_descendants(own); // only `reap` ends this loop, so a failure is retried
+            let _ = poll(&mut [], Some(&timespec(backoff.next()))); // a signal only shortens the sleep
         }
         (children.exit(), self.stopped)
     }
@@ -148,31 +149,31 @@ impl Watch<'_> {
     fn wait(&mut self, ended: &OwnedFd, children: &mut Children, group: Option<Group>) {
         while !children.program_has_ended() {
             let now = SystemClocks::boot_time();
-            if self.guarded && self.suspension.is_noticed(now, SystemClocks::monotonic()) {
-                self.due = Due::PAST;
+            if self.guarded && self.suspension.detect(now, SystemClocks::monotonic()) {
+                self.deadlines = Deadlines::PAST;
             }
-            if now >= self.due.stop_at && !self.stopped {
+            if now >= self.deadlines.stop_at && !self.stopped {
                 self.stopped = true;
                 group.inspect(|group| group.terminate());
             }
-            if now >= self.due.kill_at {
+            if now >= self.deadlines.kill_at {
                 return;
             }
-            self.timer.set(self.due.next_in(now).min(LONGEST));
+            self.timer.set(self.deadlines.next_in(now).min(MAX_TIMER));
             let mut polled = [
                 PollFd::new(ended, PollFlags::IN),
                 PollFd::new(&*self.control, PollFlags::IN),
                 PollFd::new(self.timer, PollFlags::IN),
             ];
-            let look = if self.is_told { LOOK } else { BRIEF };
-            let _ = poll(&mut polled, Some(&timespec(look))); // a signal only causes an early check
-            let (has_ended, is_addressed) = (!polled[0].revents().is_empty(), !polled[1].revents().is_empty());
+            let timeout = if self.is_start_reported { CHECK_INTERVAL } else { START_REPORT_DELAY };
+            let _ = poll(&mut polled, Some(&timespec(timeout))); // a signal only causes an early check
+            let (has_ended, has_request) = (!polled[0].revents().is_empty(), !polled[1].revents().is_empty());
             if has_ended {
                 return;
             }
-            self.tell_of_start();
-            if is_addressed {
-                self.listen();
+            self.report_start();
+            if has_request {
+                self.read_deadlines();
             }
             children.reap();
         }
@@ -183,28 +184,30 @@ impl Watch<'_> {
     }
 
     /// Reports the program's start to the keeper, once. A dead keeper is noticed later, as a closed connection.
-    fn tell_of_start(&mut self) {
-        if !std::mem::replace(&mut self.is_told, true) {
+    fn report_start(&mut self) {
+        if !std::mem::replace(&mut self.is_start_reported, true) {
             // The program is not reaped yet, so the pid still refers to it.
             let id = self.id();
             let mark = ProcessMark::of(id).unwrap_or(ProcessMark { id, started_ticks: ProcessMark::UNKNOWN_START });
-            let _ = tell(self.control, &SentryTale::Started(mark));
+            let _ = send(self.control, &SentryEvent::Started(mark));
         }
     }
 
     /// Reads new deadlines from the keeper. If the keeper is gone, the program must be killed at once.
-    fn listen(&mut self) {
-        match self.inbox.fill(self.control) {
+    fn read_deadlines(&mut self) {
+        match self.frames.fill(self.control) {
             Ok(true) => {}
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
-            Ok(false) | Err(_) => return self.due = Due::PAST,
+            Ok(false) | Err(_) => return self.deadlines = Deadlines::PAST,
         }
         loop {
-            match self.inbox.next() {
+            match self.frames.next() {
                 // Once the program has received SIGTERM, its deadlines cannot be extended.
-                Ok(Some(SentryOrder::Due(due))) => self.due = if self.stopped { self.due.and(due) } else { due },
-                Ok(Some(SentryOrder::Start { .. }) | None) => return,
-                Err(_) => return self.due = Due::PAST,
+                Ok(Some(SentryRequest::Deadlines(deadlines))) => {
+                    self.deadlines = if self.stopped { self.deadlines.earliest(deadlines) } else { deadlines }
+                }
+                Ok(Some(SentryRequest::Start { .. }) | None) => return,
+                Err(_) => return self.deadlines = Deadlines::PAST,
             }
         }
     }

@@ -8,16 +8,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use antfarm_env::{Env, Stream};
 use tokio::sync::{mpsc, watch};
 
-use crate::keeper::house::pretend_keeper;
+use crate::keeper::server::run_simulated_keeper;
 
 /// The buffer size of the in-memory connection between forager and keeper.
 const PIPE_BYTES: usize = 64 << 10;
 
 /// The maximum number of pending connections.
-const KNOCKS: usize = 4;
+const PENDING_CONNECTIONS: usize = 4;
 
 /// Simulates the programs of a machine.
-pub trait Workshop: Send + Sync + 'static {
+pub trait ProgramSimulator: Send + Sync + 'static {
     /// The environment of the keeper and its programs. Its tasks outlive those of the forager.
     fn env(&self) -> Env;
 
@@ -48,44 +48,44 @@ pub struct ProgramEnd {
 /// The simulated keeper of one machine. Clones share it, and it outlives the foragers that use it.
 #[derive(Clone)]
 pub struct SimulatedKeeper {
-    workshop: Arc<dyn Workshop>,
+    simulator: Arc<dyn ProgramSimulator>,
     running: Arc<Mutex<Option<Running>>>,
 }
 
 struct Running {
-    comes: mpsc::Sender<Stream>,
+    connections: mpsc::Sender<Stream>,
     /// Dropping this kills the keeper.
-    _life: watch::Sender<()>,
+    _alive: watch::Sender<()>,
 }
 
 impl SimulatedKeeper {
     /// Creates a keeper that is not started yet.
-    pub fn new(workshop: Arc<dyn Workshop>) -> Self {
-        Self { workshop, running: Arc::default() }
+    pub fn new(simulator: Arc<dyn ProgramSimulator>) -> Self {
+        Self { simulator, running: Arc::default() }
     }
 
     /// Connects to the keeper. Returns `None` if it is not running.
-    pub(super) fn knock(&self) -> Option<Stream> {
+    pub(super) fn connect(&self) -> Option<Stream> {
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
-        running.as_ref()?.comes.try_send(Box::new(theirs)).ok()?;
+        running.as_ref()?.connections.try_send(Box::new(theirs)).ok()?;
         Some(Box::new(ours))
     }
 
     /// Starts the keeper, replacing any earlier one.
     pub(super) fn start(&self) {
-        let env = self.workshop.env();
-        let (comes, coming) = mpsc::channel(KNOCKS);
-        let (life, mut killed) = watch::channel(());
-        let (workshop, keeper_env) = (Arc::clone(&self.workshop), env.clone());
+        let env = self.simulator.env();
+        let (connections, incoming) = mpsc::channel(PENDING_CONNECTIONS);
+        let (alive, mut killed) = watch::channel(());
+        let (simulator, keeper_env) = (Arc::clone(&self.simulator), env.clone());
         env.spawn(async move {
             tokio::select! {
                 biased;
                 _ = killed.changed() => {}
-                () = pretend_keeper(keeper_env, workshop, coming) => {}
+                () = run_simulated_keeper(keeper_env, simulator, incoming) => {}
             }
         });
-        *self.running.lock().unwrap_or_else(PoisonError::into_inner) = Some(Running { comes, _life: life });
+        *self.running.lock().unwrap_or_else(PoisonError::into_inner) = Some(Running { connections, _alive: alive });
     }
 
     /// Kills the keeper and its programs.

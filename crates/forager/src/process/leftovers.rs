@@ -5,16 +5,16 @@ use std::io;
 
 use crate::keeper::KeeperError;
 use crate::process::ProcessMark;
-use crate::process::held::Held;
+use crate::process::pinned::PinnedProcess;
 use crate::process::proc_files::{attempt_mark, lease_sentry_mark, processes, sentry_mark, status};
 use crate::process::search::{Search, sum_all};
-use crate::process::tree::kill_below;
+use crate::process::tree::kill_descendants;
 
 /// The maximum number of kill rounds. Several are needed because processes can fork meanwhile and take time to exit.
 const ROUNDS: u32 = 40;
 
 /// For this many rounds, a sentry without descendants may exit by itself before it is killed.
-const PATIENCE: u32 = 10;
+const GRACE_ROUNDS: u32 = 10;
 
 /// Identifies the processes of an attempt that is not supervised.
 #[derive(Debug, Clone, Copy)]
@@ -29,7 +29,7 @@ pub(crate) struct Leftover {
 /// killed only if its leader's start time matches, and any other process only if it or its sentry carries the mark.
 ///
 /// Returns the largest number of processes found in one round.
-pub(crate) async fn end_leftovers(attempts: &[Leftover]) -> Result<usize, KeeperError> {
+pub(crate) async fn kill_leftovers(attempts: &[Leftover]) -> Result<usize, KeeperError> {
     if attempts.is_empty() {
         return Ok(0);
     }
@@ -38,9 +38,9 @@ pub(crate) async fn end_leftovers(attempts: &[Leftover]) -> Result<usize, Keeper
     for round in 0..ROUNDS {
         left = processes().and_then(|ids| {
             let groups = attempts.iter().filter_map(|attempt| attempt.program).map(|leader| kill_group(leader, &ids));
-            sum_all(groups.chain(ids.iter().map(|id| kill_marked(*id, &marks, round < PATIENCE))))
+            sum_all(groups.chain(ids.iter().map(|id| kill_marked(*id, &marks, round < GRACE_ROUNDS))))
         });
-        let Some(pause) = search.saw(&left) else { return Ok(most) };
+        let Some(pause) = search.record(&left) else { return Ok(most) };
         most = most.max(*left.as_ref().unwrap_or(&0));
         tokio::time::sleep(pause).await;
     }
@@ -52,9 +52,9 @@ pub(crate) async fn end_leftovers(attempts: &[Leftover]) -> Result<usize, Keeper
 
 /// Kills the members of a group one by one. The leader goes last, because the group id can be reused once it has ended.
 fn kill_group(leader: ProcessMark, ids: &[u32]) -> io::Result<usize> {
-    let Some(leader) = Held::marked(leader)? else { return Ok(0) };
+    let Some(leader) = PinnedProcess::marked(leader)? else { return Ok(0) };
     let is_member = |id| status(id).map(|status| status.is_some_and(|status| status.group == leader.id()));
-    let members = sum_all(ids.iter().filter(|id| **id != leader.id()).map(|id| match Held::open(*id)? {
+    let members = sum_all(ids.iter().filter(|id| **id != leader.id()).map(|id| match PinnedProcess::open(*id)? {
         Some(member) if is_member(*id)? && !leader.has_ended() => {
             member.kill();
             Ok(1)
@@ -69,20 +69,20 @@ fn kill_group(leader: ProcessMark, ids: &[u32]) -> io::Result<usize> {
 ///
 /// A sentry is killed last, because its descendants are found through it. Only it can be sure that none remains, so at
 /// first it is just resumed in case it is paused; it then exits by itself, since its keeper is gone.
-fn kill_marked(id: u32, marks: &BTreeSet<u64>, is_patient: bool) -> io::Result<usize> {
-    let Some(held) = Held::open(id)? else { return Ok(0) };
-    let is_ours = |mark: Option<u64>| mark.is_some_and(|mark| marks.contains(&mark)) && !held.has_ended();
+fn kill_marked(id: u32, marks: &BTreeSet<u64>, may_exit_itself: bool) -> io::Result<usize> {
+    let Some(pinned) = PinnedProcess::open(id)? else { return Ok(0) };
+    let is_ours = |mark: Option<u64>| mark.is_some_and(|mark| marks.contains(&mark)) && !pinned.has_ended();
     if is_ours(sentry_mark(id)?) || is_ours(lease_sentry_mark(id)?) {
-        let below = kill_below(id)?;
-        if below == 0 && is_patient {
-            held.wake();
+        let below = kill_descendants(id)?;
+        if below == 0 && may_exit_itself {
+            pinned.resume();
         } else if below == 0 {
-            held.kill();
+            pinned.kill();
         }
         return Ok(below + 1);
     }
     if is_ours(attempt_mark(id)?) {
-        held.kill();
+        pinned.kill();
         return Ok(1);
     }
     Ok(0)

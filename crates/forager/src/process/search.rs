@@ -3,33 +3,33 @@
 use std::io;
 use std::time::Duration;
 
-use crate::process::Pauses;
+use crate::process::Backoff;
 
 /// The number of consecutive empty scans that end a search. One is not enough, because a scan is not atomic.
-const LOOKS: u32 = 2;
+const EMPTY_SCANS: u32 = 2;
 
 /// The state of a repeated scan for processes that must exit.
 #[derive(Debug)]
 pub(crate) struct Search {
-    unseen: u32,
+    empty_scans: u32,
     has_logged: bool,
-    pauses: Pauses,
+    backoff: Backoff,
 }
 
 impl Search {
     pub(crate) fn new() -> Self {
-        Self { unseen: 0, has_logged: false, pauses: Pauses::new() }
+        Self { empty_scans: 0, has_logged: false, backoff: Backoff::new() }
     }
 
     /// Records how many processes a scan found. Returns the pause before the next scan, or `None` if none is left.
-    pub(crate) fn saw(&mut self, count: &io::Result<usize>) -> Option<Duration> {
+    pub(crate) fn record(&mut self, count: &io::Result<usize>) -> Option<Duration> {
         if let Err(error) = count
             && !std::mem::replace(&mut self.has_logged, true)
         {
             tracing::warn!(%error, "cannot inspect processes; assuming that they still run");
         }
-        self.unseen = if matches!(count, Ok(0)) { self.unseen + 1 } else { 0 };
-        (self.unseen < LOOKS).then(|| self.pauses.next())
+        self.empty_scans = if matches!(count, Ok(0)) { self.empty_scans + 1 } else { 0 };
+        (self.empty_scans < EMPTY_SCANS).then(|| self.backoff.next())
     }
 }
 
@@ -49,8 +49,8 @@ mod tests {
     #[test]
     fn a_failed_scan_never_ends_a_search() {
         let mut search = Search::new();
-        assert!([Ok(0), failed(), failed(), Ok(0)].iter().all(|count| search.saw(count).is_some()));
-        assert_eq!(search.saw(&Ok(0)), None);
+        assert!([Ok(0), failed(), failed(), Ok(0)].iter().all(|count| search.record(count).is_some()));
+        assert_eq!(search.record(&Ok(0)), None);
     }
 
     #[test]

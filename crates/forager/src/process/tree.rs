@@ -4,23 +4,23 @@ use std::collections::BTreeMap;
 use std::io;
 
 use crate::process::proc_files::{listed_children, processes, status};
-use crate::process::{Held, sum_all};
+use crate::process::{PinnedProcess, sum_all};
 
 /// Kills the descendants of `root`, and returns how many were running. After an error it kills those that it can find.
 ///
 /// Callers repeat this until it returns `Ok(0)`: processes can fork meanwhile, and one that `hidepid` hides is found
 /// only once it is a child of `root`, which a subreaper ensures.
-/// `root` must be this process, a child of it that nobody reaps meanwhile, or [`Held`] by the caller.
-pub(crate) fn kill_below(root: u32) -> io::Result<usize> {
+/// `root` must be this process, a child of it that nobody reaps meanwhile, or [`PinnedProcess`] by the caller.
+pub(crate) fn kill_descendants(root: u32) -> io::Result<usize> {
     let (parents, complete) = scan(root);
     let seems_below = |id: &&u32| {
         let ancestors = std::iter::successors(parents.get(id), |id| parents.get(id)).take(parents.len());
         ancestors.into_iter().any(|ancestor| *ancestor == root)
     };
     let running = sum_all(parents.keys().filter(seems_below).map(|id| {
-        let Some(held) = Held::open(*id)? else { return Ok(0) };
-        if descends(&held, root)? {
-            held.kill();
+        let Some(pinned) = PinnedProcess::open(*id)? else { return Ok(0) };
+        if descends(&pinned, root)? {
+            pinned.kill();
         }
         Ok(1)
     }));
@@ -48,14 +48,14 @@ fn scan(root: u32) -> (BTreeMap<u32, u32>, io::Result<()>) {
 ///
 /// It walks from child to parent with both pinned. A link is proven if the child still names the parent after that is
 /// pinned, and both are still running afterwards. A process stays a descendant of a subreaper until that one exits.
-fn descends(held: &Held, root: u32) -> io::Result<bool> {
+fn descends(pinned: &PinnedProcess, root: u32) -> io::Result<bool> {
     let mut holder = None;
     loop {
-        let child: &Held = holder.as_ref().unwrap_or(held);
+        let child: &PinnedProcess = holder.as_ref().unwrap_or(pinned);
         match status(child.id())? {
             None => return child.has_parent(root),
             Some(status) if status.parent == root => return Ok(!child.has_ended()),
-            Some(status) => match Held::open(status.parent)? {
+            Some(status) => match PinnedProcess::open(status.parent)? {
                 Some(parent) if child.is_child_of(&parent)? => holder = Some(parent),
                 // The parent has just exited, so the child may have been reparented.
                 Some(_) | None => return child.has_parent(root),
@@ -96,7 +96,7 @@ mod tests {
 
     impl Drop for Family {
         fn drop(&mut self) {
-            while kill_below(self.id()).is_ok_and(|left| left > 0) {}
+            while kill_descendants(self.id()).is_ok_and(|left| left > 0) {}
             // Fails only if the shell has already exited.
             let _ = self.root.kill().and_then(|()| self.root.wait());
         }
@@ -106,15 +106,15 @@ mod tests {
     fn descendants_are_killed_whatever_their_group_session_and_environment() {
         // The shell is not a subreaper, so orphaned grandchildren would escape. The test uses only direct children.
         let family = Family::of("setsid env -i sleep 600 & sleep 600 & wait", 2);
-        while kill_below(family.id()).expect("/proc is readable") > 0 {}
+        while kill_descendants(family.id()).expect("/proc is readable") > 0 {}
         assert!(family.below.iter().all(|id| !is_running(*id)), "{:?}", family.below);
     }
 
     #[test]
     fn kill_below_spares_the_root_and_unrelated_processes() {
-        let stranger = Family::of("exec sleep 600", 0);
+        let unrelated = Family::of("exec sleep 600", 0);
         let family = Family::of("sleep 600 & wait; exec sleep 600", 1);
-        while kill_below(family.id()).expect("/proc is readable") > 0 {}
-        assert!(!is_running(family.below[0]) && is_running(family.id()) && is_running(stranger.id()));
+        while kill_descendants(family.id()).expect("/proc is readable") > 0 {}
+        assert!(!is_running(family.below[0]) && is_running(family.id()) && is_running(unrelated.id()));
     }
 }

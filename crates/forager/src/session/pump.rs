@@ -12,29 +12,29 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use crate::session::large_arguments::{LargeArguments, TransferError};
 use crate::session::socket::Socket;
 use crate::session::watchdog::Watchdog;
-use crate::session::{Event, Queued, SessionNo, Surroundings};
+use crate::session::{Context, Event, Queued, SessionNo};
 
 /// The read timeout. A live queen answers every heartbeat well within it.
-const SILENCE: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The read timeout for the first message. Every queen answers a hello at once, whether or not it is the leader.
-const FIRST_ANSWER: Duration = Duration::from_secs(5);
+const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The timeout for closing the WebSocket cleanly.
-const CLOSE_WITHIN: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why a session ends.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Ended {
+pub(super) enum CloseReason {
     /// The queen closed it.
     #[error("the queen closed it")]
     ByQueen,
     /// The event loop closed it, or has exited.
     #[error("it is no longer needed")]
-    ByForeman,
+    ByEventLoop,
     /// The read timeout expired.
     #[error("the queen stopped responding")]
-    Silence,
+    TimedOut,
     /// The connection broke.
     #[error(transparent)]
     Socket(#[from] tungstenite::Error),
@@ -55,7 +55,7 @@ pub(super) struct Pump<'a> {
     pub(super) session: SessionNo,
     pub(super) level: FeatureLevel,
     pub(super) watchdog: &'a Watchdog,
-    pub(super) around: &'a Surroundings,
+    pub(super) context: &'a Context,
 }
 
 /// Moves messages until the session ends. The directions are independent, so a blocked one does not stall the other.
@@ -64,25 +64,25 @@ pub(super) async fn pump(
     pump: Pump<'_>,
     mut queue: mpsc::Receiver<Queued>,
     mut extensions: mpsc::Receiver<Extension>,
-) -> Ended {
+) -> CloseReason {
     let (mut sink, mut stream) = socket.split();
-    let ended = tokio::select! {
-        ended = receive(&mut stream, pump) => ended,
-        ended = send(&mut sink, &mut queue, &mut extensions, pump) => ended,
+    let reason = tokio::select! {
+        reason = receive(&mut stream, pump) => reason,
+        reason = send(&mut sink, &mut queue, &mut extensions, pump) => reason,
     };
     // The close handshake is best effort.
-    let _ = tokio::time::timeout(CLOSE_WITHIN, sink.close()).await;
-    ended
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, sink.close()).await;
+    reason
 }
 
-async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
-    let Pump { session, level, watchdog, around: &Surroundings { ref events, frame_bytes, .. } } = pump;
-    let mut patience = FIRST_ANSWER;
+async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> CloseReason {
+    let Pump { session, level, watchdog, context: &Context { ref events, frame_bytes, .. } } = pump;
+    let mut timeout = FIRST_READ_TIMEOUT;
     let mut arguments = LargeArguments::default();
     loop {
-        let frame = match tokio::time::timeout(patience, stream.next()).await {
-            Err(_) => return Ended::Silence,
-            Ok(None) => return Ended::ByQueen,
+        let frame = match tokio::time::timeout(timeout, stream.next()).await {
+            Err(_) => return CloseReason::TimedOut,
+            Ok(None) => return CloseReason::ByQueen,
             Ok(Some(Err(error))) => return error.into(),
             Ok(Some(Ok(frame))) => frame,
         };
@@ -90,14 +90,14 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
             && let Some(extension) = Extension::decode(text.as_bytes(), level)
         {
             let taken = if let Extension::ArgsPart(part) = &extension {
-                arguments.add(part).map_err(Ended::from)
+                arguments.add(part).map_err(CloseReason::from)
             } else if let Extension::UseArgs(user) = &extension {
-                arguments.expect(user.attempt).map_err(Ended::from)
+                arguments.expect(user.attempt).map_err(CloseReason::from)
             } else {
-                events.send(Event::Extension { session, extension }).await.map_err(|_| Ended::ByForeman)
+                events.send(Event::Extension { session, extension }).await.map_err(|_| CloseReason::ByEventLoop)
             };
-            if let Err(ended) = taken {
-                return ended;
+            if let Err(reason) = taken {
+                return reason;
             }
             continue;
         }
@@ -110,16 +110,16 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Ended {
                 Ok(messages) => messages,
                 Err(error) => return error.into(),
             },
-            Message::Close(_) => return Ended::ByQueen,
+            Message::Close(_) => return CloseReason::ByQueen,
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
         };
         if let Err(error) = arguments.fill_in(&mut messages) {
             return error.into();
         }
-        patience = SILENCE;
+        timeout = READ_TIMEOUT;
         watchdog.received(&messages);
         if events.send(Event::Received { session, messages }).await.is_err() {
-            return Ended::ByForeman;
+            return CloseReason::ByEventLoop;
         }
     }
 }
@@ -128,10 +128,10 @@ async fn send(
     sink: &mut SplitSink<Socket, Message>,
     queue: &mut mpsc::Receiver<Queued>,
     extensions: &mut mpsc::Receiver<Extension>,
-    Pump { level, watchdog, around, .. }: Pump<'_>,
-) -> Ended {
+    Pump { level, watchdog, context, .. }: Pump<'_>,
+) -> CloseReason {
     let (mut queued, mut messages) = (Vec::new(), Vec::new());
-    if let Some(labels) = around.labels.as_ref().filter(|labels| labels.level() <= level)
+    if let Some(labels) = context.labels.as_ref().filter(|labels| labels.level() <= level)
         && let Err(error) = sink.send(Message::text(labels.encode())).await
     {
         return error.into();
@@ -141,7 +141,7 @@ async fn send(
             biased;
             count = queue.recv_many(&mut queued, MAX_MESSAGES) => match count {
                 0 => break,
-                _ => encode(&mut queued, &mut messages, level, around.frame_bytes),
+                _ => encode(&mut queued, &mut messages, level, context.frame_bytes),
             },
             Some(extension) = extensions.recv() => {
                 if extension.level() > level {
@@ -170,14 +170,14 @@ async fn send(
         }
         watchdog.end_write();
     }
-    let goodbye = around.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.level() <= level);
+    let goodbye = context.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.level() <= level);
     if let Some(goodbye) = goodbye
         && sink.send(Message::text(goodbye.encode())).await.is_ok()
     {
         // The queen closes the session. Closing it first, with unread data, would reset it and could lose the goodbye.
-        tokio::time::sleep(CLOSE_WITHIN).await;
+        tokio::time::sleep(CLOSE_TIMEOUT).await;
     }
-    Ended::ByForeman
+    CloseReason::ByEventLoop
 }
 
 /// Moves `queued` to `messages`, and returns their frames in the same order.

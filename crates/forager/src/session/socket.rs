@@ -14,7 +14,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use crate::cluster_identity::ClusterIdentity;
 use crate::config::{ForagerConfig, ForagerOptions, QueenAddress};
-use crate::session::Surroundings;
+use crate::session::Context;
 use crate::session::watchdog::Watchdog;
 
 /// A WebSocket on a stream of the environment's network.
@@ -61,20 +61,20 @@ pub(crate) fn secure(env: &Env, net: Net, config: &ForagerConfig, options: &Fora
 }
 
 /// Connects with the binary subprotocol.
-pub(super) async fn connect(address: &QueenAddress, around: &Surroundings) -> Result<Connection, ConnectError> {
-    let (frame_bytes, watchdog) = (around.frame_bytes, Watchdog::default());
+pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
+    let (frame_bytes, watchdog) = (context.frame_bytes, Watchdog::default());
     let websocket = |error| match detail(&error) {
         Some(detail) => ConnectError::Refused(detail),
         None => ConnectError::WebSocket(Box::new(error)),
     };
-    let stream = watchdog.watch(around.net.connect(address.as_str()).await?);
+    let stream = watchdog.watch(context.net.connect(address.as_str()).await?);
     let mut request = format!("ws://{address}{PATH}").into_client_request().map_err(websocket)?;
     let subprotocol = HeaderValue::from_static(Codec::Binary.subprotocol());
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
-    request.headers_mut().insert(headers::LEVEL, around.level.0.into());
+    request.headers_mut().insert(headers::LEVEL, context.level.0.into());
     if let Some(Ok(bearer)) =
-        around.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {}", token.expose())))
+        context.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {}", token.expose())))
     {
         request.headers_mut().insert("Authorization", bearer);
     }
@@ -86,7 +86,7 @@ pub(super) async fn connect(address: &QueenAddress, around: &Surroundings) -> Re
         .max_write_buffer_size(frame_bytes + WRITE_BUFFER_BYTES);
     let (socket, response) = client_async_with_config(request, stream, Some(config)).await.map_err(websocket)?;
     let level =
-        negotiate_level(around.level, response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
+        negotiate_level(context.level, response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
     Ok(Connection { socket, cluster: ClusterIdentity::from_headers(response.headers()), level, watchdog })
 }
 

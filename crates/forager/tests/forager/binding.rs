@@ -3,14 +3,14 @@
 use antfarm_model::Epoch;
 use antfarm_protocol::headers::{CLUSTER_NAME, CLUSTER_UID};
 
-use crate::queen::{Ground, Queen, start};
+use crate::queen::{Fixture, Queen, start};
 
 #[tokio::test]
 async fn sessions_with_another_cluster_end_at_the_first_epoch_and_after_a_restart() {
     for header in [CLUSTER_NAME, CLUSTER_UID] {
-        let (ground, mut own, mut foreign) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
+        let (fixture, mut own, mut foreign) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
         (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
-        let forager = start(ground.config(&[&own, &foreign])).await;
+        let forager = start(fixture.config(&[&own, &foreign])).await;
         let mut early = foreign.session().await;
         early.hello().await;
         let (mut session, _) = own.lead(3).await;
@@ -21,7 +21,7 @@ async fn sessions_with_another_cluster_end_at_the_first_epoch_and_after_a_restar
 
         let (mut own, mut foreign) = (Queen::new(1).await, Queen::new(2).await);
         (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
-        let _forager = start(ground.config(&[&own, &foreign])).await;
+        let _forager = start(fixture.config(&[&own, &foreign])).await;
         foreign.session().await.ends().await;
         assert_eq!(own.lead(4).await.1.epoch_seen, Epoch(4));
     }

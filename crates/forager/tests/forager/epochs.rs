@@ -3,7 +3,7 @@
 use antfarm_model::Epoch;
 use antfarm_protocol::{Accept, Assign, Welcome};
 
-use crate::queen::{Ground, Queen, attempt, confirmed, start, succeeded, until};
+use crate::queen::{Fixture, Queen, attempt, confirmed, start, succeeded, until};
 
 fn of_epoch(epoch: u64, assign: Assign) -> Assign {
     Assign { epoch: Epoch(epoch), ..assign }
@@ -11,80 +11,80 @@ fn of_epoch(epoch: u64, assign: Assign) -> Assign {
 
 #[tokio::test]
 async fn result_is_resent_to_each_new_leader_until_confirmed() {
-    let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
-    let forager = start(ground.config(&[&one, &two])).await;
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let forager = start(fixture.config(&[&one, &two])).await;
     let (mut first, _) = one.lead(3).await;
     let mut second = two.session().await;
     second.hello().await;
-    second.say([second.welcome()]).await;
-    first.say([ground.append(10, 0)]).await;
-    assert_eq!(first.hear().await, Accept { attempts: vec![attempt(10)] }.into());
-    assert_eq!(first.hear().await, succeeded(10, "null"));
+    second.send([second.welcome()]).await;
+    first.send([fixture.append(10, 0)]).await;
+    assert_eq!(first.receive().await, Accept { attempts: vec![attempt(10)] }.into());
+    assert_eq!(first.receive().await, succeeded(10, "null"));
     drop(first);
     let hello = second.lead(4, Some(60_000)).await;
     assert_eq!((hello.epoch_seen, &hello.ended[..]), (Epoch(4), &[attempt(10)][..]));
-    assert_eq!(second.hear().await, succeeded(10, "null"));
-    second.say([confirmed(4, &[10])]).await;
+    assert_eq!(second.receive().await, succeeded(10, "null"));
+    second.send([confirmed(4, &[10])]).await;
     until(&forager, |status| status.unconfirmed == 0).await;
     let (_third, hello) = one.lead(5).await;
     assert_eq!((hello.epoch_seen, hello.ended.len()), (Epoch(5), 0));
-    assert_eq!(ground.ledger(), ["start", "end"]);
+    assert_eq!(fixture.ledger(), ["start", "end"]);
 }
 
 #[tokio::test]
 async fn a_lower_epoch_is_ignored_even_by_the_next_process() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let forager = start(fixture.config(&[&queen])).await;
     let (mut session, _) = queen.lead(5).await;
-    session.say([of_epoch(4, ground.append(10, 0))]).await;
+    session.send([of_epoch(4, fixture.append(10, 0))]).await;
     until(&forager, |status| status.stale_messages == 1).await;
-    session.say([Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() }]).await;
+    session.send([Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() }]).await;
     until(&forager, |status| status.stale_messages == 2).await;
-    session.hears_nothing().await;
+    session.expect_silence().await;
     forager.stop();
     session.ends().await;
     forager.wait().await.expect("it was asked to stop");
 
-    let forager = start(ground.config(&[&queen])).await;
+    let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     assert_eq!(session.hello().await.epoch_seen, Epoch(5));
-    session.say([of_epoch(4, ground.append(10, 0))]).await;
+    session.send([of_epoch(4, fixture.append(10, 0))]).await;
     until(&forager, |status| status.stale_messages == 1).await;
-    assert!(ground.ledger().is_empty());
+    assert!(fixture.ledger().is_empty());
 }
 
 #[tokio::test]
 async fn running_work_survives_a_change_of_leaders() {
-    let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
-    let forager = start(ground.config(&[&one, &two])).await;
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let forager = start(fixture.config(&[&one, &two])).await;
     let (mut first, _) = one.lead(3).await;
     let mut second = two.session().await;
     second.hello().await;
-    first.say([ground.append(10, 600_000)]).await;
+    first.send([fixture.append(10, 600_000)]).await;
     until(&forager, |status| status.running == 1).await;
     let hello = second.lead(4, Some(60_000)).await;
     assert_eq!(hello.running, [attempt(10)]);
-    second.say([of_epoch(4, ground.append(10, 600_000))]).await;
-    assert_eq!(second.hear().await, Accept { attempts: vec![attempt(10)] }.into());
-    assert_eq!(ground.ledger(), ["start"]);
+    second.send([of_epoch(4, fixture.append(10, 600_000))]).await;
+    assert_eq!(second.receive().await, Accept { attempts: vec![attempt(10)] }.into());
+    assert_eq!(fixture.ledger(), ["start"]);
 }
 
 #[tokio::test]
 async fn queued_attempt_starts_only_after_the_new_leader_resends_it() {
-    let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
-    let forager = start(ground.config(&[&one, &two])).await;
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let forager = start(fixture.config(&[&one, &two])).await;
     let mut first = one.session().await;
     first.hello().await;
     first.lead(3, None).await;
-    first.say([ground.append(10, 0)]).await;
+    first.send([fixture.append(10, 0)]).await;
     until(&forager, |status| status.unstarted == 1).await;
     let mut second = two.session().await;
     second.hello().await;
     let hello = second.lead(4, Some(60_000)).await;
     assert_eq!((&hello.running[..], &hello.unstarted[..]), (&[][..], &[attempt(10)][..]));
-    second.hears_nothing().await;
-    assert!(ground.ledger().is_empty(), "there is a lease now, but the new leader has not asked for it");
-    second.say([of_epoch(4, ground.append(10, 0))]).await;
-    assert_eq!(second.hear().await, Accept { attempts: vec![attempt(10)] }.into());
-    assert_eq!(second.hear().await, succeeded(10, "null"));
+    second.expect_silence().await;
+    assert!(fixture.ledger().is_empty(), "there is a lease now, but the new leader has not asked for it");
+    second.send([of_epoch(4, fixture.append(10, 0))]).await;
+    assert_eq!(second.receive().await, Accept { attempts: vec![attempt(10)] }.into());
+    assert_eq!(second.receive().await, succeeded(10, "null"));
 }

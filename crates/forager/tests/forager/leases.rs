@@ -12,7 +12,7 @@ use antfarm_storage::SystemDisk;
 use tokio::time::timeout;
 
 use crate::queen::{
-    Ground, PATIENCE, Queen, Session, assign, attempt, cancel, host, interrupted, is_alive, pid_in, start, succeeded,
+    Fixture, Queen, Session, TIMEOUT, assign, attempt, cancel, host, interrupted, is_alive, pid_in, start, succeeded,
     until,
 };
 
@@ -27,40 +27,40 @@ async fn grant(session: &mut Session, lease_ms: u64) {
         if let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await {
             assert_eq!(heartbeat.epoch_seen, Epoch(3));
             let ack = HeartbeatAck { lease_ms: Some(lease_ms), ..ack(heartbeat.sequence) };
-            return session.say([ack]).await;
+            return session.send([ack]).await;
         }
     }
 }
 
 #[tokio::test]
 async fn guarded_attempt_starts_with_the_lease_and_is_killed_when_it_expires() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let script = "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600";
-    let forager = start(ground.config_with(&[&queen], script)).await;
+    let forager = start(fixture.config_with(&[&queen], script)).await;
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
     let mut idempotent = assign(11, "t", "null");
     Arc::make_mut(&mut idempotent.work).effects = EffectClass::Idempotent;
-    session.say([assign(10, "t", "null"), idempotent]).await;
+    session.send([assign(10, "t", "null"), idempotent]).await;
     until(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
     grant(&mut session, 3_000).await;
     until(&forager, |status| status.running == 2).await;
-    let guarded = pid_in(&ground.path("10")).await;
-    let other = pid_in(&ground.path("11")).await;
-    while session.hear().await != interrupted(10) {}
+    let guarded = pid_in(&fixture.path("10")).await;
+    let other = pid_in(&fixture.path("11")).await;
+    while session.receive().await != interrupted(10) {}
     assert!(!is_alive(guarded) && is_alive(other), "only what is guarded ends with the lease");
     forager.stop();
     assert_eq!(session.hello().await.running.len(), 1, "it says that it takes no more");
-    assert_eq!(session.hear().await, interrupted(11));
+    assert_eq!(session.receive().await, interrupted(11));
     forager.wait().await.expect("it was asked to stop");
     assert!(!is_alive(other));
 }
 
 #[tokio::test]
 async fn irrevocable_attempt_needs_a_lease_to_start_but_survives_its_expiry() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let forager = start(ground.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600")).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let forager = start(fixture.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600")).await;
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
@@ -69,30 +69,30 @@ async fn irrevocable_attempt_needs_a_lease_to_start_but_survives_its_expiry() {
         Arc::make_mut(&mut assign.work).effects = EffectClass::Irrevocable;
         assign
     };
-    session.say([irrevocable(10), assign(11, "t", "null")]).await;
+    session.send([irrevocable(10), assign(11, "t", "null")]).await;
     until(&forager, |status| (status.unstarted, status.running) == (2, 0)).await;
     grant(&mut session, 3_000).await;
     until(&forager, |status| status.running == 2).await;
-    let payment = pid_in(&ground.path("10")).await;
-    while session.hear().await != interrupted(11) {}
+    let payment = pid_in(&fixture.path("10")).await;
+    while session.receive().await != interrupted(11) {}
     assert!(is_alive(payment), "the end of a lease ends only what is guarded");
-    session.say([irrevocable(12)]).await;
+    session.send([irrevocable(12)]).await;
     until(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
 }
 
 #[tokio::test]
 async fn renewals_keep_a_guarded_attempt_running() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, Some(2_000)).await;
-    session.say([ground.append(10, 4_500)]).await;
+    session.send([fixture.append(10, 4_500)]).await;
     let end = loop {
         match session.next().await.expect("the session goes on") {
             ForagerMessage::Heartbeat(heartbeat) => {
                 let ack = HeartbeatAck { lease_ms: Some(2_000), ..ack(heartbeat.sequence) };
-                session.say([ack]).await;
+                session.send([ack]).await;
             }
             end @ ForagerMessage::Result(_) => break end,
             ForagerMessage::Accept(_) => {}
@@ -104,103 +104,103 @@ async fn renewals_keep_a_guarded_attempt_running() {
 
 #[tokio::test]
 async fn a_heartbeat_follows_the_registration_at_once_and_brings_the_lease() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
     let rare = Welcome { heartbeat_ms: 10_000, ..session.welcome() };
-    session.say([rare.clone()]).await;
+    session.send([rare.clone()]).await;
     let leading = Welcome { epoch: Some(Epoch(3)), leading: true, ..rare };
-    session.say([leading.clone()]).await;
+    session.send([leading.clone()]).await;
     session.hello().await;
-    session.say([Welcome { incarnation: Some(Incarnation(3)), ..leading }]).await;
-    session.say([ground.append(10, 0)]).await;
+    session.send([Welcome { incarnation: Some(Incarnation(3)), ..leading }]).await;
+    session.send([fixture.append(10, 0)]).await;
     grant(&mut session, 60_000).await;
-    assert!(matches!(session.hear().await, ForagerMessage::Accept(_)));
-    assert_eq!(session.hear().await, succeeded(10, "null"));
+    assert!(matches!(session.receive().await, ForagerMessage::Accept(_)));
+    assert_eq!(session.receive().await, succeeded(10, "null"));
 }
 
 #[tokio::test]
 async fn messages_for_another_incarnation_are_ignored() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
     let mut ignored = 0;
     for other in [2, 4] {
         let other = Incarnation(other);
-        session.say([Assign { incarnation: other, ..ground.append(11, 0) }]).await;
-        session.say([Cancel { incarnation: other, ..cancel(10) }]).await;
+        session.send([Assign { incarnation: other, ..fixture.append(11, 0) }]).await;
+        session.send([Cancel { incarnation: other, ..cancel(10) }]).await;
         ignored += 2;
         until(&forager, |status| status.stale_messages == ignored).await;
     }
-    session.say([ground.append(10, 0)]).await;
+    session.send([fixture.append(10, 0)]).await;
     until(&forager, |status| status.unstarted == 1).await;
     for other in [Some(Incarnation(4)), None] {
         let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await else { panic!("it only beats") };
-        session.say([HeartbeatAck { incarnation: other, lease_ms: Some(60_000), ..ack(heartbeat.sequence) }]).await;
+        session.send([HeartbeatAck { incarnation: other, lease_ms: Some(60_000), ..ack(heartbeat.sequence) }]).await;
     }
-    session.hears_nothing().await;
-    assert_eq!((forager.status().stale_messages, ground.ledger().len()), (5, 0), "it has no lease");
+    session.expect_silence().await;
+    assert_eq!((forager.status().stale_messages, fixture.ledger().len()), (5, 0), "it has no lease");
     grant(&mut session, 60_000).await;
-    assert_eq!(session.hear().await, Accept { attempts: vec![attempt(10)] }.into(), "and it was not cancelled");
-    assert_eq!(session.hear().await, succeeded(10, "null"));
+    assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10)] }.into(), "and it was not cancelled");
+    assert_eq!(session.receive().await, succeeded(10, "null"));
 }
 
 #[tokio::test]
 async fn attempt_queued_for_an_old_incarnation_does_not_start_under_the_new_lease() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
-    session.say([ground.append(10, 0)]).await;
+    session.send([fixture.append(10, 0)]).await;
     until(&forager, |status| status.unstarted == 1).await;
     let next = Some(Incarnation(4));
-    session.say([Welcome { epoch: Some(Epoch(3)), leading: true, incarnation: next, ..session.welcome() }]).await;
+    session.send([Welcome { epoch: Some(Epoch(3)), leading: true, incarnation: next, ..session.welcome() }]).await;
     until(&forager, |status| status.incarnation == next).await;
     let sequence = loop {
         if let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await {
             break heartbeat.sequence;
         }
     };
-    session.say([HeartbeatAck { incarnation: next, lease_ms: Some(60_000), ..ack(sequence) }]).await;
-    session.hears_nothing().await;
-    assert_eq!((forager.status().unstarted, ground.ledger().len()), (1, 0), "it was closed when that one was lost");
-    session.say([Assign { incarnation: Incarnation(4), ..ground.append(10, 0) }]).await;
-    assert_eq!(session.hear().await, Accept { attempts: vec![attempt(10)] }.into(), "there is a lease");
-    assert_eq!(session.hear().await, succeeded(10, "null"));
+    session.send([HeartbeatAck { incarnation: next, lease_ms: Some(60_000), ..ack(sequence) }]).await;
+    session.expect_silence().await;
+    assert_eq!((forager.status().unstarted, fixture.ledger().len()), (1, 0), "it was closed when that one was lost");
+    session.send([Assign { incarnation: Incarnation(4), ..fixture.append(10, 0) }]).await;
+    assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10)] }.into(), "there is a lease");
+    assert_eq!(session.receive().await, succeeded(10, "null"));
 }
 
 #[tokio::test]
 async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
-    session.say([ground.append(10, 0)]).await;
+    session.send([fixture.append(10, 0)]).await;
     let Some(ForagerMessage::Heartbeat(first)) = session.next().await else { panic!("it beats at once") };
     // After twenty more heartbeats, a lease counted from the first one has already expired.
     for _ in 0..20 {
         assert!(matches!(session.next().await, Some(ForagerMessage::Heartbeat(_))));
     }
-    session.say([HeartbeatAck { lease_ms: Some(900), ..ack(first.sequence) }]).await;
-    session.hears_nothing().await;
-    assert_eq!((forager.status().unstarted, ground.ledger().len()), (1, 0));
+    session.send([HeartbeatAck { lease_ms: Some(900), ..ack(first.sequence) }]).await;
+    session.expect_silence().await;
+    assert_eq!((forager.status().unstarted, fixture.ledger().len()), (1, 0));
     grant(&mut session, 60_000).await;
-    assert!(matches!(session.hear().await, ForagerMessage::Accept(_)));
+    assert!(matches!(session.receive().await, ForagerMessage::Accept(_)));
 }
 
 /// Once `is_tired` is set, simulates a suspension of one second at the next random number, such as an attempt's mark.
-struct Sleepy {
+struct Suspendable {
     system: SystemEnvironment,
     is_tired: Arc<AtomicBool>,
     has_slept: AtomicBool,
 }
 
-impl Environment for Sleepy {
+impl Environment for Suspendable {
     fn monotonic(&self) -> Duration {
         self.system.monotonic()
     }
@@ -225,21 +225,24 @@ impl Environment for Sleepy {
 
 #[tokio::test]
 async fn hello_is_corrected_if_the_lease_expires_just_before_a_launch() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let is_tired = Arc::new(AtomicBool::new(false));
-    let env =
-        Env::new(Sleepy { system: SystemEnvironment::current(), is_tired: is_tired.clone(), has_slept: false.into() });
-    let started = Forager::start(env, Arc::new(SystemDisk), Net::new(TcpNetwork), host(), ground.config(&[&queen]));
+    let env = Env::new(Suspendable {
+        system: SystemEnvironment::current(),
+        is_tired: is_tired.clone(),
+        has_slept: false.into(),
+    });
+    let started = Forager::start(env, Arc::new(SystemDisk), Net::new(TcpNetwork), host(), fixture.config(&[&queen]));
     let _forager = started.await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
-    session.hears_nothing().await;
+    session.expect_silence().await;
     is_tired.store(true, Ordering::SeqCst);
-    let assign = QueenMessage::from(ground.append(10, 0));
+    let assign = QueenMessage::from(fixture.append(10, 0));
     let leading = Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() };
-    session.say([assign.clone(), assign, leading.into()]).await;
+    session.send([assign.clone(), assign, leading.into()]).await;
     assert_eq!(session.hello().await.running, [attempt(10)]);
     // The attempt starts only if the leader resends it, which it will not do while it considers it running.
-    let hello = timeout(PATIENCE, session.hello()).await.expect("it corrects itself");
+    let hello = timeout(TIMEOUT, session.hello()).await.expect("it corrects itself");
     assert_eq!((hello.running, hello.unstarted), (vec![], vec![attempt(10)]));
-    assert!(ground.ledger().is_empty());
+    assert!(fixture.ledger().is_empty());
 }

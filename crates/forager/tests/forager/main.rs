@@ -11,4 +11,4 @@ mod leases;
 mod queen;
 mod sentries;
 mod sessions;
-mod winding_down;
+mod shutdown;

@@ -28,10 +28,10 @@ use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 const FRAME_BYTES: usize = 4 << 20;
 
 /// The timeout for any wait in a test.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The temporary directory of a test's foragers.
-pub(crate) struct Ground {
+pub(crate) struct Fixture {
     folder: TempDir,
 }
 
@@ -47,10 +47,10 @@ pub(crate) struct Queen {
 pub(crate) struct Session {
     id: MemberId,
     socket: WebSocketStream<Stream>,
-    heard: VecDeque<ForagerMessage>,
+    received: VecDeque<ForagerMessage>,
 }
 
-impl Ground {
+impl Fixture {
     pub(crate) fn new() -> Self {
         Self { folder: tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary folder") }
     }
@@ -137,7 +137,7 @@ pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerCon
             }
         }
     };
-    timeout(PATIENCE, started).await.expect("nobody uses its data folder")
+    timeout(TIMEOUT, started).await.expect("nobody uses its data folder")
 }
 
 /// A separate runtime that stands in for a process. Shutting it down drops its tasks without a graceful stop.
@@ -147,14 +147,14 @@ pub(crate) fn another_process() -> Runtime {
 
 /// Ends another process as SIGKILL would.
 pub(crate) async fn kill(process: Runtime) {
-    let killed = tokio::task::spawn_blocking(|| process.shutdown_timeout(PATIENCE));
+    let killed = tokio::task::spawn_blocking(|| process.shutdown_timeout(TIMEOUT));
     killed.await.expect("a runtime shuts down");
 }
 
 /// Waits until the forager's status satisfies `is`.
 pub(crate) async fn until(forager: &ForagerHandle, is: impl FnMut(&Status) -> bool) {
     let mut watch = forager.watch();
-    let waited = timeout(PATIENCE, watch.wait_for(is)).await;
+    let waited = timeout(TIMEOUT, watch.wait_for(is)).await;
     waited.unwrap_or_else(|_| panic!("it never came to that: {:?}", forager.status())).expect("it runs");
 }
 
@@ -169,7 +169,7 @@ pub(crate) async fn pid_in(path: &Path) -> u32 {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, read).await.expect("the program has written its process id")
+    timeout(TIMEOUT, read).await.expect("the program has written its process id")
 }
 
 /// Waits until a process has exited.
@@ -179,7 +179,7 @@ pub(crate) async fn is_gone(pid: u32) {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, gone).await.expect("it ends");
+    timeout(TIMEOUT, gone).await.expect("it ends");
 }
 
 /// Whether a process is running. A zombie is not.
@@ -259,7 +259,7 @@ impl Queen {
             let Some(mut session) = self.handshake().await else { continue };
             match session.next().now_or_never() {
                 Some(None) => continue,
-                Some(Some(message)) => session.heard.push_front(message),
+                Some(Some(message)) => session.received.push_front(message),
                 None => {}
             }
             return session;
@@ -268,7 +268,7 @@ impl Queen {
 
     /// Accepts a connection and does not answer it.
     pub(crate) async fn accept(&mut self) -> antfarm_env::Stream {
-        timeout(PATIENCE, self.listener.accept()).await.expect("a forager comes").expect("it listens").0
+        timeout(TIMEOUT, self.listener.accept()).await.expect("a forager comes").expect("it listens").0
     }
 
     async fn handshake(&mut self) -> Option<Session> {
@@ -285,12 +285,12 @@ impl Queen {
             }
             Ok(response)
         };
-        let socket = timeout(PATIENCE, accept_hdr_async(stream, subprotocol)).await.expect("it greets");
-        Some(Session { id: self.id, socket: socket.ok()?, heard: VecDeque::new() })
+        let socket = timeout(TIMEOUT, accept_hdr_async(stream, subprotocol)).await.expect("it greets");
+        Some(Session { id: self.id, socket: socket.ok()?, received: VecDeque::new() })
     }
 
     /// Whether a live connection is waiting to be accepted.
-    pub(crate) async fn has_visitor(&mut self) -> bool {
+    pub(crate) async fn has_pending_connection(&mut self) -> bool {
         while let Some(Ok((mut stream, _))) = self.listener.accept().now_or_never() {
             // A connection that the forager has abandoned reaches end of file at once.
             if timeout(Duration::from_millis(500), tokio::io::copy(&mut stream, &mut tokio::io::sink())).await.is_err()
@@ -328,42 +328,42 @@ impl Session {
     /// Announces leadership and returns the forager's hello. A new process gets the epoch as its incarnation.
     pub(crate) async fn lead(&mut self, epoch: u64, lease_ms: Option<u64>) -> Hello {
         let leading = Welcome { epoch: Some(Epoch(epoch)), leading: true, ..self.welcome() };
-        self.say([leading.clone()]).await;
+        self.send([leading.clone()]).await;
         let hello = self.hello().await;
         let incarnation = hello.incarnation.or(Some(Incarnation(epoch)));
-        self.say([Welcome { incarnation, lease_ms, ..leading }]).await;
+        self.send([Welcome { incarnation, lease_ms, ..leading }]).await;
         hello
     }
 
-    pub(crate) async fn say(&mut self, messages: impl IntoIterator<Item = impl Into<QueenMessage>>) {
+    pub(crate) async fn send(&mut self, messages: impl IntoIterator<Item = impl Into<QueenMessage>>) {
         let messages: Vec<QueenMessage> = messages.into_iter().map(Into::into).collect();
         for frame in Codec::Binary.encode(&messages, FRAME_BYTES).expect("it is small") {
             let Frame::Binary(bytes) = frame else { panic!("it is binary") };
-            self.say_bytes(bytes).await;
+            self.send_bytes(bytes).await;
         }
     }
 
-    pub(crate) async fn say_bytes(&mut self, bytes: Vec<u8>) {
+    pub(crate) async fn send_bytes(&mut self, bytes: Vec<u8>) {
         // The forager may have closed the session.
         let _ = self.socket.send(Message::Binary(bytes.into())).await;
     }
 
     /// The next message, including heartbeats. Returns `None` when the session ends.
     pub(crate) async fn next(&mut self) -> Option<ForagerMessage> {
-        while self.heard.is_empty() {
-            match timeout(PATIENCE, self.socket.next()).await.expect("the forager says something") {
+        while self.received.is_empty() {
+            match timeout(TIMEOUT, self.socket.next()).await.expect("the forager says something") {
                 Some(Ok(Message::Binary(bytes))) => {
-                    self.heard.extend(Codec::Binary.decode::<ForagerMessage>(&bytes, FRAME_BYTES).expect("a frame"));
+                    self.received.extend(Codec::Binary.decode::<ForagerMessage>(&bytes, FRAME_BYTES).expect("a frame"));
                 }
                 Some(Ok(Message::Close(_)) | Err(_)) | None => return None,
                 Some(Ok(other)) => panic!("no forager says {other:?}"),
             }
         }
-        self.heard.pop_front()
+        self.received.pop_front()
     }
 
     /// The next message that is not a heartbeat.
-    pub(crate) async fn hear(&mut self) -> ForagerMessage {
+    pub(crate) async fn receive(&mut self) -> ForagerMessage {
         loop {
             match self.next().await.expect("the session goes on") {
                 ForagerMessage::Heartbeat(_) => {}
@@ -372,13 +372,13 @@ impl Session {
         }
     }
 
-    /// Like `hear`, but answers every heartbeat with a lease in epoch 3.
-    pub(crate) async fn hear_granting(&mut self, lease_ms: u64) -> ForagerMessage {
+    /// Like `receive`, but answers every heartbeat with a lease in epoch 3.
+    pub(crate) async fn receive_granting(&mut self, lease_ms: u64) -> ForagerMessage {
         loop {
             match self.next().await.expect("the session goes on") {
                 ForagerMessage::Heartbeat(Heartbeat { sequence, .. }) => {
                     let (epoch, incarnation) = (Some(Epoch(3)), Some(Incarnation(3)));
-                    self.say([HeartbeatAck { epoch, incarnation, sequence, lease_ms: Some(lease_ms) }]).await;
+                    self.send([HeartbeatAck { epoch, incarnation, sequence, lease_ms: Some(lease_ms) }]).await;
                 }
                 message => return message,
             }
@@ -386,14 +386,14 @@ impl Session {
     }
 
     pub(crate) async fn hello(&mut self) -> Hello {
-        match self.hear().await {
+        match self.receive().await {
             ForagerMessage::Hello(hello) => hello,
             other => panic!("not a hello: {other:?}"),
         }
     }
 
     /// Asserts that the next two messages are heartbeats, so the forager has nothing else to send.
-    pub(crate) async fn hears_nothing(&mut self) {
+    pub(crate) async fn expect_silence(&mut self) {
         for _ in 0..2 {
             let message = self.next().await.expect("the session goes on");
             assert!(matches!(message, ForagerMessage::Heartbeat(_)), "{message:?}");

@@ -3,24 +3,24 @@
 use antfarm_forager::{ForagerConfig, ToolProgram};
 use antfarm_protocol::{ForagerMessage, Outcome, TaskResult};
 
-use crate::queen::{Ground, Queen, Session, assign, attempt, is_alive, name, start};
+use crate::queen::{Fixture, Queen, Session, assign, attempt, is_alive, name, start};
 
 /// Starts a background process in a new session, and prints the pids of the sentry and of that process.
 const SCRIPT: &str = "setsid sleep 600 >/dev/null 2>&1 &\necho \"[$PPID, $!]\"\n";
 
 /// The same script as `t`, which is guarded, and as `p`, which is pure.
-fn config(ground: &Ground, queen: &Queen) -> ForagerConfig {
-    let mut config = ground.config_with(&[queen], SCRIPT);
-    let command = vec!["/bin/sh".to_owned(), ground.path("t").display().to_string()];
+fn config(fixture: &Fixture, queen: &Queen) -> ForagerConfig {
+    let mut config = fixture.config_with(&[queen], SCRIPT);
+    let command = vec!["/bin/sh".to_owned(), fixture.path("t").display().to_string()];
     config.tools.insert(name("p"), ToolProgram { command });
     config
 }
 
 /// Runs a tool, and returns the pids of its sentry and of its background process.
 async fn run(session: &mut Session, fence: u64, tool: &str) -> (u32, u32) {
-    session.say([assign(fence, tool, "null")]).await;
+    session.send([assign(fence, tool, "null")]).await;
     loop {
-        match session.hear().await {
+        match session.receive().await {
             ForagerMessage::Accept(_) => {}
             ForagerMessage::Result(TaskResult { attempt: ended, outcome: Outcome::Succeeded { result } }) => {
                 assert_eq!(ended, attempt(fence));
@@ -36,8 +36,8 @@ async fn run(session: &mut Session, fence: u64, tool: &str) -> (u32, u32) {
 
 #[tokio::test]
 async fn unguarded_attempts_reuse_a_sentry_and_leave_no_processes_behind() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(config(&ground, &queen)).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(config(&fixture, &queen)).await;
     let (mut session, _) = queen.lead(3).await;
     let mut sentries = Vec::new();
     for fence in 10..14 {
@@ -51,8 +51,8 @@ async fn unguarded_attempts_reuse_a_sentry_and_leave_no_processes_behind() {
 
 #[tokio::test]
 async fn guarded_attempts_share_a_sentry_only_with_each_other() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(config(&ground, &queen)).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(config(&fixture, &queen)).await;
     let (mut session, _) = queen.lead(3).await;
     let mut sentries = Vec::new();
     for (fence, tool) in [(10, "p"), (11, "t"), (12, "t"), (13, "p")] {

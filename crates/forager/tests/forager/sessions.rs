@@ -6,16 +6,16 @@ use antfarm_model::{Epoch, MemberId};
 use antfarm_protocol::{MemberAddress, Refused, Welcome};
 use tokio::time::{Instant, timeout};
 
-use crate::queen::{Ground, Queen, start, until};
+use crate::queen::{Fixture, Queen, start, until};
 
 #[tokio::test]
 async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
     for garbage in [vec![], vec![0; 100], vec![2, 1, 0, 99], vec![2; (4 << 20) + 1]] {
         let mut session = queen.session().await;
         session.hello().await;
-        session.say_bytes(garbage).await;
+        session.send_bytes(garbage).await;
         session.ends().await;
     }
     queen.lead(3).await;
@@ -23,19 +23,19 @@ async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
 
 #[tokio::test]
 async fn refusal_closes_the_session_and_the_forager_retries() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     session.hello().await;
-    session.say([Refused { reason: "not now".into(), retry: true }]).await;
+    session.send([Refused { reason: "not now".into(), retry: true }]).await;
     session.ends().await;
     queen.lead(3).await;
 }
 
 #[tokio::test]
 async fn an_unanswered_handshake_is_overlapped_by_another() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
     let mut unanswered = queen.accept().await;
     let mut sink = tokio::io::sink();
     tokio::select! {
@@ -46,8 +46,8 @@ async fn an_unanswered_handshake_is_overlapped_by_another() {
 
 #[tokio::test]
 async fn a_connection_whose_hello_is_unanswered_is_replaced() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let _forager = start(ground.config(&[&queen])).await;
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let _forager = start(fixture.config(&[&queen])).await;
     let mut unanswered = queen.session().await;
     unanswered.hello().await;
     tokio::select! {
@@ -58,44 +58,44 @@ async fn a_connection_whose_hello_is_unanswered_is_replaced() {
 
 #[tokio::test]
 async fn queens_are_discovered_from_any_welcome_and_removed_only_by_the_leader() {
-    let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
-    let forager = start(ground.config(&[&one])).await;
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let forager = start(fixture.config(&[&one])).await;
     let mut first = one.session().await;
     first.hello().await;
     let member =
         |queen: &Queen| MemberAddress { id: antfarm_model::MemberId(9), http: queen.address().as_str().into() };
-    first.say([Welcome { members: vec![member(&two)], ..first.welcome() }]).await;
+    first.send([Welcome { members: vec![member(&two)], ..first.welcome() }]).await;
     let mut second = two.session().await;
     second.hello().await;
-    second.say([second.welcome()]).await;
+    second.send([second.welcome()]).await;
     until(&forager, |status| status.sessions == 2).await;
     // A follower's member list may be stale, so a queen that it omits is not dropped.
-    first.say([Welcome { members: vec![member(&one)], ..first.welcome() }]).await;
-    second.hears_nothing().await;
+    first.send([Welcome { members: vec![member(&one)], ..first.welcome() }]).await;
+    second.expect_silence().await;
     let leading = Welcome { epoch: Some(Epoch(3)), leading: true, ..first.welcome() };
-    first.say([Welcome { members: vec![member(&one)], ..leading }]).await;
+    first.send([Welcome { members: vec![member(&one)], ..leading }]).await;
     second.ends().await;
 }
 
 #[tokio::test]
 async fn two_addresses_of_one_queen_share_one_session() {
-    let (ground, mut queen) = (Ground::new(), Queen::new(1).await);
-    let mut config = ground.config(&[&queen]);
+    let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
+    let mut config = fixture.config(&[&queen]);
     let port = queen.address().as_str().rsplit_once(':').expect("it has a port").1.to_owned();
     config.queens.push(format!("localhost:{port}").parse().expect("an address"));
     let forager = start(config).await;
     let (mut one, mut two) = (queen.session().await, queen.session().await);
     one.hello().await;
     two.hello().await;
-    one.say([one.welcome()]).await;
-    two.say([two.welcome()]).await;
+    one.send([one.welcome()]).await;
+    two.send([two.welcome()]).await;
     until(&forager, |status| status.sessions == 1).await;
     let mut left = tokio::select! {
         () = one.ends() => two,
         () = two.ends() => one,
     };
-    left.hears_nothing().await;
-    assert!(!queen.has_visitor().await, "the other address is left alone");
+    left.expect_silence().await;
+    assert!(!queen.has_pending_connection().await, "the other address is left alone");
     drop(left);
     queen.lead(3).await;
 }
@@ -108,8 +108,8 @@ const AT_ONCE: Duration = Duration::from_millis(900);
 
 #[tokio::test]
 async fn losing_the_leader_skips_the_reconnect_backoff_for_other_queens() {
-    let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
-    let forager = start(ground.config(&[&one, &two])).await;
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let forager = start(fixture.config(&[&one, &two])).await;
     let (leader, _) = one.lead(3).await;
     for _ in 0..SHORT_SESSIONS {
         drop(two.session().await);
@@ -123,8 +123,8 @@ async fn losing_the_leader_skips_the_reconnect_backoff_for_other_queens() {
 
 #[tokio::test]
 async fn announced_leader_is_dialed_at_once_despite_backoff() {
-    let (ground, mut one, mut two) = (Ground::new(), Queen::new(1).await, Queen::new(2).await);
-    let _forager = start(ground.config(&[&one, &two])).await;
+    let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
+    let _forager = start(fixture.config(&[&one, &two])).await;
     let mut follower = one.session().await;
     follower.hello().await;
     for _ in 0..SHORT_SESSIONS {
@@ -135,7 +135,7 @@ async fn announced_leader_is_dialed_at_once_despite_backoff() {
     // Repeat the welcome, because it has no effect until the forager has noticed that the last session closed.
     let session = async {
         loop {
-            follower.say([news.clone()]).await;
+            follower.send([news.clone()]).await;
             if let Ok(session) = timeout(Duration::from_millis(50), two.session()).await {
                 return session;
             }

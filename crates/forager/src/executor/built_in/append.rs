@@ -8,13 +8,13 @@ use antfarm_storage::{Disk, DiskLock, StorageError};
 use serde::{Deserialize, Serialize};
 
 use super::{failed, read, succeeded};
-use crate::executor::{Job, Surroundings};
+use crate::executor::{Context, Job};
 
 /// The interval between tries to lock the ledger.
 const LOCK_POLL: Duration = Duration::from_millis(3);
 
 /// How long to wait for the ledger's lock before the attempt fails with a temporary error.
-const LOCK_WITHIN: Duration = Duration::from_secs(10);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 struct Args {
@@ -51,7 +51,7 @@ struct Written<'a> {
 
 /// Appends a start line, sleeps, and appends an end line. With `guard`, the end line is refused if the ledger has a
 /// higher fence for the same instance.
-pub(super) async fn append(job: &Job, around: &Surroundings) -> Outcome {
+pub(super) async fn append(job: &Job, context: &Context) -> Outcome {
     let args: Args = match read(&job.assign.work.args) {
         Ok(args) => args,
         Err(failed) => return failed,
@@ -60,18 +60,18 @@ pub(super) async fn append(job: &Job, around: &Surroundings) -> Outcome {
         let message = format!("`path` must be absolute, and {} is not", args.path.display());
         return failed(FailureKind::NotStarted, message);
     }
-    if around.append_dirs.as_ref().is_some_and(|allowed| !is_below(&args.path, allowed)) {
+    if context.append_dirs.as_ref().is_some_and(|allowed| !is_below(&args.path, allowed)) {
         let message = format!("{} is not in a directory that this forager lists in `append_dirs`", args.path.display());
         return failed(FailureKind::NotStarted, message);
     }
-    if let Err(error) = write(job, around, &args.path, "start") {
+    if let Err(error) = write(job, context, &args.path, "start") {
         return failed(FailureKind::NotStarted, error.to_string());
     }
     tokio::time::sleep(Duration::from_millis(args.ms)).await;
     let ended = if args.guard {
-        end_guarded(job, around, &args.path).await
+        end_guarded(job, context, &args.path).await
     } else {
-        write(job, around, &args.path, "end").map(|()| None)
+        write(job, context, &args.path, "end").map(|()| None)
     };
     match ended {
         Ok(None) => succeeded(),
@@ -91,14 +91,14 @@ fn is_below(path: &Path, directories: &[PathBuf]) -> bool {
     resolved.is_some_and(|path| directories.any(|directory| path.starts_with(directory)))
 }
 
-async fn end_guarded(job: &Job, around: &Surroundings, path: &Path) -> Result<Option<Outcome>, StorageError> {
-    let _lock = match lock(around.disk.as_ref(), path).await {
+async fn end_guarded(job: &Job, context: &Context, path: &Path) -> Result<Option<Outcome>, StorageError> {
+    let _lock = match lock(context.disk.as_ref(), path).await {
         Err(error @ StorageError::Locked { .. }) => {
             return Ok(Some(failed(FailureKind::Temporary, error.to_string())));
         }
         lock => lock?,
     };
-    let ledger = around.disk.read(path)?;
+    let ledger = context.disk.read(path)?;
     if let Some(higher) = higher_fence(&ledger, job) {
         let message = format!(
             "refused by the fence: the ledger has fencing token {higher}, and this attempt has {}",
@@ -106,11 +106,11 @@ async fn end_guarded(job: &Job, around: &Surroundings, path: &Path) -> Result<Op
         );
         return Ok(Some(failed(FailureKind::Fenced, message)));
     }
-    write(job, around, path, "end").map(|()| None)
+    write(job, context, path, "end").map(|()| None)
 }
 
 async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, StorageError> {
-    let tries = LOCK_WITHIN.as_millis() / LOCK_POLL.as_millis();
+    let tries = LOCK_TIMEOUT.as_millis() / LOCK_POLL.as_millis();
     for _ in 0..tries {
         match disk.lock(path) {
             Err(StorageError::Locked { .. }) => tokio::time::sleep(LOCK_POLL).await,
@@ -134,7 +134,7 @@ fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
 }
 
 /// Appends one line in a single write, so that concurrent writers do not interleave.
-fn write(job: &Job, around: &Surroundings, path: &Path, event: &'static str) -> Result<(), StorageError> {
+fn write(job: &Job, context: &Context, path: &Path, event: &'static str) -> Result<(), StorageError> {
     let assign = &job.assign;
     let line = Line {
         event,
@@ -144,12 +144,12 @@ fn write(job: &Job, around: &Surroundings, path: &Path, event: &'static str) -> 
         attempt: assign.attempt_number,
         fence: assign.attempt.fence.0,
         epoch: assign.epoch.0,
-        forager: around.forager.as_str(),
-        at: around.env.wall_ms(),
+        forager: context.forager.as_str(),
+        at: context.env.wall_ms(),
     };
     let mut bytes = serde_json::to_vec(&line).expect("a line is plain JSON");
     bytes.push(b'\n');
-    around.disk.append(path)?.write(&bytes)
+    context.disk.append(path)?.write(&bytes)
 }
 
 #[cfg(test)]

@@ -16,21 +16,21 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::config::ProgramOptions;
-use crate::executor::trial::{Going, Trial, assign};
+use crate::executor::harness::{Harness, RunningAttempt, assign};
 use crate::executor::{End, StopCause, Tool};
 use crate::process::is_running;
 
 /// A shell script in a temporary directory, with an executor to run it.
 struct Script {
     folder: TempDir,
-    trial: Trial,
+    harness: Harness,
 }
 
 impl Script {
     fn new(text: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         fs::write(folder.path().join("t"), text).expect("a temporary folder takes everything");
-        Self { trial: Trial::new(folder.path()), folder }
+        Self { harness: Harness::new(folder.path()), folder }
     }
 
     fn tool(&self) -> Tool {
@@ -42,13 +42,13 @@ impl Script {
         self.folder.path().join(name)
     }
 
-    fn start(&self, args: &str) -> Going<'_> {
-        self.trial.start(self.tool(), assign(77, args))
+    fn start(&self, args: &str) -> RunningAttempt<'_> {
+        self.harness.start(self.tool(), assign(77, args))
     }
 
     async fn end(self, args: &str) -> End {
-        let end = self.trial.end(self.tool(), assign(77, args)).await;
-        self.trial.over().await;
+        let end = self.harness.end(self.tool(), assign(77, args)).await;
+        self.harness.shut_down().await;
         end
     }
 }
@@ -59,14 +59,14 @@ fn configured(command: Vec<String>, options: ProgramOptions) -> Tool {
 
 async fn failure(text: &str) -> (FailureKind, String) {
     match Script::new(text).end("null").await {
-        End::Itself(Outcome::Failed { kind, message }) => (kind, message.to_string()),
+        End::Finished(Outcome::Failed { kind, message }) => (kind, message.to_string()),
         other => panic!("it did not fail: {other:?}"),
     }
 }
 
 async fn success(text: &str, args: &str) -> String {
     match Script::new(text).end(args).await {
-        End::Itself(Outcome::Succeeded { result }) => result.as_str().to_owned(),
+        End::Finished(Outcome::Succeeded { result }) => result.as_str().to_owned(),
         other => panic!("it did not succeed: {other:?}"),
     }
 }
@@ -128,8 +128,8 @@ async fn failed_start_reports_its_cause() {
     fs::set_permissions(script.path("t"), fs::Permissions::from_mode(0o644)).expect("it is ours");
     for (program, says) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
         let command = vec![script.path(program).display().to_string()];
-        let end = script.trial.end(configured(command, ProgramOptions::default()), assign(1, "null")).await;
-        let End::Itself(Outcome::Failed { kind: FailureKind::NotStarted, message }) = end else { panic!("{end:?}") };
+        let end = script.harness.end(configured(command, ProgramOptions::default()), assign(1, "null")).await;
+        let End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, message }) = end else { panic!("{end:?}") };
         assert!(message.contains(says), "{message}");
     }
 }
@@ -140,7 +140,7 @@ async fn the_end_of_standard_error_is_kept() {
     let (end, log) = script.start("null").end().await;
     assert_eq!(log.len(), 64 << 10);
     assert!(log.ends_with("eethe-end"));
-    let End::Itself(Outcome::Failed { message, .. }) = end else { panic!("{end:?}") };
+    let End::Finished(Outcome::Failed { message, .. }) = end else { panic!("{end:?}") };
     assert!(message.len() < 4_200 && message.ends_with("eethe-end"), "{message}");
 }
 
@@ -148,10 +148,10 @@ async fn the_end_of_standard_error_is_kept() {
 async fn cancel_kills_a_program_and_its_children_that_ignore_sigterm() {
     let script =
         Script::new("trap '' TERM; (trap '' TERM; sleep 600) & echo $! > ../../../child; sleep 600; sleep 600");
-    let mut going = script.start("null");
-    let program = going.process().await;
+    let mut running = script.start("null");
+    let program = running.process().await;
     let child = pid_in(&script.path("child")).await;
-    assert_eq!(going.stop(Duration::from_millis(50)).await, End::Stopped { cause: StopCause::Cancelled, own: None });
+    assert_eq!(running.stop(Duration::from_millis(50)).await, End::Stopped { cause: StopCause::Cancelled, own: None });
     assert!(!is_running(program) && !is_running(child));
 }
 
@@ -160,11 +160,11 @@ async fn cancelled_program_that_exits_cleanly_keeps_its_result() {
     let script = Script::new(
         "trap 'echo \"\\\"saved\\\"\"; exit 0' TERM; echo $$ > ../../../ready; while :; do sleep 0.01; done",
     );
-    let going = script.start("null");
+    let running = script.start("null");
     pid_in(&script.path("ready")).await;
     let result = JsonText::new("\"saved\"").expect("JSON");
     let own = Some(Outcome::Succeeded { result });
-    assert_eq!(going.stop(Duration::from_mins(1)).await, End::Stopped { cause: StopCause::Cancelled, own });
+    assert_eq!(running.stop(Duration::from_mins(1)).await, End::Stopped { cause: StopCause::Cancelled, own });
 }
 
 #[tokio::test]
@@ -174,8 +174,8 @@ async fn nothing_that_a_program_started_outlives_it() {
          until [ -s ../../../other ]; do sleep 0.01; done; echo 1",
     );
     let (child, other) = (script.path("child"), script.path("other"));
-    let (trial, tool) = (&script.trial, script.tool());
-    let end = trial.end(tool, assign(77, "null")).await;
-    assert_eq!(end, End::Itself(Outcome::Succeeded { result: JsonText::new("1").expect("JSON") }));
+    let (harness, tool) = (&script.harness, script.tool());
+    let end = harness.end(tool, assign(77, "null")).await;
+    assert_eq!(end, End::Finished(Outcome::Succeeded { result: JsonText::new("1").expect("JSON") }));
     assert!(!is_running(pid_in(&child).await) && !is_running(pid_in(&other).await));
 }

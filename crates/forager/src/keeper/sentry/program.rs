@@ -14,7 +14,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::Pid;
 
 use crate::keeper::descriptors::DESCRIPTORS;
-use crate::keeper::wire::Environment;
+use crate::keeper::protocol::Environment;
 
 /// A program that is to be started.
 pub(super) struct Program {

@@ -3,7 +3,7 @@
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitOptions, WaitStatus, wait};
 
-use crate::keeper::wire::Exit;
+use crate::keeper::protocol::Exit;
 
 /// Reaps children, and keeps the program's exit status.
 pub(super) struct Children {
@@ -43,6 +43,6 @@ impl Children {
     pub(super) fn exit(&self) -> Exit {
         let code = self.status.and_then(WaitStatus::exit_status).map(Exit::Code);
         let signal = || self.status.and_then(WaitStatus::terminating_signal).map(Exit::Signal);
-        code.or_else(signal).unwrap_or(Exit::Unseen)
+        code.or_else(signal).unwrap_or(Exit::Unknown)
     }
 }

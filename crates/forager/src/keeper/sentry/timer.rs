@@ -21,12 +21,12 @@ impl Timer {
     pub(super) fn set(&self, after: Duration) {
         // A zero value would disarm the timer.
         let after = after.max(Duration::from_nanos(1));
-        let nothing = Timespec { tv_sec: 0, tv_nsec: 0 };
+        let zero = Timespec { tv_sec: 0, tv_nsec: 0 };
         let it_value = Timespec {
             tv_sec: i64::try_from(after.as_secs()).unwrap_or(i64::MAX),
             tv_nsec: after.subsec_nanos().into(),
         };
-        let value = Itimerspec { it_interval: nothing, it_value };
+        let value = Itimerspec { it_interval: zero, it_value };
         // Fails only for invalid values. The periodic check would still catch the deadline.
         let _ = timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &value);
     }
@@ -44,7 +44,7 @@ mod tests {
 
     use super::*;
 
-    fn runs_out(timer: &Timer, within: i64) -> bool {
+    fn expires(timer: &Timer, within: i64) -> bool {
         let within = Timespec { tv_sec: within, tv_nsec: 0 };
         poll(&mut [PollFd::new(timer, PollFlags::IN)], Some(&within)).expect("a timer can be polled") > 0
     }
@@ -53,10 +53,10 @@ mod tests {
     fn timer_expires_and_can_be_rearmed() {
         let timer = Timer::new().expect("the kernel has timers");
         timer.set(Duration::from_hours(1));
-        assert!(!runs_out(&timer, 0));
+        assert!(!expires(&timer, 0));
         timer.set(Duration::ZERO);
-        assert!(runs_out(&timer, 20));
+        assert!(expires(&timer, 20));
         timer.set(Duration::from_hours(1));
-        assert!(!runs_out(&timer, 0), "what has run out before does not count");
+        assert!(!expires(&timer, 0), "what has run out before does not count");
     }
 }

@@ -6,7 +6,7 @@ use antfarm_testkit::{keeper_of, kill, pause};
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 use super::*;
-use crate::process::{Leftover, MARK_VARIABLE, end_leftovers};
+use crate::process::{Leftover, MARK_VARIABLE, kill_leftovers};
 
 /// Leaves its group, takes a name that is not UTF-8, and exits its main thread, so `/proc` shows a zombie. A second
 /// thread then prints the pid. With an argument it is also not dumpable, like `ssh-agent`, so `hidepid` hides it.
@@ -60,11 +60,11 @@ async fn sentry_and_keeper_each_kill_processes_that_look_dead_or_are_hidden() {
     let faults: [fn(i32, i32); 3] = [|keeper, _| kill(keeper), |_, sentry| pause(sentry), |_, sentry| kill(sentry)];
     for (number, fault) in faults.into_iter().enumerate() {
         let script = with_odd_process(TREE);
-        let going = script.start("null");
+        let running = script.start("null");
         let odd = [pid(&script, "visible").await, pid(&script, "hidden").await];
         assert!(odd.into_iter().all(is_running));
         fault(keeper_of(&script.path("data")).expect("it runs"), pid(&script, "sentry").await.cast_signed());
-        going.stop(Duration::ZERO).await;
+        running.stop(Duration::ZERO).await;
         assert!(!odd.into_iter().any(is_running), "fault {number}");
     }
 }
@@ -77,24 +77,24 @@ async fn a_leftover_is_found_by_its_mark_after_its_main_thread_exits() {
     let child = Command::new(script.path("odd")).env(MARK_VARIABLE, format!("{mark:x}")).stdout(output).spawn();
     let mut child = child.expect("it starts");
     pid(&script, "pid").await;
-    assert_eq!(end_leftovers(&[Leftover { mark, program: None }]).await.expect("it can be killed"), 1);
+    assert_eq!(kill_leftovers(&[Leftover { mark, program: None }]).await.expect("it can be killed"), 1);
     assert!(!child.wait().expect("it is our child").success());
 }
 
 #[tokio::test]
 async fn a_keeper_without_descriptors_reports_no_end_until_the_program_is_dead() {
     let script = Script::new("echo $PPID > ../../../sentry; exec sleep 120");
-    let mut going = script.start("null");
-    let program = going.process().await;
+    let mut running = script.start("null");
+    let program = running.process().await;
     let keeper = keeper_of(&script.path("data")).and_then(Pid::from_raw).expect("it runs");
     let exhausted = Rlimit { current: Some(3), ..getrlimit(Resource::Nofile) };
     let normal = prlimit(Some(keeper), Resource::Nofile, exhausted).expect("it is our process");
     kill(pid(&script, "sentry").await.cast_signed());
     tokio::select! {
-        end = going.end() => panic!("reported {end:?} while the program runs"),
+        end = running.end() => panic!("reported {end:?} while the program runs"),
         _ = wait_for(&script, "data/keeper/log", "Too many open files") => {}
     }
     prlimit(Some(keeper), Resource::Nofile, normal).expect("it is our process");
-    going.end().await;
+    running.end().await;
     assert!(!is_running(program));
 }

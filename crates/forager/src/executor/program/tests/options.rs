@@ -13,9 +13,9 @@ async fn run(folder: &Script, keys: &str, script: &str, args: &str) -> (String, 
 async fn finish(folder: &Script, tool: Tool, args: &str) -> (String, String) {
     static FENCE: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
     let fence = FENCE.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-    match folder.trial.start(tool, assign(fence, args)).end().await {
-        (End::Itself(Outcome::Succeeded { result }), log) => (result.as_str().to_owned(), log),
-        (End::Itself(Outcome::Failed { message, .. }), log) => (format!("failed: {message}"), log),
+    match folder.harness.start(tool, assign(fence, args)).end().await {
+        (End::Finished(Outcome::Succeeded { result }), log) => (result.as_str().to_owned(), log),
+        (End::Finished(Outcome::Failed { message, .. }), log) => (format!("failed: {message}"), log),
         other => panic!("{other:?}"),
     }
 }
@@ -44,7 +44,7 @@ async fn output_becomes_the_result_in_the_configured_format() {
         let (message, log) = run(&folder, &format!("output = '{format}'"), script, "null").await;
         assert!(message.contains(remedy) && !log.is_empty(), "{script}: {message}");
     }
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }
 
 #[tokio::test]
@@ -55,7 +55,7 @@ async fn a_failure_keeps_standard_output_without_displacing_standard_error() {
     let (message, log) = run(&folder, "", "printf cause >&2; seq 100000; exit 1", "null").await;
     assert_eq!(message, "failed: exit code 1: cause");
     assert!(log.starts_with("cause\n--- standard output ---\n") && log.ends_with("\n100000\n"), "{log:.100}");
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }
 
 #[tokio::test]
@@ -69,7 +69,7 @@ async fn only_listed_statuses_and_argument_errors_are_permanent() {
     ] {
         assert_eq!(run(&folder, keys, "exit $1", args).await.0, expected);
     }
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }
 
 #[tokio::test]
@@ -79,7 +79,7 @@ async fn a_program_gets_its_directory_and_variables() {
     assert_eq!(run(&folder, keys, "echo $(cat t) $HOME", "null").await.0, "\"contents other\"");
     let (message, _) = run(&folder, "cwd = 'missing'", "true", "null").await;
     assert!(message.contains("the working directory") && message.contains("missing"), "{message}");
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
     assert!(folder.folder.path().join("t").exists(), "a configured directory is not cleaned up");
 }
 
@@ -102,7 +102,7 @@ async fn a_secret_is_read_for_each_attempt_and_masked() {
         fs::write(folder.path("token"), contents).expect("a file");
         assert!(run(&folder, keys, "true", "null").await.0.contains(cause), "{contents:?}");
     }
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }
 
 #[tokio::test]
@@ -120,7 +120,7 @@ async fn a_masked_result_stays_json_unless_the_tool_chooses_to_fail() {
     assert_eq!(run(&folder, &keys, "echo $PIN >&2; echo 1", "null").await.0, "1");
     assert_eq!(run(&folder, &keys, "echo $PIN; exit 1", "null").await.0, "failed: exit code 1: ***");
     assert_eq!(run(&folder, &format!("{keys}\noutput = 'log'"), "echo $PIN", "null").await.0, "null");
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }
 
 #[tokio::test]
@@ -134,7 +134,7 @@ async fn external_sigkill_hints_at_memory_and_programs_get_a_higher_oom_score() 
     let script =
         format!("cat /proc/self/oom_score_adj; until [ $(cat /proc/$PPID/oom_score_adj) = {own} ]; do :; done");
     assert_eq!(run(&folder, "", &script, "null").await.0, (own.max(0) + 500).min(1_000).to_string());
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }
 
 #[tokio::test]
@@ -149,5 +149,5 @@ async fn a_shell_command_gets_its_arguments_only_as_variables() {
     for args in [r#"{"run": "true", "env": {"ANTFARM_FENCE": 1}}"#, r#"{"run": "true", "env": {"A": "\u0000"}}"#, "1"] {
         assert!(shell(args).await.0.starts_with("failed: permanent failure: "), "{args}");
     }
-    folder.trial.over().await;
+    folder.harness.shut_down().await;
 }

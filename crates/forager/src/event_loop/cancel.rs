@@ -1,0 +1,55 @@
+//! Handles `task.cancel`. An attempt that is cancelled before its assignment arrives is never started.
+
+use antfarm_model::EffectClass;
+use antfarm_protocol::Cancel;
+use antfarm_storage::StorageError;
+
+use crate::event_loop::EventLoop;
+use crate::event_loop::holdings::Known;
+use crate::executor::{Stop, StopCause};
+use crate::report::Report;
+
+impl EventLoop {
+    pub(super) fn cancel(&mut self, cancel: Cancel) -> Result<(), StorageError> {
+        let attempt = cancel.attempt;
+        let has_memory = self.parts.holdings.has_memory();
+        match self.parts.holdings.know(&attempt) {
+            Known::Running(running)
+                if running.is_launched()
+                    && running.effects == EffectClass::Irrevocable
+                    && self.parts.binding.precedes_restore(&attempt) =>
+            {
+                if !std::mem::replace(&mut running.is_spared, true) {
+                    let work = running.assign.as_ref().map(|assign| &assign.work);
+                    let node = work.map(|work| format!("{}/{}", work.graph_id, work.node_id));
+                    tracing::warn!(%attempt, node, "the restored cluster does not know this irrevocable attempt; letting it finish");
+                }
+                Ok(())
+            }
+            Known::Running(running) if running.is_launched() => {
+                let grace = self.parts.config.kill_grace.to_std();
+                running.stop(Stop { grace, cause: StopCause::Cancelled });
+                Ok(())
+            }
+            Known::Running(_) => {
+                self.starts.retain(|start| *start != attempt);
+                self.parts.holdings.finish(&attempt);
+                self.close(Report::cancelled(attempt, false), EffectClass::Pure)
+            }
+            Known::Unstarted => {
+                self.parts.holdings.release(&attempt);
+                self.close(Report::cancelled(attempt, false), EffectClass::Pure)
+            }
+            Known::Ended(report) => {
+                self.parts.sessions.report_to_leader(report);
+                Ok(())
+            }
+            Known::Confirmed => Ok(()),
+            Known::New if has_memory => self.close(Report::cancelled(attempt, false), EffectClass::Pure),
+            Known::New => {
+                tracing::warn!(%attempt, "cancel deferred: too many unacknowledged results; the leader will resend it");
+                Ok(())
+            }
+        }
+    }
+}

@@ -1,0 +1,306 @@
+//! The attempts that a forager holds: running, unstarted, ended.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_model::{CostClass, EffectClass};
+use antfarm_protocol::{Assign, AttemptRef, MAX_ATTEMPTS, RunningDigest, Work};
+use antfarm_storage::QueueLength;
+
+use crate::event_loop::queue::Queue;
+use crate::executor::{Run, Stop};
+use crate::journal::{JournalState, OpenAttempt, Record};
+use crate::process::ProcessMark;
+use crate::report::Report;
+
+/// The approximate memory limit for unconfirmed reports. At the limit, the forager accepts no new attempts.
+const UNCONFIRMED_BYTES: usize = 64 << 20;
+
+/// How many confirmed attempts are remembered, in case a message about one is still in flight.
+const RECENT: usize = 4_096;
+
+/// The running, queued and unconfirmed attempts. There are at most [`MAX_ATTEMPTS`], so that a hello can list them.
+#[derive(Default)]
+pub(crate) struct Holdings {
+    running: BTreeMap<AttemptRef, Running>,
+    unstarted: Queue,
+    ended: BTreeMap<AttemptRef, Report>,
+    ended_bytes: usize,
+    recent: BTreeSet<AttemptRef>,
+    recent_order: VecDeque<AttemptRef>,
+    taken: [u32; CostClass::ALL.len()],
+    /// The part of `taken` that is queued and not started, per cost class.
+    kept: [u32; CostClass::ALL.len()],
+    guarded: usize,
+    digest: RunningDigest,
+}
+
+/// An attempt that is running, or is launched at the end of this iteration.
+pub(super) struct Running {
+    /// The assignment. `None` if a previous forager process started the attempt.
+    pub(super) assign: Option<Arc<Assign>>,
+    pub(super) effects: EffectClass,
+    pub(super) mark: u64,
+    /// When its slot was taken, on the monotonic clock.
+    pub(super) began: Duration,
+    class: CostClass,
+    process: Option<ProcessMark>,
+    run: Option<Run>,
+    pub(super) is_stopping: bool,
+    /// A restored cluster cancelled it, and it was left to finish.
+    pub(super) is_spared: bool,
+}
+
+/// The local state of an attempt.
+pub(super) enum Known<'a> {
+    /// The forager has no record of it.
+    New,
+    /// It is queued and has not started.
+    Unstarted,
+    /// It runs, or is about to.
+    Running(&'a mut Running),
+    /// It has ended, and the leader has not confirmed that yet.
+    Ended(&'a Report),
+    /// It has ended, and the leader confirmed that recently.
+    Confirmed,
+}
+
+impl Running {
+    /// Whether its tool was called.
+    pub(super) fn is_launched(&self) -> bool {
+        self.run.is_some()
+    }
+
+    /// Whether it runs under the keeper, and so outlives this process.
+    pub(super) fn is_program(&self) -> bool {
+        self.run.as_ref().is_some_and(Run::is_program)
+    }
+
+    /// Stops the attempt. If it is stopped twice, the earlier deadline and the first cause apply.
+    pub(super) fn stop(&mut self, stop: Stop) {
+        self.is_stopping = true;
+        if let Some(run) = &mut self.run {
+            run.stop(stop);
+        }
+    }
+}
+
+impl Holdings {
+    /// Restores the unconfirmed reports and running attempts of the previous forager process.
+    pub(crate) fn of(journaled: JournalState, run: impl Fn(AttemptRef) -> Run) -> Self {
+        let mut holdings = Self::default();
+        journaled.reports.into_values().for_each(|report| holdings.end(report));
+        for (attempt, OpenAttempt { mark, class, effects, process }) in journaled.open {
+            let run = Some(run(attempt));
+            let began = Duration::ZERO;
+            holdings.add(
+                attempt,
+                Running {
+                    assign: None,
+                    effects,
+                    mark,
+                    began,
+                    class,
+                    process,
+                    run,
+                    is_stopping: false,
+                    is_spared: false,
+                },
+            );
+        }
+        holdings
+    }
+
+    pub(super) fn know(&mut self, attempt: &AttemptRef) -> Known<'_> {
+        if let Some(running) = self.running.get_mut(attempt) {
+            Known::Running(running)
+        } else if let Some(report) = self.ended.get(attempt) {
+            Known::Ended(report)
+        } else if self.unstarted.contains(attempt) {
+            Known::Unstarted
+        } else if self.recent.contains(attempt) {
+            Known::Confirmed
+        } else {
+            Known::New
+        }
+    }
+
+    /// Whether there is room to track one more attempt until it is confirmed.
+    pub(super) fn has_memory(&self) -> bool {
+        self.queues().iter().all(|queue| queue.length < queue.limit)
+    }
+
+    /// The number of running or queued attempts: in total, and of `class`.
+    pub(super) fn taken(&self, class: CostClass) -> (u32, u32) {
+        (self.taken.iter().sum(), self.taken[class.index()])
+    }
+
+    /// The number of running attempts: in total, and of `class`.
+    pub(super) fn slots_taken(&self, class: CostClass) -> (u32, u32) {
+        let (taken, of_class) = self.taken(class);
+        (taken - self.kept.iter().sum::<u32>(), of_class - self.kept[class.index()])
+    }
+
+    /// Queues an attempt.
+    pub(super) fn hold(&mut self, assign: Assign, now: Duration) {
+        let class = assign.work.class.index();
+        if self.unstarted.insert(assign, now) {
+            self.taken[class] += 1;
+            self.kept[class] += 1;
+        }
+    }
+
+    /// Removes an attempt from the queue.
+    pub(super) fn release(&mut self, attempt: &AttemptRef) -> Option<Assign> {
+        let assign = self.unstarted.remove(attempt)?;
+        self.taken[assign.work.class.index()] -= 1;
+        self.kept[assign.work.class.index()] -= 1;
+        Some(assign)
+    }
+
+    /// Takes a slot for an attempt that is about to be launched.
+    pub(super) fn begin(&mut self, assign: Assign, mark: u64, began: Duration) {
+        let attempt = assign.attempt;
+        let Work { class, effects, .. } = *assign.work;
+        let assign = Some(Arc::new(assign));
+        self.add(
+            attempt,
+            Running {
+                assign,
+                effects,
+                mark,
+                began,
+                class,
+                process: None,
+                run: None,
+                is_stopping: false,
+                is_spared: false,
+            },
+        );
+    }
+
+    fn add(&mut self, attempt: AttemptRef, running: Running) {
+        self.taken[running.class.index()] += 1;
+        self.guarded += usize::from(running.effects == EffectClass::Guarded);
+        self.digest.toggle(&attempt);
+        let before = self.running.insert(attempt, running);
+        assert!(before.is_none(), "an attempt is started once");
+    }
+
+    pub(super) fn running_mut(&mut self, attempt: &AttemptRef) -> Option<&mut Running> {
+        self.running.get_mut(attempt)
+    }
+
+    /// Stores the handle of a launched attempt.
+    pub(super) fn launched(&mut self, attempt: &AttemptRef, run: Run) {
+        if let Some(running) = self.running.get_mut(attempt) {
+            running.run = Some(run);
+        }
+    }
+
+    /// Records an attempt's process. Returns whether the attempt is running.
+    pub(super) fn note_process(&mut self, attempt: &AttemptRef, process: ProcessMark) -> bool {
+        let running = self.running.get_mut(attempt);
+        running.map(|running| running.process = Some(process)).is_some()
+    }
+
+    /// Removes a running attempt and frees its slot.
+    pub(super) fn finish(&mut self, attempt: &AttemptRef) -> Option<Running> {
+        let running = self.running.remove(attempt)?;
+        self.taken[running.class.index()] -= 1;
+        self.guarded -= usize::from(running.effects == EffectClass::Guarded);
+        self.digest.toggle(attempt);
+        Some(running)
+    }
+
+    /// Keeps an attempt's final report until the leader confirms it.
+    pub(super) fn end(&mut self, report: Report) {
+        self.ended_bytes += report.size();
+        let before = self.ended.insert(report.attempt(), report);
+        assert!(before.is_none(), "an attempt ends once");
+    }
+
+    /// Drops a confirmed report. Returns whether it was held.
+    pub(super) fn forget(&mut self, attempt: &AttemptRef) -> bool {
+        let Some(report) = self.ended.remove(attempt) else { return false };
+        self.ended_bytes -= report.size();
+        self.recent.insert(*attempt);
+        self.recent_order.push_back(*attempt);
+        if self.recent_order.len() > RECENT
+            && let Some(oldest) = self.recent_order.pop_front()
+        {
+            self.recent.remove(&oldest);
+        }
+        true
+    }
+
+    pub(super) fn running(&self) -> impl Iterator<Item = &AttemptRef> {
+        self.running.keys()
+    }
+
+    pub(super) fn all_running_mut(&mut self) -> impl Iterator<Item = (&AttemptRef, &mut Running)> {
+        self.running.iter_mut()
+    }
+
+    /// The queued attempts in order of arrival, each with its arrival time.
+    pub(super) fn unstarted(&self) -> impl Iterator<Item = (&Assign, Duration)> {
+        self.unstarted.iter()
+    }
+
+    pub(super) fn ended(&self) -> impl Iterator<Item = &Report> {
+        self.ended.values()
+    }
+
+    pub(super) fn digest(&self) -> u64 {
+        self.digest.value()
+    }
+
+    pub(super) fn running_count(&self) -> usize {
+        self.running.len()
+    }
+
+    /// The number of running attempts that would die with this process.
+    pub(super) fn unkept_count(&self) -> usize {
+        self.running.values().filter(|running| !running.is_program()).count()
+    }
+
+    pub(super) fn is_program(&self, attempt: &AttemptRef) -> bool {
+        self.running.get(attempt).is_some_and(Running::is_program)
+    }
+
+    pub(super) fn unstarted_count(&self) -> usize {
+        self.unstarted.len()
+    }
+
+    pub(super) fn ended_count(&self) -> usize {
+        self.ended.len()
+    }
+
+    /// The number of held attempts and the size of unconfirmed reports. If either is full, no attempt is accepted.
+    pub(super) fn queues(&self) -> [QueueLength; 2] {
+        let held = self.running.len() + self.unstarted.len() + self.ended.len();
+        [
+            QueueLength { name: "attempts held", length: held, limit: MAX_ATTEMPTS },
+            QueueLength { name: "bytes not confirmed", length: self.ended_bytes, limit: UNCONFIRMED_BYTES },
+        ]
+    }
+
+    pub(super) fn runs_guarded(&self) -> bool {
+        self.guarded > 0
+    }
+
+    /// The journal records that reproduce this state, for compaction.
+    pub(super) fn records(&self) -> impl Iterator<Item = Record> {
+        let started = self.running.iter().flat_map(|(attempt, running)| {
+            let Running { mark, class, effects, .. } = *running;
+            let started = Record::Started { attempt: *attempt, mark, class, effects };
+            let process = running.process.map(|process| Record::Process { attempt: *attempt, process });
+            std::iter::once(started).chain(process)
+        });
+        started.chain(self.ended.values().map(|report| Record::Ended(vec![report.clone()])))
+    }
+}
+
+#[cfg(test)]
+mod tests;

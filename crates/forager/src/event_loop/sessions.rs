@@ -1,0 +1,274 @@
+//! Tracks the open sessions with queens, which of them is the leader's, and their outgoing messages.
+
+mod lines;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use antfarm_model::{Epoch, MemberId};
+use antfarm_protocol::{Extension, ForagerMessage, Goodbye, MemberAddress};
+use antfarm_storage::QueueLength;
+use tokio::sync::mpsc;
+
+use crate::config::QueenAddress;
+use crate::report::Report;
+use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
+
+pub(crate) use lines::Lines;
+
+/// How many unanswered heartbeats a session remembers. Acknowledgements of older ones are ignored.
+const HEARTBEATS_AWAITED: usize = 64;
+
+/// How long sessions may take to send their queued messages at shutdown.
+const FAREWELL_WITHIN: Duration = Duration::from_secs(1);
+
+/// All open sessions, and the tasks that reconnect them.
+pub(crate) struct Sessions {
+    lines: Lines,
+    open: BTreeMap<SessionNo, Session>,
+    leader: Option<SessionNo>,
+}
+
+struct Session {
+    address: QueenAddress,
+    outgoing: Outgoing,
+    outbox: Vec<Queued>,
+    /// The queen's id, known after its welcome.
+    member: Option<MemberId>,
+    /// When the oldest hello that no leader has answered was sent, on the boot-time clock.
+    greeted_at: Option<Duration>,
+    /// The epoch in which the forager last sent its hello and reports on this session.
+    presented: Option<Epoch>,
+    sequence: u64,
+    /// When heartbeats were sent, on the boot-time clock.
+    beats: VecDeque<(u64, Duration)>,
+}
+
+impl Sessions {
+    pub(crate) fn new(lines: Lines) -> Self {
+        Self { lines, open: BTreeMap::new(), leader: None }
+    }
+
+    pub(super) fn opened(&mut self, session: SessionNo, address: QueenAddress, outgoing: Outgoing) {
+        let new = Session {
+            address,
+            outgoing,
+            outbox: Vec::new(),
+            member: None,
+            greeted_at: None,
+            presented: None,
+            sequence: 0,
+            beats: VecDeque::new(),
+        };
+        self.open.insert(session, new);
+    }
+
+    pub(super) fn closed(&mut self, session: SessionNo) {
+        let member = self.open.remove(&session).and_then(|closed| closed.member);
+        if let Some(member) = member
+            && !self.open.values().any(|open| open.member == Some(member))
+        {
+            self.lines.lost(member);
+        }
+        if self.leader == Some(session) {
+            // Another queen will be elected, and it may have restarted since the last try to connect to it.
+            self.leader = None;
+            self.lines.retry_now();
+        }
+    }
+
+    /// Closes a session. Its connection task reconnects later.
+    pub(super) fn drop_session(&mut self, session: SessionNo) {
+        self.closed(session);
+    }
+
+    pub(super) fn is_open(&self, session: SessionNo) -> bool {
+        self.open.contains_key(&session)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.open.len()
+    }
+
+    pub(super) fn address(&self, session: SessionNo) -> Option<&QueenAddress> {
+        self.open.get(&session).map(|session| &session.address)
+    }
+
+    /// The leader's session: the one that most recently delivered a message of the highest epoch.
+    pub(super) fn leader(&self) -> Option<SessionNo> {
+        self.leader
+    }
+
+    pub(super) fn leader_address(&self) -> Option<&QueenAddress> {
+        self.address(self.leader?)
+    }
+
+    pub(super) fn follow(&mut self, session: SessionNo) {
+        self.leader = Some(session);
+    }
+
+    pub(super) fn follow_nobody(&mut self) {
+        self.leader = None;
+    }
+
+    pub(super) fn unfollow(&mut self, session: SessionNo) {
+        if self.leader == Some(session) {
+            self.leader = None;
+        }
+    }
+
+    pub(super) fn said_hello(&mut self, session: SessionNo, boot_time: Duration) {
+        if let Some(session) = self.open.get_mut(&session) {
+            session.greeted_at.get_or_insert(boot_time);
+        }
+    }
+
+    pub(super) fn presented(&mut self, session: SessionNo, epoch: Epoch) {
+        if let Some(session) = self.open.get_mut(&session) {
+            session.presented = Some(epoch);
+        }
+    }
+
+    pub(super) fn was_presented(&self, session: SessionNo, epoch: Epoch) -> bool {
+        self.open.get(&session).is_none_or(|session| session.presented == Some(epoch))
+    }
+
+    /// Records the queen's id. If two addresses reach the same queen, the older session is kept.
+    pub(super) fn welcomed(&mut self, session: SessionNo, member: MemberId) {
+        let twin = self.open.iter().any(|(other, open)| *other < session && open.member == Some(member));
+        let Some(welcomed) = self.open.get_mut(&session) else { return };
+        welcomed.member = Some(member);
+        if twin {
+            self.lines.is_alias(welcomed.address.clone(), member);
+        }
+    }
+
+    /// Reconnects at once if there is no session with the announced leader. It may have restarted just before its
+    /// election, while the forager is still backing off.
+    pub(super) fn seek(&self, leader: MemberId) {
+        if !self.open.values().any(|session| session.member == Some(leader)) {
+            self.lines.retry_now();
+        }
+    }
+
+    /// Records that a leader answered a hello. Returns when the oldest hello that it may have answered was sent.
+    pub(super) fn hello_answered(&mut self, session: SessionNo) -> Option<Duration> {
+        self.open.get_mut(&session)?.greeted_at.take()
+    }
+
+    pub(super) fn learn_members(&mut self, members: &[MemberAddress], by_leader: bool) {
+        self.lines.learn(members, by_leader);
+    }
+
+    /// The sessions whose queen has sent a welcome.
+    pub(super) fn welcoming(&self) -> Vec<SessionNo> {
+        self.open.iter().filter(|(_, session)| session.member.is_some()).map(|(no, _)| *no).collect()
+    }
+
+    /// Records that a heartbeat is being sent, and returns its sequence number.
+    pub(super) fn next_heartbeat(&mut self, session: SessionNo, boot_time: Duration) -> u64 {
+        let Some(session) = self.open.get_mut(&session) else { return 0 };
+        session.sequence += 1;
+        session.beats.push_back((session.sequence, boot_time));
+        if session.beats.len() > HEARTBEATS_AWAITED {
+            session.beats.pop_front();
+        }
+        session.sequence
+    }
+
+    /// Records an acknowledgement, and returns when its heartbeat was sent.
+    pub(super) fn heard_of_heartbeat(&mut self, session: SessionNo, sequence: u64) -> Option<Duration> {
+        let beats = &mut self.open.get_mut(&session)?.beats;
+        while beats.front().is_some_and(|(earlier, _)| *earlier < sequence) {
+            beats.pop_front();
+        }
+        beats.pop_front_if(|(sent, _)| *sent == sequence).map(|(_, at)| at)
+    }
+
+    /// Queues a message, to be sent at the end of the iteration.
+    pub(super) fn tell(&mut self, session: SessionNo, message: ForagerMessage) {
+        if let Some(session) = self.open.get_mut(&session) {
+            session.outbox.push(Queued { message, masked: false });
+        }
+    }
+
+    /// Queues an attempt's final report, to be sent at the end of the iteration.
+    pub(super) fn report(&mut self, session: SessionNo, report: &Report) {
+        if let Some(session) = self.open.get_mut(&session) {
+            session.outbox.push(Queued { message: report.message().clone(), masked: report.is_masked() });
+        }
+    }
+
+    /// Replies to an extension at once. The reply is dropped if the session is gone or too far behind.
+    pub(super) fn reply(&self, session: SessionNo, extension: Extension) {
+        if let Some(session) = self.open.get(&session) {
+            let _ = session.outgoing.extensions.try_send(extension); // the queen's request then times out
+        }
+    }
+
+    /// Sends an extension to the leader at once. Returns false if there is none, or its session is too far behind.
+    pub(super) fn offer_leader(&self, extension: Extension) -> bool {
+        let leader = self.leader.and_then(|leader| self.open.get(&leader));
+        leader.is_some_and(|leader| leader.outgoing.extensions.try_send(extension).is_ok())
+    }
+
+    /// Queues an attempt's final report for the leader. Without a leader, it follows the hello to the next one.
+    pub(super) fn report_to_leader(&mut self, report: &Report) {
+        if let Some(leader) = self.leader {
+            self.report(leader, report);
+        }
+    }
+
+    /// Queues a message for the leader, ahead of the other messages of this iteration.
+    pub(super) fn tell_leader_first(&mut self, message: ForagerMessage) {
+        if let Some(leader) = self.leader.and_then(|leader| self.open.get_mut(&leader)) {
+            leader.outbox.insert(0, Queued { message, masked: false });
+        }
+    }
+
+    /// Passes queued messages to the connection tasks. Drops a session whose queue is full or whose task has ended;
+    /// the next session resends the hello and the reports.
+    pub(super) fn flush(&mut self) {
+        let mut gone = Vec::new();
+        for (no, session) in &mut self.open {
+            let is_behind =
+                session.outbox.drain(..).any(|message| session.outgoing.messages.try_send(message).is_err());
+            if is_behind || session.outgoing.messages.is_closed() {
+                gone.push(*no);
+            }
+        }
+        for session in gone {
+            self.drop_session(session);
+        }
+    }
+
+    /// The longest send queue of any session.
+    pub(super) fn longest_queue(&self) -> QueueLength {
+        let waiting =
+            |session: &Session| session.outgoing.messages.max_capacity() - session.outgoing.messages.capacity();
+        let length = self.open.values().map(waiting).max().unwrap_or(0);
+        QueueLength { name: "messages to a queen", length, limit: OUTGOING_MESSAGES }
+    }
+
+    /// Sets the last message of every session.
+    pub(super) fn end_with(&self, goodbye: Goodbye) {
+        self.lines.context.goodbye.get_or_init(|| goodbye);
+    }
+
+    /// Sends the queued messages, then closes all sessions.
+    pub(super) async fn close(mut self, events: &mut mpsc::Receiver<Event>) {
+        self.flush();
+        let mut open: Vec<SessionNo> = std::mem::take(&mut self.open).into_keys().collect();
+        let all_closed = async {
+            while !open.is_empty() {
+                match events.recv().await {
+                    Some(Event::Closed { session }) => open.retain(|other| *other != session),
+                    Some(Event::Opened { .. } | Event::Received { .. } | Event::Extension { .. }) => {}
+                    None => break,
+                }
+            }
+        };
+        // An unresponsive queen does not delay the shutdown.
+        let _ = tokio::time::timeout(FAREWELL_WITHIN, all_closed).await;
+    }
+}

@@ -1,0 +1,84 @@
+//! Keeps a connection task for each queen address, whether configured or learned from a welcome.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use antfarm_model::MemberId;
+use antfarm_protocol::MemberAddress;
+
+use crate::config::QueenAddress;
+use crate::session::{Connector, Context};
+
+/// The maximum number of addresses to connect to. Further ones are ignored.
+const MAX_LINES: usize = 64;
+
+/// The connection tasks, one per queen address.
+pub(crate) struct Lines {
+    pub(super) context: Arc<Context>,
+    configured: Vec<QueenAddress>,
+    members: BTreeSet<QueenAddress>,
+    /// Addresses of queens with which there is a session at another address.
+    aliases: BTreeMap<QueenAddress, MemberId>,
+    open: BTreeMap<QueenAddress, Connector>,
+}
+
+impl Lines {
+    /// Starts connecting to each configured queen.
+    pub(crate) fn new(context: Arc<Context>, configured: Vec<QueenAddress>) -> Self {
+        let (members, aliases, open) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+        let mut lines = Self { context, configured, members, aliases, open };
+        lines.keep();
+        lines
+    }
+
+    /// Updates the member addresses. The leader's list replaces them. A follower's list may be stale, so it only adds
+    /// addresses. An empty list is ignored.
+    pub(super) fn learn(&mut self, members: &[MemberAddress], by_leader: bool) {
+        let mut members: BTreeSet<QueenAddress> =
+            members.iter().filter_map(|member| member.http.parse().ok()).collect();
+        if members.is_empty() {
+            return;
+        }
+        if !by_leader {
+            members.extend(self.members.iter().cloned());
+        }
+        if members != self.members {
+            self.members = members;
+            self.keep();
+        }
+    }
+
+    /// Stops using `address`, because there is already a session with `member` at another address.
+    pub(super) fn is_alias(&mut self, address: QueenAddress, member: MemberId) {
+        self.aliases.insert(address, member);
+        self.keep();
+    }
+
+    /// Tries the other addresses of `member` again, after its last session has closed.
+    pub(super) fn lost(&mut self, member: MemberId) {
+        let aliases = self.aliases.len();
+        self.aliases.retain(|_, alias| *alias != member);
+        if self.aliases.len() != aliases {
+            self.keep();
+        }
+    }
+
+    /// Makes all tasks that are backing off retry at once.
+    pub(super) fn retry_now(&self) {
+        self.context.retry_now.notify_waiters();
+    }
+
+    /// Starts tasks for new addresses, and stops those of addresses that are not needed.
+    fn keep(&mut self) {
+        let wanted = self.configured.iter().chain(&self.members);
+        let wanted = wanted.filter(|address| !self.aliases.contains_key(*address));
+        let wanted: BTreeSet<QueenAddress> = wanted.take(MAX_LINES).cloned().collect();
+        self.open.retain(|address, _| wanted.contains(address));
+        for address in wanted {
+            let context = &self.context;
+            self.open
+                .entry(address)
+                .or_insert_with_key(|address| Connector::open(address.clone(), Arc::clone(context)));
+        }
+    }
+}

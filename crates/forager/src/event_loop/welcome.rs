@@ -1,0 +1,42 @@
+//! Handles `queen.welcome`, in which a queen announces whether it is the leader.
+
+use antfarm_protocol::Welcome;
+use antfarm_storage::StorageError;
+
+use crate::event_loop::EventLoop;
+use crate::session::SessionNo;
+
+impl EventLoop {
+    pub(super) fn welcome(&mut self, session: SessionNo, welcome: &Welcome) -> Result<(), StorageError> {
+        self.parts.sessions.welcomed(session, welcome.member);
+        // A follower's settings may be out of date.
+        if welcome.leading || self.parts.sessions.leader().is_none() {
+            self.pulse.set_interval(welcome.heartbeat_ms);
+        }
+        self.parts.sessions.learn_members(&welcome.members, welcome.leading);
+        let Some(epoch) = welcome.epoch.filter(|_| welcome.leading) else {
+            self.parts.sessions.unfollow(session);
+            if let Some(leader) = welcome.leader {
+                self.parts.sessions.seek(leader);
+            }
+            return Ok(());
+        };
+        if let Some(incarnation) = welcome.incarnation {
+            self.register(incarnation)?;
+            let greeted_at = self.parts.sessions.hello_answered(session);
+            if let (Some(lease_ms), Some(greeted_at)) = (welcome.lease_ms, greeted_at) {
+                self.renew_lease(greeted_at, lease_ms)?;
+            }
+        }
+        // A leader that sends no incarnation has no record of this forager, even if it received an earlier hello.
+        if welcome.incarnation.is_none() || !self.parts.sessions.was_presented(session, epoch) {
+            self.present(session);
+        }
+        if welcome.incarnation.is_some() {
+            // The lease counts from the hello, which may predate this leader's election, so it may have expired
+            // already. An immediate heartbeat gets a new one within a round trip.
+            self.beat_on(session);
+        }
+        Ok(())
+    }
+}

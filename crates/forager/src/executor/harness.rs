@@ -1,0 +1,154 @@
+//! A test harness that runs attempts without an event loop, under a real keeper process.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_env::{Env, SystemEnvironment};
+use antfarm_model::{CostClass, EffectClass, Epoch, Fence, GraphNo, Incarnation, Name, NodeNo};
+use antfarm_protocol::{Assign, AttemptRef, JsonText, Work};
+use antfarm_storage::{Disk, SystemDisk};
+use tokio::sync::{Mutex, mpsc};
+
+use crate::executor::{AttemptEvent, AttemptEvents, Context, End, Job, Run, Stop, StopCause, Tool, start};
+use crate::keeper::{self, Deadlines, KeeperClient, KeeperCommand};
+use crate::process::ProcessMark;
+
+/// The timeout for any wait in a test.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The polling interval when waiting for another process.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+pub(super) fn name(text: &str) -> Name {
+    Name::new(text).expect("a name")
+}
+
+/// An assignment of the tool `t`.
+pub(super) fn assign(fence: u64, args: &str) -> Assign {
+    let work = Work {
+        graph_id: name("g"),
+        node_id: name("n"),
+        array: true,
+        tool: name("t"),
+        effects: EffectClass::Guarded,
+        class: CostClass::Io,
+        args: JsonText::new(args).expect("JSON"),
+        timeout_ms: 60_000,
+    };
+    Assign {
+        epoch: Epoch(7),
+        incarnation: Incarnation(7),
+        attempt: AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(fence) },
+        attempt_number: 2,
+        deadline_ms: Some(5_000),
+        work: Arc::new(work),
+    }
+}
+
+/// An executor with its own data directory.
+pub(super) struct Harness {
+    context: Arc<Context>,
+    data: PathBuf,
+    events: AttemptEvents,
+    events_in: Mutex<mpsc::Receiver<(AttemptRef, AttemptEvent)>>,
+}
+
+/// A running attempt.
+pub(super) struct RunningAttempt<'a> {
+    harness: &'a Harness,
+    run: Run,
+}
+
+impl Harness {
+    /// Uses real files under `folder`, and limits results to 1,000 bytes.
+    pub(super) fn new(folder: &Path) -> Self {
+        Self::on(Arc::new(SystemDisk), folder)
+    }
+
+    pub(super) fn on(disk: Arc<dyn Disk>, folder: &Path) -> Self {
+        let data = folder.join("data");
+        std::fs::create_dir_all(data.join("work")).expect("a temporary folder takes everything");
+        let env = Env::new(SystemEnvironment::current());
+        let (events, events_in) = mpsc::channel(8);
+        // The keeper exits with the test process, so a failed test does not leave it behind.
+        let exit_with = ProcessMark::of(std::process::id());
+        let line = keeper::Context {
+            env: env.clone(),
+            keeper_kind: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
+            data: data.clone(),
+            result_bytes: super::ResultLimit::new(1_000),
+            events: events.clone(),
+        };
+        let keeper = KeeperClient::open(line, None);
+        let context = Context {
+            env,
+            disk,
+            forager: name("f"),
+            append_dirs: None,
+            keeper,
+            result_bytes: super::ResultLimit::new(1_000),
+        };
+        Self { context: Arc::new(context), data, events, events_in: Mutex::new(events_in) }
+    }
+
+    pub(super) fn start(&self, tool: Tool, assign: Assign) -> RunningAttempt<'_> {
+        self.context.keeper.set_lease(Deadlines::NEVER);
+        let job =
+            Job { assign: Arc::new(assign), grace: antfarm_model::Span(0), key: None, mark: self.context.env.random() };
+        RunningAttempt { run: start(tool, job, &self.context, self.events.clone()), harness: self }
+    }
+
+    pub(super) async fn end(&self, tool: Tool, assign: Assign) -> End {
+        let attempt = assign.attempt;
+        let (end, _) = self.start(tool, assign).end().await;
+        self.context.keeper.forget(vec![attempt]);
+        end
+    }
+
+    /// Shuts the keeper down, and checks that it removes all working directories.
+    pub(super) async fn shut_down(self) {
+        self.context.keeper.shut_down().await;
+        let work = self.data.join("work");
+        let left = || std::fs::read_dir(&work).expect("it is there").count();
+        let all_gone = async {
+            while left() > 0 {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, all_gone).await.expect("working folders are removed in the end");
+    }
+
+    async fn next(&self) -> AttemptEvent {
+        let next = tokio::time::timeout(TIMEOUT, async { self.events_in.lock().await.recv().await }).await;
+        next.expect("something happens in time").expect("the trial is not over").1
+    }
+}
+
+impl RunningAttempt<'_> {
+    /// Waits for the program to start, and returns its pid.
+    pub(super) async fn process(&mut self) -> u32 {
+        match self.harness.next().await {
+            AttemptEvent::Process(process) => process.id,
+            other @ (AttemptEvent::Ended { .. }
+            | AttemptEvent::Log { .. }
+            | AttemptEvent::StoredLog { .. }
+            | AttemptEvent::Checkpoint(_)) => panic!("it should run: {other:?}"),
+        }
+    }
+
+    /// Waits for the attempt to end, and returns its end and its log.
+    pub(super) async fn end(&mut self) -> (End, String) {
+        loop {
+            if let AttemptEvent::Ended { end, log, .. } = self.harness.next().await {
+                return (end, log.map_or_else(String::new, |log| String::from_utf8_lossy(&log.bytes()).into_owned()));
+            }
+        }
+    }
+
+    /// Cancels the attempt, and waits for its end.
+    pub(super) async fn stop(mut self, grace: Duration) -> End {
+        self.run.stop(Stop { grace, cause: StopCause::Cancelled });
+        self.end().await.0
+    }
+}

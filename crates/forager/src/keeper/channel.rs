@@ -1,0 +1,95 @@
+//! A framed connection between forager and keeper, on which reads and writes do not block each other.
+
+use std::collections::VecDeque;
+
+use antfarm_env::{ByteStream, Env};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::sync::mpsc;
+
+use crate::keeper::frame::{FrameError, encode, read};
+
+/// The capacity of the queue of received messages.
+const INCOMING: usize = 64;
+
+/// The capacity of the queue of frames to write.
+const OUTGOING: usize = 64;
+
+/// The size of the read buffer.
+const READ_BYTES: usize = 64 << 10;
+
+/// One end of a connection. Dropping it closes the connection, after the frames in `outgoing` have been written.
+#[derive(Debug)]
+pub(super) struct Channel<In> {
+    incoming: mpsc::Receiver<In>,
+    outgoing: mpsc::Sender<Vec<u8>>,
+    /// Frames that wait for room in `outgoing`. Roughly bounded by the number of attempts, since neither side resends.
+    outbox: VecDeque<Vec<u8>>,
+}
+
+impl<In: DeserializeOwned + Send + 'static> Channel<In> {
+    pub(super) fn open(env: &Env, stream: impl ByteStream) -> Self {
+        let (read_half, mut write_half) = tokio::io::split(stream);
+        let mut read_half = BufReader::with_capacity(READ_BYTES, read_half);
+        let (arrived, incoming) = mpsc::channel(INCOMING);
+        let (outgoing, mut to_write) = mpsc::channel::<Vec<u8>>(OUTGOING);
+        env.spawn(async move {
+            loop {
+                let message = tokio::select! {
+                    message = read(&mut read_half) => message,
+                    () = arrived.closed() => return,
+                };
+                match message {
+                    Ok(Some(message)) => {
+                        if arrived.send(message).await.is_err() {
+                            return;
+                        }
+                    }
+                    Ok(None) => return,
+                    Err(error) => return tracing::warn!(%error, "the connection between forager and keeper failed"),
+                }
+            }
+        });
+        env.spawn(async move {
+            let mut frames = Vec::new();
+            while to_write.recv_many(&mut frames, OUTGOING).await > 0 {
+                // Small frames share a write, and large ones are not copied for it.
+                if frames.iter().all(|frame| frame.len() <= READ_BYTES) {
+                    let joined = frames.concat();
+                    frames.clear();
+                    frames.push(joined);
+                }
+                for frame in frames.drain(..) {
+                    if write_half.write_all(&frame).await.is_err() {
+                        return; // the peer is gone, which the reader task reports
+                    }
+                }
+            }
+        });
+        Self { incoming, outgoing, outbox: VecDeque::new() }
+    }
+
+    /// Queues a message. It is sent while `next` is being polled.
+    pub(super) fn send(&mut self, message: &impl Serialize) -> Result<(), FrameError> {
+        self.outbox.push_back(encode(message)?);
+        Ok(())
+    }
+
+    /// Receives the next message, and sends queued ones meanwhile. Returns `None` when the connection has closed.
+    ///
+    /// This is cancel safe.
+    pub(super) async fn next(&mut self) -> Option<In> {
+        loop {
+            tokio::select! {
+                biased;
+                message = self.incoming.recv() => return message,
+                permit = self.outgoing.reserve(), if !self.outbox.is_empty() => match (permit, self.outbox.pop_front()) {
+                    (Ok(permit), Some(frame)) => permit.send(frame),
+                    (Ok(_), None) => {}
+                    (Err(_), _) => self.outbox.clear(), // the writer has exited, so the reader ends next
+                },
+            }
+        }
+    }
+}

@@ -1,0 +1,431 @@
+//! The keeper client: sends requests to the keeper, starts one on demand, and recovers when it dies.
+
+mod connection;
+mod guarded;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+use crate::config::OnMasked;
+use crate::executor::{AttemptEvent, AttemptEvents, ExitRules, ResultLimit, StopCause, end_of};
+use crate::keeper::protocol::{Exit, ExitReport, KeeperEvent, KeeperRequest, Start, StartOptions};
+use crate::keeper::{Deadlines, KeeperKind};
+use crate::logs::{Request, Slice, Snapshot};
+use crate::process::{Leftover, ProcessMark};
+
+pub(crate) use connection::{Connection, find, start};
+
+/// The capacity of the request queue. An attempt queues at most a start, two stops and a forget, and no other attempt
+/// takes its place while those are pending.
+const COMMANDS: usize = 8 * MAX_ATTEMPTS;
+
+/// The maximum number of pending log requests. Further ones are answered without a log.
+const MAX_LOG_READS: usize = 64;
+
+/// The interval between pings while the keeper has programs.
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// After this many unanswered pings in a row, the keeper is considered hung and is killed with its programs. Pings are
+/// counted instead of time, so that a pause of the forager itself adds only one.
+const MAX_UNANSWERED_PINGS: u32 = 30;
+
+/// How long an idle keeper may take to exit after a shutdown request.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The dependencies of the keeper client.
+pub(crate) struct Context {
+    pub(crate) env: Env,
+    pub(crate) keeper_kind: KeeperKind,
+    /// The forager's data directory.
+    pub(crate) data: PathBuf,
+    pub(crate) result_bytes: ResultLimit,
+    /// The channel to the event loop.
+    pub(crate) events: AttemptEvents,
+}
+
+/// A cheap handle to the keeper client. Dropping all handles stops the client, but not the keeper.
+#[derive(Debug, Clone)]
+pub(crate) struct KeeperClient {
+    commands: mpsc::Sender<Command>,
+    lease: Arc<watch::Sender<Deadlines>>,
+}
+
+/// Not `Debug`, because a start holds secrets.
+enum Command {
+    Start(Box<(Start, StartOptions)>, Span),
+    Stop { attempt: AttemptRef, grace: Duration, cause: StopCause },
+    Forget(Vec<AttemptRef>),
+    Log { attempt: AttemptRef, request: Request },
+    Shutdown(oneshot::Sender<()>),
+}
+
+impl KeeperClient {
+    /// Starts the client, with the connection to an existing keeper if one was found.
+    pub(crate) fn open(context: Context, found: Option<Connection>) -> Self {
+        let (commands, receiver) = mpsc::channel(COMMANDS);
+        let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
+        let (lease, deadlines) = watch::channel(lease);
+        let mut pings = interval(PING_INTERVAL);
+        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let held = found.iter().flat_map(|found| &found.inventory.held);
+        let programs = held.map(|held| {
+            let grace = found.as_ref().and_then(|found| found.inventory.graces.get(&held.attempt)).copied();
+            let rules = found.as_ref().and_then(|found| found.inventory.rules.get(&held.attempt)).cloned();
+            let program = Program {
+                mark: held.mark,
+                grace: grace.unwrap_or_default(),
+                guarded: held.guarded,
+                process: held.program,
+                rules: rules.unwrap_or_default(),
+            };
+            (held.attempt, program)
+        });
+        let client = Client {
+            programs: programs.collect(),
+            connection: found,
+            commands: receiver,
+            lease: deadlines,
+            sent_lease: None,
+            logs: BTreeMap::new(),
+            next_log: 0,
+            log_start: None,
+            pings,
+            unanswered_pings: 0,
+            context,
+        };
+        client.context.env.clone().spawn(client.run());
+        Self { commands, lease: Arc::new(lease) }
+    }
+
+    /// Starts a program. An `AttemptEvent::Ended` always follows, even if the start fails.
+    pub(crate) fn start(&self, start: Start, options: StartOptions, grace: Span) {
+        self.submit(Command::Start(Box::new((start, options)), grace));
+    }
+
+    /// Stops a program.
+    pub(crate) fn stop(&self, attempt: AttemptRef, grace: Duration, cause: StopCause) {
+        self.submit(Command::Stop { attempt, grace, cause });
+    }
+
+    /// Lets the keeper discard these attempts, whose outcomes are in the journal.
+    pub(crate) fn forget(&self, attempts: Vec<AttemptRef>) {
+        self.submit(Command::Forget(attempts));
+    }
+
+    /// Requests a program's log. The reply arrives as an `AttemptEvent::Log`.
+    pub(crate) fn read_log(&self, attempt: AttemptRef, request: Request) {
+        self.submit(Command::Log { attempt, request });
+    }
+
+    /// Sets the deadlines for guarded attempts.
+    pub(crate) fn set_lease(&self, deadlines: Deadlines) {
+        self.lease.send_if_modified(|lease| std::mem::replace(lease, deadlines) != deadlines);
+    }
+
+    /// Shuts down the client, and the keeper once it has no running programs.
+    pub(crate) async fn shut_down(&self) {
+        let (done, is_done) = oneshot::channel();
+        self.submit(Command::Shutdown(done));
+        if tokio::time::timeout(2 * EXIT_TIMEOUT, is_done).await.is_err() {
+            tracing::warn!("the keeper keeps running; it exits when it is idle");
+        }
+    }
+
+    fn submit(&self, command: Command) {
+        // The channel closes only with the runtime or after `shut_down`, so only a full one is an error.
+        if let Err(mpsc::error::TrySendError::Full(_)) = self.commands.try_send(command) {
+            tracing::error!("a request to the keeper was not run; this is a bug");
+        }
+    }
+}
+
+/// A program that runs under the keeper.
+struct Program {
+    mark: u64,
+    guarded: bool,
+    /// The disconnect grace: how long the program may outlive the lease.
+    grace: Span,
+    process: Option<ProcessMark>,
+    rules: ExitRules,
+}
+
+/// A log that a queen asked for.
+struct Asked {
+    attempt: AttemptRef,
+    request: Request,
+}
+
+struct Client {
+    context: Context,
+    commands: mpsc::Receiver<Command>,
+    lease: watch::Receiver<Deadlines>,
+    /// The lease that was last sent to the keeper.
+    sent_lease: Option<Deadlines>,
+    connection: Option<Connection>,
+    programs: BTreeMap<AttemptRef, Program>,
+    logs: BTreeMap<u64, Asked>,
+    next_log: u64,
+    /// The beginning of the log of the attempt whose end comes next.
+    log_start: Option<Snapshot>,
+    pings: Interval,
+    unanswered_pings: u32,
+}
+
+enum Input {
+    Command(Option<Command>),
+    Event(Option<KeeperEvent>),
+    Lease,
+    Ping,
+    KillDeadline,
+}
+
+impl Client {
+    async fn run(mut self) {
+        loop {
+            match self.next().await {
+                Input::Command(None) => return,
+                Input::Command(Some(command)) => {
+                    if let Some(done) = self.execute(command).await {
+                        self.shut_down().await;
+                        let _ = done.send(()); // the caller may have timed out
+                        return;
+                    }
+                }
+                Input::Event(Some(event)) => self.handle_event(event).await,
+                Input::Event(None) => self.handle_loss().await,
+                Input::Lease => self.send_lease(),
+                Input::Ping => self.ping().await,
+                Input::KillDeadline => self.enforce_lease().await,
+            }
+        }
+    }
+
+    async fn next(&mut self) -> Input {
+        let is_connected = self.connection.is_some();
+        let needs_ping = is_connected && !self.programs.is_empty();
+        let shortest = self.programs.values().filter(|program| program.guarded).map(|program| program.grace).min();
+        let has_guarded = is_connected && shortest.is_some();
+        let deadlines = self.lease.borrow().extended(shortest.unwrap_or_default().to_std());
+        let due_in = deadlines.kill_at.saturating_sub(self.context.env.boot_time());
+        let event = async {
+            match &mut self.connection {
+                Some(connection) => connection.channel.next().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            event = event => Input::Event(event),
+            Ok(()) = self.lease.changed() => Input::Lease,
+            command = self.commands.recv() => Input::Command(command),
+            () = tokio::time::sleep(due_in), if has_guarded => Input::KillDeadline,
+            _ = self.pings.tick(), if needs_ping => Input::Ping,
+        }
+    }
+
+    /// Executes a request. For a shutdown request, returns the sender that signals its completion.
+    async fn execute(&mut self, command: Command) -> Option<oneshot::Sender<()>> {
+        match command {
+            Command::Start(start, grace) => self.start(*start, grace).await,
+            Command::Stop { attempt, grace, cause } => {
+                let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
+                self.send(&KeeperRequest::Stop { attempt, grace_ms, cause });
+            }
+            Command::Forget(attempts) => self.send(&KeeperRequest::Forget { attempts }),
+            Command::Log { attempt, request } => {
+                let asked = Asked { attempt, request };
+                if self.connection.is_none() || self.logs.len() >= MAX_LOG_READS {
+                    self.reply(asked, None).await;
+                } else {
+                    let number = self.next_log;
+                    self.next_log += 1;
+                    self.logs.insert(number, asked);
+                    self.send(&match request.offset {
+                        Some(offset) => KeeperRequest::ReadLog { request: number, attempt, offset },
+                        None => KeeperRequest::Log { request: number, attempt },
+                    });
+                }
+            }
+            Command::Shutdown(done) => return Some(done),
+        }
+        None
+    }
+
+    async fn start(&mut self, (start, options): (Start, StartOptions), grace: Span) {
+        let attempt = start.attempt;
+        if self.connection.is_none() {
+            match connection::start(&self.context).await {
+                Ok(connection) => {
+                    (self.connection, self.sent_lease, self.unanswered_pings) = (Some(connection), None, 0);
+                }
+                Err(error) => return self.not_started(attempt, error.to_string()).await,
+            }
+        }
+        self.send_lease();
+        let rules = options.rules.clone();
+        let program = Program { mark: start.mark, grace, guarded: start.guarded, process: None, rules };
+        let Some(connection) = &mut self.connection else { return };
+        let request = if options != StartOptions::default() {
+            let (grace_ms, on_masked) = (grace.0, options.on_masked);
+            let needed = if on_masked == OnMasked::Fail { FeatureLevel::V3 } else { FeatureLevel::V2 };
+            if connection.inventory.level < needed {
+                return self.not_started(attempt, "the keeper is too old for this tool".to_owned()).await;
+            }
+            match on_masked {
+                OnMasked::Warn => KeeperRequest::StartWithOptions { start, grace_ms, options },
+                OnMasked::Fail => KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked },
+            }
+        } else if grace > Span(0) && connection.inventory.level >= FeatureLevel::V2 {
+            KeeperRequest::StartWithGrace { start, grace_ms: grace.0 }
+        } else {
+            KeeperRequest::Start(start)
+        };
+        if let Err(error) = connection.channel.send(&request) {
+            let reason = format!("its arguments and environment could not be handed to the keeper: {error}");
+            return self.not_started(attempt, reason).await;
+        }
+        self.programs.insert(attempt, program);
+    }
+
+    async fn not_started(&mut self, attempt: AttemptRef, reason: String) {
+        self.ended(attempt, &ExitReport::not_started(reason, None), &ExitRules::default()).await;
+    }
+
+    fn send_lease(&mut self) {
+        let lease = *self.lease.borrow_and_update();
+        if self.connection.is_some() && self.sent_lease.replace(lease) != Some(lease) {
+            self.send(&KeeperRequest::Lease(lease));
+        }
+    }
+
+    fn send(&mut self, request: &KeeperRequest) {
+        if let Some(connection) = &mut self.connection {
+            connection.channel.send(request).expect("all but a start is far shorter than a frame may be");
+        }
+    }
+
+    async fn handle_event(&mut self, event: KeeperEvent) {
+        self.unanswered_pings = 0;
+        match event {
+            KeeperEvent::Started { attempt, program: process } => {
+                if let Some(program) = self.programs.get_mut(&attempt) {
+                    program.process = Some(process);
+                }
+                self.emit(attempt, AttemptEvent::Process(process)).await;
+            }
+            KeeperEvent::Ended { attempt, ended } => self.program_ended(attempt, &ended).await,
+            KeeperEvent::EndedMasked { attempt, ended, on_masked } => {
+                self.program_ended(attempt, &ExitReport { masked: Some(on_masked), ..ended }).await;
+            }
+            KeeperEvent::Log { request, text } => {
+                if let Some(asked) = self.logs.remove(&request) {
+                    let slice = text.map(|bytes| Slice { start: 0, total: bytes.len() as u64, bytes });
+                    self.reply(asked, slice).await;
+                }
+            }
+            KeeperEvent::LogSlice { request, slice } => {
+                if let Some(asked) = self.logs.remove(&request) {
+                    self.reply(asked, slice).await;
+                }
+            }
+            KeeperEvent::LogCheckpoint { attempt, snapshot } => {
+                self.emit(attempt, AttemptEvent::Checkpoint(snapshot)).await;
+            }
+            KeeperEvent::LogStart(snapshot) => self.log_start = Some(snapshot),
+            KeeperEvent::Pong
+            | KeeperEvent::Rules { .. }
+            | KeeperEvent::Level(_)
+            | KeeperEvent::Grace { .. }
+            | KeeperEvent::Holding(_)
+            | KeeperEvent::Attached { .. } => {}
+        }
+    }
+
+    async fn program_ended(&mut self, attempt: AttemptRef, ended: &ExitReport) {
+        let rules = self.programs.remove(&attempt).map(|program| program.rules).unwrap_or_default();
+        self.ended(attempt, ended, &rules).await;
+    }
+
+    async fn ended(&mut self, attempt: AttemptRef, ended: &ExitReport, rules: &ExitRules) {
+        let (end, log) = end_of(ended, rules, self.context.result_bytes.bytes());
+        if let Some(start) = self.log_start.take() {
+            log.buffer().prepend(start);
+        }
+        self.emit(attempt, AttemptEvent::Ended { end, log: Some(log), masked: ended.masked.is_some() }).await;
+    }
+
+    async fn reply(&mut self, asked: Asked, slice: Option<Slice>) {
+        self.emit(asked.attempt, AttemptEvent::Log { request: asked.request, slice }).await;
+    }
+
+    async fn emit(&mut self, attempt: AttemptRef, event: AttemptEvent) {
+        // The event loop may have exited.
+        let _ = self.context.events.send((attempt, event)).await;
+    }
+
+    async fn ping(&mut self) {
+        if self.unanswered_pings >= MAX_UNANSWERED_PINGS {
+            tracing::error!("the keeper is unresponsive; killing it and its programs");
+            return self.handle_loss().await;
+        }
+        self.unanswered_pings += 1;
+        self.send(&KeeperRequest::Ping);
+    }
+
+    /// Handles a dead or hung keeper. Kills it and all processes of its attempts, and only then reports those attempts
+    /// as interrupted.
+    async fn handle_loss(&mut self) {
+        if let Some(connection) = self.connection.take() {
+            connection.kill().await;
+        }
+        self.log_start = None;
+        let programs = std::mem::take(&mut self.programs);
+        tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
+        let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });
+        let left: Vec<Leftover> = left.collect();
+        while let Err(error) = self.context.keeper_kind.kill_leftovers(&left, Some(&self.context.data)).await {
+            tracing::error!(%error, "interrupted attempts may still be running; retrying");
+            tokio::time::sleep(PING_INTERVAL).await;
+        }
+        for asked in std::mem::take(&mut self.logs).into_values() {
+            self.reply(asked, None).await;
+        }
+        for attempt in programs.into_keys() {
+            let (exit, stopped) = (Exit::Unknown, Some(StopCause::Interrupted));
+            let ended = ExitReport::without_output(exit, stopped);
+            self.ended(attempt, &ended, &ExitRules::default()).await;
+        }
+    }
+
+    /// Kills guarded programs that are still running after the lease, in case the keeper and sentries are paused.
+    async fn enforce_lease(&mut self) {
+        let Some(connection) = &self.connection else { return };
+        let (lease, now) = (*self.lease.borrow(), self.context.env.boot_time());
+        let is_due = |program: &Program| program.guarded && lease.extended(program.grace.to_std()).kill_at <= now;
+        let guarded: BTreeSet<u64> =
+            self.programs.values().filter(|program| is_due(program)).map(|program| program.mark).collect();
+        // The lease may have been renewed since the timer fired.
+        if let Some(keeper) = connection.process().filter(|_| !guarded.is_empty()) {
+            guarded::kill(keeper, &guarded).await;
+        }
+        // Enforce only once. The keeper's report, or its loss, still ends these attempts.
+        self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
+    }
+
+    /// Sends the keeper a shutdown request, and waits for it to exit.
+    async fn shut_down(&mut self) {
+        self.send(&KeeperRequest::Shutdown);
+        let Some(mut connection) = self.connection.take() else { return };
+        let closed = async { while connection.channel.next().await.is_some() {} };
+        if tokio::time::timeout(EXIT_TIMEOUT, closed).await.is_ok() {
+            connection.kill().await;
+        }
+    }
+}

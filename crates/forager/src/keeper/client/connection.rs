@@ -1,0 +1,287 @@
+//! Finds or starts a keeper, and attaches to it.
+
+use std::collections::BTreeMap;
+use std::ffi::CString;
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::unix::ffi::OsStringExt;
+use std::path::Path;
+use std::time::Duration;
+
+use antfarm_env::{ByteStream, Env};
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_protocol::AttemptRef;
+use tokio::net::UnixStream;
+use tokio::process::Child;
+
+use super::Context;
+use crate::executor::ExitRules;
+use crate::keeper::address::{Address, create_private_dir};
+use crate::keeper::channel::Channel;
+use crate::keeper::protocol::{Environment, HeldAttempt, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
+use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
+use crate::process;
+
+/// The name of the keeper's log file.
+const LOG: &str = "log";
+
+/// How long a new keeper may take to accept a connection.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The interval between tries to connect to a new keeper.
+const CONNECT_INTERVAL: Duration = Duration::from_millis(2);
+
+/// How long a keeper may take to list its attempts before it is considered hung and killed.
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How many times to connect to a keeper that listens but closes the connection.
+const ATTACH_TRIES: u32 = 20;
+
+/// The connection to a keeper, which serves one forager at a time.
+#[derive(Debug)]
+pub(crate) struct Connection {
+    pub(super) channel: Channel<KeeperEvent>,
+    keeper: Handle,
+    pub(crate) inventory: Inventory,
+}
+
+/// What a keeper reports when a forager attaches.
+#[derive(Debug)]
+pub(crate) struct Inventory {
+    pub(crate) level: FeatureLevel,
+    pub(crate) graces: BTreeMap<AttemptRef, Span>,
+    pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
+    /// The keeper's attempts at the time of attaching.
+    pub(crate) held: Vec<HeldAttempt>,
+    /// The last lease that the keeper received.
+    pub(crate) lease: Deadlines,
+}
+
+impl Inventory {
+    const EMPTY: Self = Self {
+        level: FeatureLevel::V1,
+        graces: BTreeMap::new(),
+        rules: BTreeMap::new(),
+        held: Vec::new(),
+        lease: Deadlines::PAST,
+    };
+}
+
+/// A handle for killing the keeper.
+#[derive(Debug)]
+enum Handle {
+    /// A real process. `child` is set if this process started it, and so must reap it.
+    Process { pinned: process::PinnedProcess, child: Option<Child> },
+    /// A task in a simulation.
+    Simulated(SimulatedKeeper),
+}
+
+impl Connection {
+    /// The keeper's process, whose pid is valid until it exits. `None` if it is simulated.
+    pub(crate) fn process(&self) -> Option<&process::PinnedProcess> {
+        match &self.keeper {
+            Handle::Process { pinned, .. } => Some(pinned),
+            Handle::Simulated(_) => None,
+        }
+    }
+
+    /// Records that this process started the keeper.
+    fn with_child(mut self, started: Child) -> Self {
+        if let Handle::Process { child, .. } = &mut self.keeper {
+            *child = Some(started);
+        }
+        self
+    }
+
+    /// Kills the keeper, and waits until it has exited.
+    pub(super) async fn kill(self) {
+        match self.keeper {
+            Handle::Process { pinned, child } => {
+                pinned.kill();
+                pinned.ended().await;
+                if let Some(mut child) = child {
+                    // This only reaps the keeper, and fails only if it was already reaped.
+                    let _ = child.wait().await;
+                }
+            }
+            Handle::Simulated(keeper) => keeper.kill(),
+        }
+    }
+}
+
+/// Attaches to the running keeper of a data directory. Returns `None` if there is none. An unresponsive one is killed.
+///
+/// The caller must hold the data directory's lock, so that no other forager starts a keeper meanwhile.
+pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Result<Option<Connection>, KeeperError> {
+    if let KeeperKind::Simulated(keeper) = keeper_kind {
+        return Ok(attach_simulated(env, keeper).await);
+    }
+    let folder = data.join(KEEPER_DIR);
+    create_private_dir(&folder)?;
+    // A live keeper also closes connections, for example after a slow greeting. Only a closed socket proves its exit.
+    let mut backoff = process::Backoff::new();
+    for _ in 0..ATTACH_TRIES {
+        let Some(stream) = connect(&folder).await? else { return Ok(None) };
+        if let Some(connection) = attach_process(env, stream, &folder).await? {
+            return Ok(replace_if_outdated(connection).await);
+        }
+        tokio::time::sleep(backoff.next()).await;
+    }
+    Err(KeeperError::Taken { folder })
+}
+
+/// Stops an idle keeper of an older version. A busy one stays, and limits the forager to its level.
+async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
+    if connection.inventory.level < FeatureLevel::LATEST {
+        if connection.inventory.held.is_empty() {
+            connection.kill().await;
+            return None;
+        }
+        tracing::warn!(
+            "the keeper is an older version; newer features stay off until this forager is restarted while idle"
+        );
+    }
+    Some(connection)
+}
+
+/// Starts a keeper, and attaches to it.
+pub(crate) async fn start(context: &Context) -> Result<Connection, KeeperError> {
+    match &context.keeper_kind {
+        KeeperKind::Process(command) => start_process(context, command).await,
+        KeeperKind::Simulated(keeper) => {
+            keeper.start();
+            let log = context.data.join(KEEPER_DIR).join(LOG);
+            attach_simulated(&context.env, keeper).await.ok_or(KeeperError::EndedAtOnce { log })
+        }
+    }
+}
+
+async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Connection, KeeperError> {
+    process::check_requirements()?;
+    let folder = context.data.join(KEEPER_DIR);
+    create_private_dir(&folder)?;
+    let log = folder.join(LOG);
+    let mut child = command.spawn(&context.data, open_log(&log, &folder)?)?;
+    let attached = async {
+        loop {
+            // Checked before connecting: if the child exited because another keeper has the lock, that one is used.
+            let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
+            if let Some(stream) = connect(&folder).await?
+                && let Some(connection) = attach_process(&context.env, stream, &folder).await?
+            {
+                return Ok(connection);
+            }
+            if has_ended {
+                return Err(KeeperError::EndedAtOnce { log: log.clone() });
+            }
+            tokio::time::sleep(CONNECT_INTERVAL).await;
+        }
+    };
+    let attached = tokio::time::timeout(START_TIMEOUT, attached).await;
+    match attached.unwrap_or(Err(KeeperError::Silent { log })) {
+        Ok(connection) => Ok(connection.with_child(child)),
+        Err(error) => {
+            // Fails only if the keeper has already exited.
+            let _ = child.kill().await;
+            Err(error)
+        }
+    }
+}
+
+/// Opens the keeper's own log file. The forager's standard error may be a pipe that breaks when the forager exits.
+fn open_log(log: &Path, folder: &Path) -> Result<File, KeeperError> {
+    let opened = OpenOptions::new().create(true).append(true).open(log).and_then(|file| {
+        file.set_len(0)?;
+        Ok(file)
+    });
+    opened.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })
+}
+
+/// Connects to the socket. `None` proves that no keeper is running, because the socket closes only when it exits.
+async fn connect(folder: &Path) -> Result<Option<UnixStream>, KeeperError> {
+    let address = Address::in_dir(folder);
+    let connected = match address {
+        Ok(address) => address.connect().await,
+        Err(error) => Err(error),
+    };
+    match connected {
+        Ok(stream) => Ok(Some(stream)),
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused) => Ok(None),
+        Err(source) => Err(KeeperError::Folder { folder: folder.to_owned(), source }),
+    }
+}
+
+/// Attaches. Returns `None` if the keeper closed the connection or had to be killed.
+async fn attach_process(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Connection>, KeeperError> {
+    let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
+    // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
+    let keeper = peer.map_or(Ok(None), process::PinnedProcess::open);
+    let keeper = keeper.map_err(|source| KeeperError::Kernel { what: "open a pidfd for the keeper", source })?;
+    let mut channel = send_attach(env, stream, environment())?;
+    let attached = tokio::time::timeout(ATTACH_TIMEOUT, read_inventory(&mut channel)).await;
+    let handle = |pinned| Handle::Process { pinned, child: None };
+    match (attached, keeper) {
+        (Ok(None), _) => Ok(None),
+        (Ok(Some(inventory)), Some(keeper)) => Ok(Some(Connection { channel, keeper: handle(keeper), inventory })),
+        (Err(_), Some(keeper)) => {
+            tracing::error!(keeper = keeper.id(), "the keeper does not respond; killing it and its programs");
+            Connection { channel, keeper: handle(keeper), inventory: Inventory::EMPTY }.kill().await;
+            Ok(None)
+        }
+        (Ok(Some(_)) | Err(_), None) => Err(KeeperError::Taken { folder: folder.to_owned() }),
+    }
+}
+
+/// Attaches to a simulated keeper. Returns `None` if none is running.
+async fn attach_simulated(env: &Env, keeper: &SimulatedKeeper) -> Option<Connection> {
+    let mut channel = send_attach(env, keeper.connect()?, Environment::new()).ok()?;
+    let inventory = read_inventory(&mut channel).await?;
+    Some(Connection { channel, keeper: Handle::Simulated(keeper.clone()), inventory })
+}
+
+/// Sends the attach message, with the environment for programs and the offered protocol level.
+fn send_attach(
+    env: &Env,
+    stream: impl ByteStream,
+    mut environment: Environment,
+) -> Result<Channel<KeeperEvent>, KeeperError> {
+    environment.extend(CString::new(FeatureLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
+    let mut channel = Channel::open(env, stream);
+    match channel.send(&KeeperRequest::Attach { environment }) {
+        Ok(()) => Ok(channel),
+        Err(error) => {
+            let source = io::Error::other(error);
+            Err(KeeperError::Kernel { what: "hand its environment to the keeper", source })
+        }
+    }
+}
+
+/// Reads the keeper's inventory. Returns `None` if the connection closes first.
+async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory> {
+    let mut inventory = Inventory::EMPTY;
+    loop {
+        match channel.next().await? {
+            KeeperEvent::Holding(held) => inventory.held.push(held),
+            KeeperEvent::Level(level) => inventory.level = FeatureLevel(level),
+            KeeperEvent::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
+            KeeperEvent::Rules { attempt, rules } => drop(inventory.rules.insert(attempt, rules)),
+            KeeperEvent::Attached { lease } => return Some(Inventory { lease, ..inventory }),
+            KeeperEvent::Started { .. }
+            | KeeperEvent::Ended { .. }
+            | KeeperEvent::EndedMasked { .. }
+            | KeeperEvent::Log { .. }
+            | KeeperEvent::LogSlice { .. }
+            | KeeperEvent::LogCheckpoint { .. }
+            | KeeperEvent::LogStart(_)
+            | KeeperEvent::Pong => {}
+        }
+    }
+}
+
+/// The base environment of programs: that of this process, without the `ANTFARM_` variables.
+fn environment() -> Environment {
+    let all = std::env::vars_os().map(|(name, value)| (name.into_vec(), value.into_vec()));
+    let inherited = all.filter(|(name, _)| !name.starts_with(b"ANTFARM_"));
+    // No variable is dropped here, because a process environment cannot contain a NUL.
+    inherited.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?))).collect()
+}

@@ -1,0 +1,43 @@
+//! The last line of defense: the forager kills guarded programs itself, in case both keeper and sentry are paused.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use crate::process::{PinnedProcess, Search, children, kill_descendants, lease_sentry_mark, sentry_mark, sum_all};
+
+/// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
+const ROUNDS: u32 = 40;
+
+/// Kills the descendants of the sentries with these marks, of the sentries for attempts without a grace, and of the
+/// keeper where they have no sentry. The sentries themselves are left to their keeper. The lease must have ended.
+pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
+    let mut search = Search::new();
+    let mut rounds = 0;
+    while rounds < ROUNDS {
+        let left =
+            children(keeper.id()).and_then(|ids| sum_all(ids.into_iter().map(|id| kill_child(id, keeper, marks))));
+        // A failed round may have signalled nothing, so it does not count.
+        rounds += u32::from(left.is_ok());
+        let Some(pause) = search.record(&left) else { return };
+        tokio::time::sleep(pause).await;
+    }
+    tracing::error!("guarded programs were killed when the lease expired, but are stuck in the kernel");
+}
+
+/// Applies `kill` to one child of the keeper. Returns how many of the targeted processes were running.
+fn kill_child(child: u32, keeper: &PinnedProcess, marks: &BTreeSet<u64>) -> io::Result<usize> {
+    let Some(pinned) = PinnedProcess::open(child)? else { return Ok(0) };
+    if !pinned.is_child_of(keeper)? {
+        return Ok(0);
+    }
+    match sentry_mark(child)? {
+        Some(mark) if !marks.contains(&mark) => Ok(0),
+        Some(_) => kill_descendants(child),
+        None if lease_sentry_mark(child)?.is_some() => kill_descendants(child),
+        None => {
+            pinned.kill();
+            // Descendants that this misses become the keeper's children, and are killed in the next round.
+            Ok(1 + kill_descendants(child).unwrap_or(0))
+        }
+    }
+}

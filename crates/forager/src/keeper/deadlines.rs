@@ -1,0 +1,119 @@
+//! The stop and kill deadlines of an attempt, and the detection of machine suspension.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// The deadlines for stopping an attempt, on the boot-time clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(u64, u64)", into = "(u64, u64)")]
+pub(crate) struct Deadlines {
+    /// When the program gets SIGTERM.
+    pub(crate) stop_at: Duration,
+    /// When the program and all its descendants get SIGKILL.
+    pub(crate) kill_at: Duration,
+}
+
+impl Deadlines {
+    /// No deadline.
+    pub(crate) const NEVER: Self = Self { stop_at: LATEST, kill_at: LATEST };
+
+    /// Deadlines that have already passed.
+    pub(crate) const PAST: Self = Self { stop_at: Duration::ZERO, kill_at: Duration::ZERO };
+
+    /// SIGTERM at `now`, and SIGKILL after `grace`.
+    pub(crate) fn within(grace: Duration, now: Duration) -> Self {
+        Self { stop_at: now, kill_at: now.saturating_add(grace).min(LATEST) }
+    }
+
+    /// The deadlines of an attempt with this disconnect grace. No grace extends a missing or revoked lease.
+    #[must_use]
+    pub(crate) fn extended(self, grace: Duration) -> Self {
+        let later = |at: Duration| at.saturating_add(grace).min(LATEST);
+        if self == Self::PAST { self } else { Self { stop_at: later(self.stop_at), kill_at: later(self.kill_at) } }
+    }
+
+    /// The earlier of the two stop deadlines, and the earlier of the two kill deadlines.
+    #[must_use]
+    pub(crate) fn earliest(self, other: Self) -> Self {
+        Self { stop_at: self.stop_at.min(other.stop_at), kill_at: self.kill_at.min(other.kill_at) }
+    }
+
+    /// The time until the next deadline, or zero if both have passed.
+    pub(crate) fn next_in(self, now: Duration) -> Duration {
+        let next = if now < self.stop_at { self.stop_at } else { self.kill_at };
+        next.saturating_sub(now)
+    }
+}
+
+/// The latest time that the wire format can represent.
+const LATEST: Duration = Duration::from_nanos(u64::MAX);
+
+impl From<(u64, u64)> for Deadlines {
+    fn from((stop_at, kill_at): (u64, u64)) -> Self {
+        Self { stop_at: Duration::from_nanos(stop_at), kill_at: Duration::from_nanos(kill_at) }
+    }
+}
+
+impl From<Deadlines> for (u64, u64) {
+    fn from(deadlines: Deadlines) -> Self {
+        let nanos = |at: Duration| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX);
+        (nanos(deadlines.stop_at), nanos(deadlines.kill_at))
+    }
+}
+
+/// The machine was suspended if the boot-time clock gained more than this on the monotonic clock.
+const MAX_DRIFT: Duration = Duration::from_millis(50);
+
+/// Detects that the machine was suspended.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Suspension {
+    /// The lead of the boot-time clock over the monotonic clock at the last check.
+    ahead: Duration,
+}
+
+impl Suspension {
+    /// Starts from these clock readings, ignoring earlier suspensions.
+    pub(crate) fn since(boot_time: Duration, monotonic: Duration) -> Self {
+        Self { ahead: boot_time.saturating_sub(monotonic) }
+    }
+
+    /// Whether the machine was suspended since the last call.
+    pub(crate) fn detect(&mut self, boot_time: Duration, monotonic: Duration) -> bool {
+        let ahead = boot_time.saturating_sub(monotonic);
+        let before = std::mem::replace(&mut self.ahead, ahead);
+        ahead > before + MAX_DRIFT
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn ms(milliseconds: u64) -> Duration {
+        Duration::from_millis(milliseconds)
+    }
+
+    #[test]
+    fn earlier_deadline_wins_and_the_wait_is_until_the_next_one() {
+        let lease = Deadlines { stop_at: ms(800), kill_at: ms(1_000) };
+        let stop = Deadlines::within(ms(500), ms(400));
+        let both = lease.earliest(stop);
+        assert_eq!(both, Deadlines { stop_at: ms(400), kill_at: ms(900) });
+        assert_eq!(both.earliest(Deadlines::NEVER), both);
+        assert_eq!(
+            (lease.next_in(ms(700)), lease.next_in(ms(800)), lease.next_in(ms(2_000))),
+            (ms(100), ms(200), ms(0))
+        );
+        assert_eq!(Deadlines::within(Duration::MAX, ms(1)).kill_at, LATEST);
+    }
+
+    #[test]
+    fn suspension_is_detected_once_and_small_drift_is_ignored() {
+        let mut suspension = Suspension::since(ms(100), ms(40));
+        assert!(!suspension.detect(ms(200), ms(140)));
+        assert!(!suspension.detect(ms(340), ms(240)), "40 ms are within what two readings may differ");
+        assert!(suspension.detect(ms(500), ms(300)));
+        assert!(!suspension.detect(ms(600), ms(400)));
+    }
+}

@@ -1,0 +1,407 @@
+//! The messages between forager, keeper and sentry. Frozen: variants are appended, and a changed field needs a new one.
+
+use std::ffi::{CStr, CString};
+use std::path::PathBuf;
+
+use antfarm_protocol::AttemptRef;
+use serde::{Deserialize, Serialize};
+
+use crate::config::OnMasked;
+use crate::executor::{ExitRules, StopCause};
+use crate::keeper::Deadlines;
+use crate::logs::{Slice, Snapshot};
+use crate::process::ProcessMark;
+
+/// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
+pub(crate) type Environment = Vec<(CString, CString)>;
+
+/// The variable in [`KeeperRequest::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it there, but
+/// would close the connection on an unknown message.
+pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
+
+/// The number of SIGKILL, as it appears in [`Exit::Signal`].
+pub(crate) const SIGKILL: i32 = 9;
+
+/// From a forager to its keeper.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum KeeperRequest {
+    /// The first message of a connection. This forager replaces any that was attached before.
+    Attach {
+        /// The base environment of programs, to which each attempt adds its own variables.
+        environment: Environment,
+    },
+    /// Sets the deadlines for guarded attempts.
+    Lease(Deadlines),
+    /// Starts a program, unless the keeper already has the attempt.
+    Start(Start),
+    /// Stops a program. An earlier deadline from a previous request still applies.
+    Stop {
+        attempt: AttemptRef,
+        /// The time between SIGTERM and SIGKILL.
+        grace_ms: u64,
+        /// Only the cause of the first request is kept.
+        cause: StopCause,
+    },
+    /// Lets the keeper discard these attempts, whose outcomes are in the journal.
+    Forget {
+        /// ExitReport attempts. A running one is ignored.
+        attempts: Vec<AttemptRef>,
+    },
+    /// Requests the end of a program's log.
+    Log {
+        /// The request id, repeated in the reply.
+        request: u64,
+        attempt: AttemptRef,
+    },
+    /// Requests a `Pong`.
+    Ping,
+    /// Makes the keeper exit once no program is running, even if it holds unacknowledged results.
+    Shutdown,
+    /// Like `Start`, for a guarded program that may outlive the lease. Needs level 2.
+    StartWithGrace { start: Start, grace_ms: u64 },
+    /// Like `Log`, from an offset. Needs level 2.
+    ReadLog { request: u64, attempt: AttemptRef, offset: u64 },
+    /// Like `StartWithGrace`, for a program with options. Needs level 2.
+    StartWithOptions { start: Start, grace_ms: u64, options: StartOptions },
+    /// Like `StartWithOptions`, with [`StartOptions::on_masked`]. Needs level 3.
+    StartWithMasking { start: Start, grace_ms: u64, options: StartOptions, on_masked: OnMasked },
+}
+
+/// A program to be run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Start {
+    pub(crate) attempt: AttemptRef,
+    /// The mark in the environment of the attempt's processes.
+    pub(crate) mark: u64,
+    /// Whether the program must stop when the lease ends.
+    pub(crate) guarded: bool,
+    /// The program and its arguments.
+    pub(crate) command: Vec<String>,
+    /// The variables to add to the base environment.
+    pub(crate) environment: Vec<(String, String)>,
+    /// The program's standard input.
+    pub(crate) input: String,
+    /// The limit on standard output. A larger output is reported as too large.
+    pub(crate) output_bytes: u64,
+}
+
+/// What level 2 adds to a [`Start`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StartOptions {
+    /// The working directory, instead of an empty one.
+    pub(crate) cwd: Option<PathBuf>,
+    /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
+    pub(crate) secret_variables: Vec<String>,
+    pub(crate) rules: ExitRules,
+    /// Not part of the frozen encoding: [`KeeperRequest::StartWithMasking`] carries it.
+    #[serde(skip)]
+    pub(crate) on_masked: OnMasked,
+}
+
+/// From a keeper to the forager that is attached.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum KeeperEvent {
+    /// An attempt that the keeper holds. All of these precede [`KeeperEvent::Attached`].
+    Holding(HeldAttempt),
+    /// Ends the list of held attempts.
+    Attached {
+        /// The last lease that the keeper received.
+        lease: Deadlines,
+    },
+    /// A program has started.
+    Started {
+        attempt: AttemptRef,
+        /// The process, which leads a group.
+        program: ProcessMark,
+    },
+    /// A program has ended, and none of the attempt's processes remains. The keeper retains this until `Forget`.
+    Ended {
+        attempt: AttemptRef,
+        /// The exit status and output.
+        ended: ExitReport,
+    },
+    /// The answer to [`KeeperRequest::Log`].
+    Log {
+        /// The request id.
+        request: u64,
+        /// The end of the log, or `None` if the attempt is unknown.
+        text: Option<Vec<u8>>,
+    },
+    /// The answer to `Ping`.
+    Pong,
+    /// The negotiated level, sent first. Needs level 2.
+    Level(u16),
+    /// The disconnect grace of a held attempt, sent before `Attached`. Needs level 2.
+    Grace { attempt: AttemptRef, grace_ms: u64 },
+    /// The answer to [`KeeperRequest::ReadLog`]; `None` if the attempt is not known. Needs level 2.
+    LogSlice { request: u64, slice: Option<Slice> },
+    /// The log of a running attempt. Needs level 2.
+    LogCheckpoint { attempt: AttemptRef, snapshot: Snapshot },
+    /// The part of a long log before [`ExitReport::log`]. Directly precedes its `Ended`. Needs level 2.
+    LogStart(Snapshot),
+    /// The rules of a held attempt that has other than the default ones, sent before `Attached`. Needs level 2.
+    Rules { attempt: AttemptRef, rules: ExitRules },
+    /// Like `Ended`, with [`ExitReport::masked`]. Needs level 3.
+    EndedMasked { attempt: AttemptRef, ended: ExitReport, on_masked: OnMasked },
+}
+
+/// An attempt that a keeper has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HeldAttempt {
+    pub(crate) attempt: AttemptRef,
+    /// The mark in the environment of the attempt's processes.
+    pub(crate) mark: u64,
+    /// Whether the program must stop when the lease ends.
+    pub(crate) guarded: bool,
+    /// The program's process, once its start was reported.
+    pub(crate) program: Option<ProcessMark>,
+    /// Whether the attempt has ended. Its `Ended` then follows `Attached`.
+    pub(crate) has_ended: bool,
+}
+
+/// The exit status and output of a program.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExitReport {
+    pub(crate) exit: Exit,
+    /// The cause, if the program was stopped.
+    pub(crate) stopped: Option<StopCause>,
+    /// Its standard output. If that was too large, its end, or nothing from a 0.1.0 keeper.
+    pub(crate) output: Vec<u8>,
+    /// Whether standard output exceeded its limit.
+    pub(crate) too_large: bool,
+    /// The end of its standard error.
+    pub(crate) log: Vec<u8>,
+    /// If masking changed `output`, what the tool asked for in that case. Not part of the frozen encoding:
+    /// [`KeeperEvent::EndedMasked`] carries it.
+    #[serde(skip)]
+    pub(crate) masked: Option<OnMasked>,
+}
+
+impl ExitReport {
+    /// An end without any output.
+    pub(crate) fn without_output(exit: Exit, stopped: Option<StopCause>) -> Self {
+        Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None }
+    }
+
+    /// The end of a program that was not started, with the reason.
+    pub(crate) fn not_started(reason: String, stopped: Option<StopCause>) -> Self {
+        Self::without_output(Exit::NotStarted(reason), stopped)
+    }
+}
+
+/// How a program ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Exit {
+    /// It exited with this status.
+    Code(i32),
+    /// It was killed by this signal.
+    Signal(i32),
+    /// It was not started. The text is the reason, for the user.
+    NotStarted(String),
+    /// The exit was not observed, for example because the sentry or keeper died.
+    Unknown,
+}
+
+/// From a keeper to a sentry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum SentryRequest {
+    /// Starts a program. This is the first message for each attempt.
+    Start {
+        /// The program and its arguments.
+        command: Vec<String>,
+        /// The program's complete environment.
+        environment: Environment,
+        /// The working directory.
+        folder: PathBuf,
+        /// The program's standard input.
+        input: String,
+        /// Whether the attempt is guarded, so that a suspension of the machine stops it.
+        guarded: bool,
+        /// The initial deadlines.
+        deadlines: Deadlines,
+    },
+    /// Updates the deadlines.
+    Deadlines(Deadlines),
+}
+
+/// From a sentry to its keeper.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum SentryEvent {
+    /// The program has started.
+    Started(ProcessMark),
+    /// The final report for an attempt: none of its processes remains.
+    Ended {
+        exit: Exit,
+        /// Whether the sentry stopped the program.
+        stopped: bool,
+    },
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Debug;
+    use std::time::Duration;
+
+    use antfarm_model::{Fence, GraphNo, NodeNo};
+    use serde::de::DeserializeOwned;
+
+    use super::*;
+    use crate::keeper::frame::{FrameBuffer, encode};
+
+    fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(messages: &[T], expected: &[&str]) {
+        let frames: Vec<Vec<u8>> = messages.iter().map(|message| encode(message).expect("it is short")).collect();
+        let hex = |frame: &Vec<u8>| frame.iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
+        assert_eq!(frames.iter().map(hex).collect::<Vec<_>>(), expected);
+        for (message, frame) in messages.iter().zip(frames) {
+            let mut frames = FrameBuffer::default();
+            frames.fill(&mut &frame[..]).expect("memory can be read");
+            assert_eq!(&frames.next::<T>().expect("it is sound").expect("it is whole"), message);
+        }
+    }
+
+    fn attempt() -> AttemptRef {
+        AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(4) }
+    }
+
+    fn program() -> ProcessMark {
+        ProcessMark { id: 7, started_ticks: 9 }
+    }
+
+    fn rules() -> ExitRules {
+        ExitRules { output: antfarm_model::OutputFormat::Lines, no_retry_exit_codes: vec![2], is_shell: true }
+    }
+
+    fn deadlines() -> Deadlines {
+        Deadlines { stop_at: Duration::from_nanos(5), kill_at: Duration::from_nanos(6) }
+    }
+
+    #[test]
+    fn forager_messages_match_their_golden_bytes() {
+        let start = Start {
+            attempt: attempt(),
+            mark: 10,
+            guarded: true,
+            command: vec!["a".into()],
+            environment: vec![("b".into(), "c".into())],
+            input: "d".into(),
+            output_bytes: 11,
+        };
+        check(
+            &[KeeperRequest::StartWithGrace { start: start.clone(), grace_ms: 12 }],
+            &["140000000108010203040a01010161010162016301640b0c"],
+        );
+        let options = StartOptions {
+            cwd: Some("/w".into()),
+            secret_variables: vec!["b".into()],
+            rules: rules(),
+            on_masked: OnMasked::Warn,
+        };
+        check(
+            &[KeeperRequest::StartWithMasking {
+                start: start.clone(),
+                grace_ms: 12,
+                options: options.clone(),
+                on_masked: OnMasked::Fail,
+            }],
+            &["20000000010b010203040a01010161010162016301640b0c01022f770101620201040101"],
+        );
+        check(
+            &[KeeperRequest::StartWithOptions { start: start.clone(), grace_ms: 12, options }],
+            &[golden::START_WITH_OPTIONS],
+        );
+        let attempts = vec![attempt()];
+        let requests = [
+            KeeperRequest::Attach { environment: vec![(c"e".into(), c"f".into())] },
+            KeeperRequest::Lease(deadlines()),
+            KeeperRequest::Start(start),
+            KeeperRequest::Stop { attempt: attempt(), grace_ms: 12, cause: StopCause::Cancelled },
+            KeeperRequest::Forget { attempts },
+            KeeperRequest::Log { request: 13, attempt: attempt() },
+            KeeperRequest::Ping,
+            KeeperRequest::Shutdown,
+        ];
+        check(&requests, &golden::REQUESTS);
+    }
+
+    #[test]
+    fn keeper_messages_match_their_golden_bytes() {
+        let held =
+            HeldAttempt { attempt: attempt(), mark: 10, guarded: true, program: Some(program()), has_ended: false };
+        let ended =
+            |exit| ExitReport { exit, stopped: None, output: vec![1], too_large: false, log: vec![2], masked: None };
+        let stopped = ExitReport { stopped: Some(StopCause::Interrupted), too_large: true, ..ended(Exit::Unknown) };
+        let events = [
+            KeeperEvent::Holding(held),
+            KeeperEvent::Attached { lease: deadlines() },
+            KeeperEvent::Started { attempt: attempt(), program: program() },
+            KeeperEvent::Ended { attempt: attempt(), ended: ended(Exit::Code(3)) },
+            KeeperEvent::Ended { attempt: attempt(), ended: ended(Exit::Signal(9)) },
+            KeeperEvent::Ended { attempt: attempt(), ended: ended(Exit::NotStarted("x".into())) },
+            KeeperEvent::Ended { attempt: attempt(), ended: stopped },
+            KeeperEvent::Log { request: 13, text: Some(vec![3]) },
+            KeeperEvent::Pong,
+        ];
+        check(&events, &golden::EVENTS);
+        check(
+            &[KeeperEvent::EndedMasked { attempt: attempt(), ended: ended(Exit::Code(3)), on_masked: OnMasked::Fail }],
+            &["0f000000010c01020304000600010100010201"],
+        );
+        check(&[KeeperEvent::Rules { attempt: attempt(), rules: rules() }], &[golden::RULES]);
+        check(
+            &[KeeperEvent::Level(2), KeeperEvent::Grace { attempt: attempt(), grace_ms: 12 }],
+            &["03000000010602", "070000000107010203040c"],
+        );
+    }
+
+    #[test]
+    fn sentry_messages_match_their_golden_bytes() {
+        let start = SentryRequest::Start {
+            command: vec!["a".into()],
+            environment: vec![(c"e".into(), c"f".into())],
+            folder: "/g".into(),
+            input: "d".into(),
+            guarded: false,
+            deadlines: deadlines(),
+        };
+        check(&[start, SentryRequest::Deadlines(deadlines())], &golden::SENTRY_REQUESTS);
+        let ended = SentryEvent::Ended { exit: Exit::Code(0), stopped: true };
+        check(&[SentryEvent::Started(program()), ended], &golden::SENTRY_EVENTS);
+    }
+}
+
+/// The golden frames of the messages, in hexadecimal.
+#[cfg(test)]
+pub(super) mod golden {
+    pub(in crate::keeper) const START_WITH_OPTIONS: &str =
+        "1f000000010a010203040a01010161010162016301640b0c01022f7701016202010401";
+
+    pub(in crate::keeper) const RULES: &str = "0a000000010b0102030402010401";
+
+    pub(in crate::keeper) const REQUESTS: [&str; 8] = [
+        "0700000001000101650166",
+        "0400000001010506",
+        "130000000102010203040a01010161010162016301640b",
+        "080000000103010203040c00",
+        "0700000001040101020304",
+        "0700000001050d01020304",
+        "020000000106",
+        "020000000107",
+    ];
+
+    pub(in crate::keeper) const EVENTS: [&str; 9] = [
+        "0c0000000100010203040a0101070900",
+        "0400000001010506",
+        "080000000102010203040709",
+        "0e0000000103010203040006000101000102",
+        "0e0000000103010203040112000101000102",
+        "0f000000010301020304020178000101000102",
+        "0e0000000103010203040301010101010102",
+        "0600000001040d010103",
+        "020000000105",
+    ];
+
+    pub(in crate::keeper) const SENTRY_REQUESTS: [&str; 2] =
+        ["1200000001000101610101650166022f670164000506", "0400000001010506"];
+
+    pub(in crate::keeper) const SENTRY_EVENTS: [&str; 2] = ["0400000001000709", "050000000101000001"];
+}

@@ -1,0 +1,411 @@
+//! The keeper server: accepts a forager, tracks its attempts, and exits when idle.
+
+mod attempt;
+mod exit_batch;
+mod idle_sentries;
+mod listener;
+mod logs;
+mod orphans;
+mod simulator;
+mod supervisor;
+mod work_dirs;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_env::{Env, Stream};
+use antfarm_model::{FeatureLevel, Span};
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, negotiate_level};
+use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
+use futures_util::future::BoxFuture;
+use rustix::process::{getpid, set_child_subreaper, setsid};
+use tokio::sync::{mpsc, watch};
+
+use crate::executor::{ExitRules, Log, StopCause};
+use crate::keeper::channel::Channel;
+use crate::keeper::command::SentryMark;
+use crate::keeper::protocol::{
+    Environment, ExitReport, KeeperEvent, KeeperRequest, LEVEL_VARIABLE, Start, StartOptions,
+};
+use crate::keeper::simulated::ProgramSimulator;
+use crate::keeper::{Deadlines, KEEPER_DIR, KeeperError, Suspension, WORK_DIR, reusable_sentry_mark};
+use crate::process::{PinnedProcess, ProcessMark, open_files};
+use attempt::{Attempt, StopSchedule};
+use exit_batch::ExitBatch;
+use idle_sentries::IdleSentries;
+use listener::Listener;
+use orphans::Sentries;
+use supervisor::{Context, Report, supervise};
+use work_dirs::WorkDirs;
+
+/// The interval between checks for a suspension and for idleness.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A keeper exits after this long without a forager, a running program or an unacknowledged result.
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The capacity of the channel from attempt tasks to the server. Senders wait when it is full.
+const REPORTS: usize = 1_024;
+
+/// Runs the keeper of a data directory until it is idle or shut down, or the `exit_with` process has exited.
+///
+/// The process starts a new session and becomes a child subreaper. It must exit when this returns, which makes the
+/// sentries kill all remaining programs.
+pub async fn run_keeper(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
+    run_boxed(env, data, exit_with).await
+}
+
+/// Keeps the keeper's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
+#[inline(never)]
+fn run_boxed(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> BoxFuture<'static, Result<(), KeeperError>> {
+    Box::pin(run(env, data, exit_with))
+}
+
+async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<(), KeeperError> {
+    open_files::raise();
+    let parent = exit_with.map(PinnedProcess::marked).transpose();
+    let parent = match parent.map_err(|source| KeeperError::Kernel { what: "watch the --exit-with process", source })? {
+        None => None,
+        Some(Some(parent)) => Some(parent),
+        Some(None) => return Ok(()), // that process has already exited
+    };
+    // Fails only if this process already leads a group, as when it is started from a shell.
+    let _ = setsid();
+    set_child_subreaper(Some(getpid()))
+        .map_err(|source| KeeperError::Kernel { what: "adopt its orphaned descendants", source: source.into() })?;
+    let folder = data.join(KEEPER_DIR);
+    let _lock = match DataFolderLock::acquire(&SystemDisk, &folder) {
+        Err(StorageError::Locked { .. }) => return Err(KeeperError::Taken { folder }),
+        lock => {
+            lock.map_err(|error| KeeperError::Folder { folder: folder.clone(), source: std::io::Error::other(error) })?
+        }
+    };
+    let listener = Listener::open(&env, &folder)?;
+    let server = Server::new(
+        env,
+        Backend::Programs { work_dirs: WorkDirs::new(data.join(WORK_DIR)), mark: reusable_sentry_mark(&data)? },
+    );
+    tokio::select! {
+        () = server.serve(listener) => Ok(()),
+        () = ended(parent) => Ok(()),
+    }
+}
+
+/// Runs a keeper whose programs `simulator` simulates, until it is idle or shut down. Connections arrive on `connections`.
+pub(super) async fn run_simulated_keeper(
+    env: Env,
+    simulator: Arc<dyn ProgramSimulator>,
+    connections: mpsc::Receiver<Stream>,
+) {
+    let listener = Listener::in_memory(&env, connections);
+    Server::new(env, Backend::Simulated(simulator)).serve(listener).await;
+}
+
+/// Waits until the process has exited, or forever if there is none.
+async fn ended(parent: Option<PinnedProcess>) {
+    match parent {
+        Some(parent) => parent.ended().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// How the keeper runs attempts.
+enum Backend {
+    /// As real programs, each in its own working directory. `mark` identifies the reusable sentries.
+    Programs { work_dirs: WorkDirs, mark: u64 },
+    /// As simulated programs.
+    Simulated(Arc<dyn ProgramSimulator>),
+}
+
+/// The keeper's state.
+struct Server {
+    env: Env,
+    backend: Backend,
+    attempts: BTreeMap<AttemptRef, Attempt>,
+    lease: Deadlines,
+    environment: Arc<Environment>,
+    sentries: Sentries,
+    idle_sentries: IdleSentries,
+    exit_batch: ExitBatch,
+    reports: mpsc::Sender<(AttemptRef, Report)>,
+    reports_in: mpsc::Receiver<(AttemptRef, Report)>,
+    forager: Option<Channel<KeeperRequest>>,
+    /// The protocol level of the attached forager.
+    level: FeatureLevel,
+    suspension: Suspension,
+    /// When the keeper became idle, on the monotonic clock.
+    idle_since: Option<Duration>,
+    is_shutting_down: bool,
+}
+
+/// An input of the keeper's event loop.
+enum Input {
+    Attached(Channel<KeeperRequest>, Environment),
+    Request(Option<KeeperRequest>),
+    Reported(AttemptRef, Report),
+    Time,
+}
+
+impl Server {
+    fn new(env: Env, backend: Backend) -> Self {
+        let (reports, reports_in) = mpsc::channel(REPORTS);
+        Self {
+            suspension: Suspension::since(env.boot_time(), env.monotonic()),
+            env,
+            backend,
+            attempts: BTreeMap::new(),
+            lease: Deadlines::PAST,
+            environment: Arc::default(),
+            sentries: Sentries::default(),
+            idle_sentries: IdleSentries::default(),
+            exit_batch: ExitBatch::default(),
+            reports,
+            reports_in,
+            forager: None,
+            level: FeatureLevel::V1,
+            idle_since: None,
+            is_shutting_down: false,
+        }
+    }
+
+    async fn serve(mut self, mut listener: Listener) {
+        while !self.is_done() {
+            let input = self.next(&mut listener).await;
+            self.check_suspension();
+            match input {
+                Input::Attached(forager, environment) => self.attach(forager, environment),
+                Input::Request(Some(request)) => self.handle_request(request),
+                Input::Request(None) => self.forager = None,
+                Input::Reported(attempt, report) => self.report(attempt, report),
+                Input::Time => {}
+            }
+            self.send_exits();
+        }
+        if let Backend::Programs { work_dirs, .. } = &self.backend {
+            work_dirs.remove_free();
+        }
+    }
+
+    async fn next(&mut self, listener: &mut Listener) -> Input {
+        let timeout =
+            self.exit_batch.due_in(self.env.monotonic()).map_or(CHECK_INTERVAL, |due_in| due_in.min(CHECK_INTERVAL));
+        let request = async {
+            match &mut self.forager {
+                Some(forager) => forager.next().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            Some((forager, environment)) = listener.next() => Input::Attached(forager, environment),
+            Some((attempt, report)) = self.reports_in.recv() => Input::Reported(attempt, report),
+            request = request => Input::Request(request),
+            () = tokio::time::sleep(timeout) => Input::Time,
+        }
+    }
+
+    /// Whether the keeper should exit.
+    fn is_done(&mut self) -> bool {
+        let is_running = self.attempts.values().any(Attempt::is_running);
+        if self.is_shutting_down && !is_running {
+            return true;
+        }
+        let is_needed = self.forager.is_some() || !self.attempts.is_empty();
+        if is_needed {
+            self.idle_since = None;
+            return false;
+        }
+        let now = self.env.monotonic();
+        now.saturating_sub(*self.idle_since.get_or_insert(now)) >= IDLE_TIMEOUT
+    }
+
+    /// Revokes the lease if the machine was suspended, until the forager sends a new one.
+    fn check_suspension(&mut self) {
+        if self.suspension.detect(self.env.boot_time(), self.env.monotonic()) {
+            self.set_lease(Deadlines::PAST);
+        }
+    }
+
+    /// Replaces the attached forager, and sends the new one all attempts. The old one's unread messages are discarded.
+    fn attach(&mut self, mut forager: Channel<KeeperRequest>, mut environment: Environment) {
+        let offer = environment.pop_if(|(name, _)| name.as_c_str() == LEVEL_VARIABLE);
+        let level = negotiate_level(FeatureLevel::LATEST, offer.as_ref().and_then(|(_, value)| value.to_str().ok()));
+        if level >= FeatureLevel::V2 {
+            send(&mut forager, &KeeperEvent::Level(level.0));
+            for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.grace > Span(0)) {
+                send(&mut forager, &KeeperEvent::Grace { attempt: *attempt, grace_ms: entry.grace.0 });
+            }
+            for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.rules != ExitRules::default()) {
+                send(&mut forager, &KeeperEvent::Rules { attempt: *attempt, rules: entry.rules.clone() });
+            }
+        }
+        self.environment = environment.into();
+        let holds = self.attempts.iter().map(|(attempt, entry)| KeeperEvent::Holding(entry.held(*attempt)));
+        let ended = self.attempts.iter().flat_map(|(attempt, entry)| entry.exit_events(*attempt, level));
+        for event in holds.chain([KeeperEvent::Attached { lease: self.lease }]).chain(ended) {
+            send(&mut forager, &event);
+        }
+        self.exit_batch.take();
+        (self.forager, self.level) = (Some(forager), level);
+    }
+
+    fn handle_request(&mut self, request: KeeperRequest) {
+        match request {
+            KeeperRequest::Attach { .. } => {} // already attached
+            KeeperRequest::Lease(lease) => self.set_lease(lease),
+            KeeperRequest::Start(start) => self.start(start, StartOptions::default(), Span(0)),
+            KeeperRequest::StartWithGrace { start, grace_ms } => {
+                self.start(start, StartOptions::default(), Span(grace_ms));
+            }
+            KeeperRequest::StartWithOptions { start, grace_ms, options } => self.start(start, options, Span(grace_ms)),
+            KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked } => {
+                self.start(start, StartOptions { on_masked, ..options }, Span(grace_ms));
+            }
+            KeeperRequest::Stop { attempt, grace_ms, cause } => {
+                let deadlines = Deadlines::within(Duration::from_millis(grace_ms), self.env.boot_time());
+                if let Some(entry) = self.attempts.get_mut(&attempt) {
+                    entry.stop(deadlines, cause);
+                }
+            }
+            KeeperRequest::Forget { attempts } => {
+                for attempt in attempts {
+                    if self.attempts.get(&attempt).is_some_and(|entry| !entry.is_running()) {
+                        self.attempts.remove(&attempt);
+                    }
+                }
+            }
+            KeeperRequest::Log { request, attempt } => {
+                let text = self.attempts.get(&attempt).map(|entry| entry.log.bytes());
+                self.send(&KeeperEvent::Log { request, text });
+            }
+            KeeperRequest::ReadLog { request, attempt, offset } => {
+                let slice = self.attempts.get(&attempt).map(|entry| entry.log.buffer().slice(Some(offset)));
+                self.send(&KeeperEvent::LogSlice { request, slice });
+            }
+            KeeperRequest::Ping => {
+                self.send(&KeeperEvent::Pong);
+                self.send_checkpoints();
+            }
+            KeeperRequest::Shutdown => self.is_shutting_down = true,
+        }
+    }
+
+    fn set_lease(&mut self, lease: Deadlines) {
+        self.lease = lease;
+        self.attempts.values_mut().filter(|entry| entry.guarded).for_each(|entry| entry.set_lease(lease));
+    }
+
+    fn start(&mut self, start: Start, options: StartOptions, grace: Span) {
+        let attempt = start.attempt;
+        if self.attempts.contains_key(&attempt) {
+            return;
+        }
+        let (entry, deadlines) = Attempt::new(&start, options.rules.clone(), grace, self.lease, self.env.monotonic());
+        let log = Arc::clone(&entry.log);
+        self.attempts.insert(attempt, entry);
+        if self.attempts.len() > MAX_ATTEMPTS {
+            let reason = "its keeper holds too many attempts".to_owned();
+            return self.report(attempt, Report::Ended(ExitReport::not_started(reason, None)));
+        }
+        if start.guarded && self.env.boot_time() >= self.lease.stop_at {
+            let reason = "its lease expired before it started".to_owned();
+            return self.report(attempt, Report::Ended(ExitReport::not_started(reason, Some(StopCause::Interrupted))));
+        }
+        self.run(start, options, grace, log, deadlines);
+    }
+
+    fn run(
+        &self,
+        start: Start,
+        options: StartOptions,
+        grace: Span,
+        log: Arc<Log>,
+        deadlines: watch::Receiver<StopSchedule>,
+    ) {
+        let (env, reports) = (self.env.clone(), self.reports.clone());
+        match &self.backend {
+            Backend::Programs { work_dirs, mark } => {
+                let work_dirs = work_dirs.clone();
+                let (environment, sentries) = (Arc::clone(&self.environment), self.sentries.clone());
+                let mark = match start.guarded {
+                    false => SentryMark::Unguarded(*mark),
+                    true if grace == Span(0) && self.level >= FeatureLevel::V2 => SentryMark::Lease(*mark),
+                    true => SentryMark::Attempt(start.mark),
+                };
+                let idle_sentries = self.idle_sentries.clone();
+                let context = Context {
+                    env,
+                    work_dirs,
+                    environment,
+                    sentries,
+                    idle_sentries,
+                    mark,
+                    reports,
+                    log,
+                    deadlines,
+                    options,
+                };
+                if let Some(work) = self.idle_sentries.offer((start, context)) {
+                    self.env.spawn(supervise(work));
+                }
+            }
+            Backend::Simulated(simulator) => {
+                self.env.spawn(simulator::supervise(start, Arc::clone(simulator), env, reports, deadlines));
+            }
+        }
+    }
+
+    fn report(&mut self, attempt: AttemptRef, report: Report) {
+        let Some(entry) = self.attempts.get_mut(&attempt) else { return };
+        match report {
+            Report::Started(program) => {
+                entry.program = Some(program);
+                self.send(&KeeperEvent::Started { attempt, program });
+            }
+            Report::Ended(ended) => {
+                let was_stopped = entry.is_stop_requested() || ended.stopped.is_some();
+                entry.ended = Some(ended);
+                let now = self.env.monotonic();
+                let took = now.saturating_sub(entry.received_at);
+                if was_stopped || !self.attempts.values().any(Attempt::is_running) {
+                    self.exit_batch.add_at_once(attempt, now);
+                } else {
+                    self.exit_batch.add(attempt, took, now);
+                }
+            }
+        }
+    }
+
+    /// Sends the batched exit reports if they are due.
+    fn send_exits(&mut self) {
+        if self.exit_batch.due_in(self.env.monotonic()) != Some(Duration::ZERO) {
+            return;
+        }
+        for attempt in self.exit_batch.take() {
+            let events = self.attempts.get(&attempt).map(|entry| entry.exit_events(attempt, self.level));
+            events.into_iter().flatten().for_each(|event| self.send(&event));
+        }
+    }
+
+    fn send_checkpoints(&mut self) {
+        let Some(forager) = self.forager.as_mut().filter(|_| self.level >= FeatureLevel::V2) else { return };
+        let now = self.env.monotonic();
+        for event in self.attempts.iter_mut().filter_map(|(attempt, entry)| entry.take_checkpoint(*attempt, now)) {
+            send(forager, &event);
+        }
+    }
+
+    fn send(&mut self, event: &KeeperEvent) {
+        if let Some(forager) = &mut self.forager {
+            send(forager, event);
+        }
+    }
+}
+
+fn send(forager: &mut Channel<KeeperRequest>, event: &KeeperEvent) {
+    forager.send(event).expect("an output and a log are far shorter than a frame may be");
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,122 @@
+//! The keeper's record of an attempt that is running, or has ended and is not acknowledged yet.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_model::Span;
+use antfarm_protocol::AttemptRef;
+use tokio::sync::watch;
+
+use super::logs::Checkpoint;
+use crate::executor::{ExitRules, Log, StopCause};
+use crate::keeper::Deadlines;
+use crate::keeper::protocol::{ExitReport, HeldAttempt, Start};
+use crate::process::ProcessMark;
+
+pub(super) struct Attempt {
+    mark: u64,
+    pub(super) guarded: bool,
+    /// The disconnect grace: how long the attempt may outlive the lease.
+    pub(super) grace: Span,
+    /// Kept for the next forager that attaches.
+    pub(super) rules: ExitRules,
+    /// When the keeper received the attempt, on the monotonic clock.
+    pub(super) received_at: Duration,
+    pub(super) program: Option<ProcessMark>,
+    pub(super) log: Arc<Log>,
+    pub(super) checkpoint: Checkpoint,
+    pub(super) ended: Option<ExitReport>,
+    schedule: watch::Sender<StopSchedule>,
+}
+
+/// The deadlines of an attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct StopSchedule {
+    /// The deadlines from the lease. Only a guarded attempt has any.
+    lease: Deadlines,
+    /// The deadlines from stop requests.
+    stop: Deadlines,
+    /// The cause of the first stop request.
+    cause: Option<StopCause>,
+}
+
+impl StopSchedule {
+    pub(super) fn deadlines(self) -> Deadlines {
+        self.lease.earliest(self.stop)
+    }
+
+    /// Whether no stop was requested and none is due.
+    pub(super) fn allows(self, boot_time: Duration) -> bool {
+        self.cause.is_none() && boot_time < self.deadlines().stop_at
+    }
+
+    /// Why the attempt was stopped. Without a stop request, the lease expired.
+    pub(super) fn cause(self) -> StopCause {
+        self.cause.unwrap_or(StopCause::Interrupted)
+    }
+}
+
+impl Attempt {
+    /// Creates the record of a new attempt, and a receiver for its deadlines.
+    pub(super) fn new(
+        start: &Start,
+        rules: ExitRules,
+        grace: Span,
+        lease: Deadlines,
+        received_at: Duration,
+    ) -> (Self, watch::Receiver<StopSchedule>) {
+        let lease = if start.guarded { lease.extended(grace.to_std()) } else { Deadlines::NEVER };
+        let (schedule, deadlines) = watch::channel(StopSchedule { lease, stop: Deadlines::NEVER, cause: None });
+        let (mark, guarded) = (start.mark, start.guarded);
+        (
+            Self {
+                mark,
+                guarded,
+                grace,
+                rules,
+                received_at,
+                program: None,
+                log: Arc::default(),
+                checkpoint: Checkpoint::new(received_at),
+                ended: None,
+                schedule,
+            },
+            deadlines,
+        )
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.ended.is_none()
+    }
+
+    /// Whether the forager has requested a stop, and so is waiting for the report.
+    pub(super) fn is_stop_requested(&self) -> bool {
+        self.schedule.borrow().cause.is_some()
+    }
+
+    #[cfg(test)]
+    pub(super) fn deadlines(&self) -> Deadlines {
+        self.schedule.borrow().deadlines()
+    }
+
+    pub(super) fn set_lease(&mut self, lease: Deadlines) {
+        self.schedule.send_modify(|schedule| schedule.lease = lease.extended(self.grace.to_std()));
+    }
+
+    pub(super) fn stop(&mut self, deadlines: Deadlines, cause: StopCause) {
+        self.schedule.send_modify(|schedule| {
+            schedule.stop = schedule.stop.earliest(deadlines);
+            schedule.cause.get_or_insert(cause);
+        });
+    }
+
+    pub(super) fn held(&self, attempt: AttemptRef) -> HeldAttempt {
+        HeldAttempt {
+            attempt,
+            mark: self.mark,
+            guarded: self.guarded,
+            program: self.program,
+            has_ended: self.ended.is_some(),
+        }
+    }
+}

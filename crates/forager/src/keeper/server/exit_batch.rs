@@ -1,0 +1,85 @@
+//! Batches the exit reports of attempts.
+//!
+//! An unbatched report costs a forager iteration, a Raft log entry and another iteration for the next assignment:
+//! several times the cost of a short program. So while other attempts are running, a report is delayed by a small
+//! fraction of its attempt's run time, in case they end soon.
+
+use std::time::Duration;
+
+use antfarm_protocol::AttemptRef;
+
+/// A report is delayed by the attempt's run time divided by this.
+const RUN_TIME_DIVISOR: u32 = 8;
+
+/// The maximum delay.
+const MAX_DELAY: Duration = Duration::from_millis(20);
+
+/// The attempts whose exit reports have not been sent. The keeper server holds each of them.
+#[derive(Debug, Default)]
+pub(super) struct ExitBatch {
+    attempts: Vec<AttemptRef>,
+    /// When the batch is due, on the monotonic clock.
+    due_at: Duration,
+}
+
+impl ExitBatch {
+    /// Adds an attempt that ran for `run_time`, and whose report may be delayed.
+    pub(super) fn add(&mut self, attempt: AttemptRef, run_time: Duration, now: Duration) {
+        self.send_by(now.saturating_add((run_time / RUN_TIME_DIVISOR).min(MAX_DELAY)));
+        self.attempts.push(attempt);
+    }
+
+    /// Adds an attempt, and makes the batch due immediately.
+    pub(super) fn add_at_once(&mut self, attempt: AttemptRef, now: Duration) {
+        self.send_by(now);
+        self.attempts.push(attempt);
+    }
+
+    fn send_by(&mut self, at: Duration) {
+        self.due_at = if self.attempts.is_empty() { at } else { self.due_at.min(at) };
+    }
+
+    /// The time until the batch is due, or `None` if it is empty.
+    pub(super) fn due_in(&self, now: Duration) -> Option<Duration> {
+        (!self.attempts.is_empty()).then(|| self.due_at.saturating_sub(now))
+    }
+
+    /// Takes the batch for sending.
+    pub(super) fn take(&mut self) -> Vec<AttemptRef> {
+        std::mem::take(&mut self.attempts)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_model::{Fence, GraphNo, NodeNo};
+
+    use super::*;
+
+    fn attempt(fence: u64) -> AttemptRef {
+        AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 0, fence: Fence(fence) }
+    }
+
+    const fn ms(milliseconds: u64) -> Duration {
+        Duration::from_millis(milliseconds)
+    }
+
+    #[test]
+    fn batch_is_due_at_the_earliest_deadline_of_its_reports() {
+        let mut exit_batch = ExitBatch::default();
+        assert_eq!(exit_batch.due_in(ms(0)), None);
+        exit_batch.add(attempt(1), ms(80), ms(1_000));
+        assert_eq!(exit_batch.due_in(ms(1_000)), Some(ms(10)));
+        exit_batch.add(attempt(2), Duration::from_hours(1), ms(1_001));
+        assert_eq!(exit_batch.due_in(ms(1_001)), Some(ms(9)), "who took long does not hold up who did not");
+        exit_batch.add(attempt(3), ms(8), ms(1_002));
+        assert_eq!(exit_batch.due_in(ms(1_002)), Some(ms(1)));
+        assert_eq!(exit_batch.due_in(ms(1_010)), Some(ms(0)));
+        assert_eq!(exit_batch.take(), [attempt(1), attempt(2), attempt(3)]);
+        assert_eq!(exit_batch.due_in(ms(1_010)), None);
+        exit_batch.add(attempt(4), Duration::from_hours(1), ms(2_000));
+        assert_eq!(exit_batch.due_in(ms(2_000)), Some(MAX_DELAY));
+        exit_batch.add_at_once(attempt(5), ms(2_001));
+        assert_eq!(exit_batch.due_in(ms(2_001)), Some(ms(0)));
+    }
+}

@@ -1,0 +1,51 @@
+//! The pool of idle sentries, whose last attempt left no process and which can run another.
+//!
+//! Starting a sentry takes longer than running a short program.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::supervisor::Work;
+use crate::keeper::command::SentryMark;
+
+/// A sentry exits after being idle for this long.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+type IdleSentry = (SentryMark, oneshot::Sender<Work>);
+
+/// The idle sentries. Clones share the pool.
+#[derive(Clone, Default)]
+pub(super) struct IdleSentries(Arc<Mutex<Vec<IdleSentry>>>);
+
+impl IdleSentries {
+    fn lock(&self) -> MutexGuard<'_, Vec<IdleSentry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Hands work to the most recently idle sentry with the same mark, so that surplus ones time out. Returns the work
+    /// if there is none.
+    pub(super) fn offer(&self, mut work: Work) -> Option<Work> {
+        let mut idle_sentries = self.lock();
+        while let Some(at) = idle_sentries.iter().rposition(|(mark, _)| *mark == work.1.mark) {
+            match idle_sentries.remove(at).1.send(work) {
+                Ok(()) => return None,
+                Err(back) => work = back, // that sentry has timed out
+            }
+        }
+        Some(work)
+    }
+
+    /// Waits for work for an idle sentry. Returns `None` after the idle timeout.
+    pub(super) async fn wait(&self, mark: SentryMark) -> Option<Work> {
+        let (sender, receiver) = oneshot::channel();
+        {
+            let mut idle_sentries = self.lock();
+            idle_sentries.retain(|(_, sender)| !sender.is_closed());
+            idle_sentries.push((mark, sender));
+        }
+        timeout(IDLE_TIMEOUT, receiver).await.ok()?.ok()
+    }
+}

@@ -1,0 +1,92 @@
+//! Accepts forager connections on the keeper's Unix socket.
+
+use std::path::Path;
+use std::time::Duration;
+
+use antfarm_env::{ByteStream, Env, Stream};
+use rustix::process::geteuid;
+use tokio::net::UnixStream;
+use tokio::sync::mpsc;
+
+use crate::keeper::KeeperError;
+use crate::keeper::address::{Address, create_private_dir};
+use crate::keeper::channel::Channel;
+use crate::keeper::protocol::{Environment, KeeperRequest};
+
+/// A connection is closed if it sends no attach message within this time.
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The delay after a failed `accept`, for example when descriptors run out.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The connections that have sent an attach message.
+pub(super) struct Listener(mpsc::Receiver<(Channel<KeeperRequest>, Environment)>);
+
+impl Listener {
+    /// Starts listening. The caller must hold the directory's lock.
+    pub(super) fn open(env: &Env, folder: &Path) -> Result<Self, KeeperError> {
+        create_private_dir(folder)?;
+        let listener = Address::in_dir(folder).and_then(|address| address.listen());
+        let listener = listener.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })?;
+        let (sender, connections) = mpsc::channel(1);
+        let task_env = env.clone();
+        env.spawn(async move {
+            loop {
+                match listener.accept().await {
+                    Ok((stream, _)) => {
+                        if let Some(forager) = authenticate(&task_env, stream).await
+                            && sender.send(forager).await.is_err()
+                        {
+                            return;
+                        }
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot accept connections");
+                        tokio::time::sleep(RETRY_DELAY).await;
+                    }
+                }
+            }
+        });
+        Ok(Self(connections))
+    }
+
+    /// Accepts connections from a channel instead of a socket, for simulation.
+    pub(super) fn in_memory(env: &Env, mut connections: mpsc::Receiver<Stream>) -> Self {
+        let (sender, attached) = mpsc::channel(1);
+        let task_env = env.clone();
+        env.spawn(async move {
+            while let Some(stream) = connections.recv().await {
+                if let Some(forager) = read_attach(&task_env, stream).await
+                    && sender.send(forager).await.is_err()
+                {
+                    return;
+                }
+            }
+        });
+        Self(attached)
+    }
+
+    pub(super) async fn next(&mut self) -> Option<(Channel<KeeperRequest>, Environment)> {
+        self.0.recv().await
+    }
+}
+
+/// Checks the peer's user and waits for its attach message. Handling one connection at a time is enough, because there
+/// is only one forager and a dead one's connection closes at once.
+async fn authenticate(env: &Env, stream: UnixStream) -> Option<(Channel<KeeperRequest>, Environment)> {
+    let peer = stream.peer_cred().ok()?;
+    if peer.uid() != geteuid().as_raw() {
+        tracing::warn!(user = peer.uid(), "refused a connection from another user's process");
+        return None;
+    }
+    read_attach(env, stream).await
+}
+
+/// Waits for the attach message. Returns `None` on any other message or a timeout.
+async fn read_attach(env: &Env, stream: impl ByteStream) -> Option<(Channel<KeeperRequest>, Environment)> {
+    let mut channel = Channel::open(env, stream);
+    match tokio::time::timeout(ATTACH_TIMEOUT, channel.next()).await {
+        Ok(Some(KeeperRequest::Attach { environment })) => Some((channel, environment)),
+        Ok(Some(_) | None) | Err(_) => None,
+    }
+}

@@ -1,0 +1,57 @@
+//! Sends log checkpoints, and the part of a log beyond the 64 KiB that protocol level 1 allows.
+
+use std::time::Duration;
+
+use antfarm_model::FeatureLevel;
+use antfarm_protocol::{AttemptRef, LARGEST_LOG_BYTES};
+
+use super::attempt::Attempt;
+use crate::keeper::protocol::KeeperEvent;
+
+/// The shortest time before a checkpoint, and between two.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A checkpoint rewrites the whole log, so larger logs get fewer.
+const CHECKPOINT_BYTES_PER_SECOND: usize = 32 << 10;
+
+/// The latest checkpoint of a log.
+pub(super) struct Checkpoint {
+    total: u64,
+    /// The earliest time for the next one, on the monotonic clock.
+    next_at: Duration,
+}
+
+impl Checkpoint {
+    pub(super) fn new(received_at: Duration) -> Self {
+        Self { total: 0, next_at: received_at + CHECKPOINT_INTERVAL }
+    }
+}
+
+impl Attempt {
+    /// A checkpoint, if one is due and the log has grown.
+    pub(super) fn take_checkpoint(&mut self, attempt: AttemptRef, now: Duration) -> Option<KeeperEvent> {
+        let log = self.log.buffer();
+        if !self.is_running() || now < self.checkpoint.next_at || log.total() == self.checkpoint.total {
+            return None;
+        }
+        let pause = Duration::from_secs((log.kept_bytes() / CHECKPOINT_BYTES_PER_SECOND) as u64);
+        self.checkpoint = Checkpoint { total: log.total(), next_at: now + pause.max(CHECKPOINT_INTERVAL) };
+        Some(KeeperEvent::LogCheckpoint { attempt, snapshot: log.snapshot(0) })
+    }
+
+    /// The messages that report the attempt's end. Empty while it is running.
+    pub(super) fn exit_events(
+        &self,
+        attempt: AttemptRef,
+        level: FeatureLevel,
+    ) -> impl Iterator<Item = KeeperEvent> + use<> {
+        let log = self.log.buffer();
+        let has_start = !self.is_running() && level >= FeatureLevel::V2 && log.kept_bytes() > LARGEST_LOG_BYTES;
+        let start = has_start.then(|| KeeperEvent::LogStart(log.snapshot(LARGEST_LOG_BYTES)));
+        let end = self.ended.clone().map(|ended| match ended.masked {
+            Some(on_masked) if level >= FeatureLevel::V3 => KeeperEvent::EndedMasked { attempt, ended, on_masked },
+            Some(_) | None => KeeperEvent::Ended { attempt, ended },
+        });
+        start.into_iter().chain(end)
+    }
+}

@@ -1,0 +1,51 @@
+//! Supervises one simulated attempt under the keeper.
+
+use std::sync::Arc;
+
+use antfarm_env::Env;
+use antfarm_protocol::AttemptRef;
+use tokio::sync::{mpsc, watch};
+
+use super::attempt::StopSchedule;
+use super::supervisor::Report;
+use crate::keeper::protocol::{Exit, ExitReport, Start};
+use crate::keeper::simulated::{ProgramCall, ProgramEnd, ProgramSimulator};
+use crate::process::ProcessMark;
+
+/// The signal that ends a simulated program as soon as it is stopped.
+const SIGTERM: i32 = 15;
+
+/// Runs a simulated program, and reports its start and end to the keeper server.
+pub(super) async fn supervise(
+    start: Start,
+    simulator: Arc<dyn ProgramSimulator>,
+    env: Env,
+    reports: mpsc::Sender<(AttemptRef, Report)>,
+    mut deadlines: watch::Receiver<StopSchedule>,
+) {
+    let attempt = start.attempt;
+    // A simulated program has no pid.
+    let program = ProcessMark { id: 0, started_ticks: start.mark };
+    let _ = reports.send((attempt, Report::Started(program))).await; // the keeper may have exited
+    let environment = start.environment.into_iter().collect();
+    let mut run = simulator.run(ProgramCall { command: start.command, environment, input: start.input });
+    let ended = loop {
+        let schedule = *deadlines.borrow_and_update();
+        let stop_in = schedule.deadlines().stop_at.saturating_sub(env.boot_time());
+        tokio::select! {
+            biased;
+            ProgramEnd { code, output } = &mut run => {
+                let output = output.into_bytes();
+                break ExitReport { output, ..ExitReport::without_output(Exit::Code(code), None) };
+            }
+            changed = deadlines.changed() => if changed.is_err() {
+                return; // the keeper was killed, which also kills the program
+            },
+            () = tokio::time::sleep(stop_in) => if schedule.deadlines().stop_at <= env.boot_time() {
+                break ExitReport::without_output(Exit::Signal(SIGTERM), Some(schedule.cause()));
+            },
+        }
+    };
+    drop(run);
+    let _ = reports.send((attempt, Report::Ended(ended))).await; // the keeper may have exited
+}

@@ -1,0 +1,290 @@
+//! Supervises consecutive attempts under one sentry, each from its start until none of its processes remains.
+
+mod kill_deadline;
+mod mask;
+mod pipes;
+
+use std::convert::Infallible;
+use std::ffi::CString;
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::OutputFormat;
+use antfarm_protocol::AttemptRef;
+use tokio::io::{AsyncWriteExt, Interest};
+use tokio::net::UnixStream;
+use tokio::net::unix::{ReadHalf, WriteHalf};
+use tokio::process::Child;
+use tokio::sync::{mpsc, oneshot, watch};
+
+use super::attempt::StopSchedule;
+use super::idle_sentries::IdleSentries;
+use super::orphans::Sentries;
+use super::work_dirs::WorkDirs;
+use crate::executor::Log;
+use crate::keeper::command::{SentryMark, sentry};
+use crate::keeper::descriptors::{DESCRIPTORS, send_with};
+use crate::keeper::frame::{encode, read};
+use crate::keeper::protocol::{
+    Environment, Exit, ExitReport, SIGKILL, SentryEvent, SentryRequest, Start, StartOptions,
+};
+use crate::process::ProcessMark;
+use mask::{Secrets, StreamEnd};
+use pipes::{Captured, Output, Pipes};
+
+/// The limit on captured standard output, whatever the forager requests, so that it fits into a frame.
+const MAX_OUTPUT_BYTES: usize = 4 << 20;
+
+/// How long to keep reading a program's pipes after all its processes have exited. Only an unrelated process that was
+/// passed a descriptor can still hold them open.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a sentry may take to exit after its final report before it is killed.
+const SENTRY_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// An event that an attempt's task sends to the keeper server.
+#[derive(Debug)]
+pub(super) enum Report {
+    /// The program has started.
+    Started(ProcessMark),
+    /// The attempt has ended, and none of its processes remains. This is the last event.
+    Ended(ExitReport),
+}
+
+/// The context in which an attempt is supervised.
+pub(super) struct Context {
+    pub(super) env: Env,
+    pub(super) work_dirs: WorkDirs,
+    pub(super) environment: Arc<Environment>,
+    pub(super) sentries: Sentries,
+    pub(super) idle_sentries: IdleSentries,
+    /// The mark for the sentry's environment. Only a sentry with the same mark may be reused.
+    pub(super) mark: SentryMark,
+    pub(super) reports: mpsc::Sender<(AttemptRef, Report)>,
+    pub(super) log: Arc<Log>,
+    pub(super) deadlines: watch::Receiver<StopSchedule>,
+    pub(super) options: StartOptions,
+}
+
+/// An attempt to run, with its context.
+pub(super) type Work = (Start, Context);
+
+/// A sentry process and its control connection.
+struct Sentry {
+    child: Child,
+    id: u32,
+    control: UnixStream,
+    /// Whether a message is partly written, so that the connection cannot carry another.
+    has_partial_request: bool,
+}
+
+/// A sentry's final report for an attempt.
+struct FinalReport {
+    exit: Exit,
+    stopped: bool,
+}
+
+/// Runs attempts one after another while the sentry can be reused. Reports each start to the keeper server, and each
+/// end once none of the attempt's processes remains.
+pub(super) async fn supervise(work: Work) {
+    let (mut next, mut sentry) = (Some(work), None);
+    while let Some((start, context)) = next {
+        let (sentries, idle_sentries, mark) = (context.sentries.clone(), context.idle_sentries.clone(), context.mark);
+        sentry = supervise_one(start, context, sentry).await;
+        let Some(reusable) = &mut sentry else { return };
+        next = idle_sentries.wait(mark).await;
+        // A sentry that died while idle had no program, so it left no orphans.
+        if next.is_none() || reusable.child.try_wait().is_ok_and(|ended| ended.is_some()) {
+            shut_down_idle(sentry.take(), &sentries).await;
+        }
+    }
+}
+
+/// Runs one attempt to its end. Returns the sentry if it can be reused.
+async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -> Option<Sentry> {
+    let (attempt, work_dirs, reports) = (start.attempt, context.work_dirs.clone(), context.reports.clone());
+    let (ended, reusable) = match work_dirs.take() {
+        Ok(folder) => {
+            let run = run(start, context, folder.path(), sentry).await;
+            work_dirs.give_back(folder).await;
+            run
+        }
+        Err(reason) => (ExitReport::not_started(reason, None), sentry),
+    };
+    // The receiver is dropped only when the keeper exits.
+    let _ = reports.send((attempt, Report::Ended(ended))).await;
+    reusable
+}
+
+async fn run(start: Start, context: Context, folder: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
+    let (pipes, ends) = match Pipes::open(context.options.rules.output == OutputFormat::Log) {
+        Ok(pipes) => pipes,
+        Err(error) => return (ExitReport::not_started(format!("cannot create its pipes: {error}"), None), sentry),
+    };
+    let mut sentry = match sentry.map_or_else(|| spawn(&context, folder), Ok) {
+        Ok(sentry) => sentry,
+        Err(error) => {
+            return (ExitReport::not_started(format!("its sentry could not be started: {error}"), None), None);
+        }
+    };
+    let secrets = start.environment.iter().filter(|(name, _)| context.options.secret_variables.contains(name));
+    let secrets = Secrets::new(secrets.map(|(_, value)| value.as_str()));
+    let limit = usize::try_from(start.output_bytes).unwrap_or(MAX_OUTPUT_BYTES).min(MAX_OUTPUT_BYTES);
+    let mut output = Output::new(limit, context.options.rules.output, &secrets);
+    let (gone, is_gone) = oneshot::channel();
+    let watch = async {
+        let last = watch(&mut sentry, ends, start, folder, &context).await;
+        // A sentry is not reused after a stop, because the keeper may be about to kill it.
+        let schedule = *context.deadlines.borrow();
+        let was_not_stopped =
+            last.as_ref().is_some_and(|last| !last.stopped) && schedule.allows(context.env.boot_time());
+        let is_reusable =
+            was_not_stopped && !sentry.has_partial_request && !matches!(context.mark, SentryMark::Attempt(_));
+        let reusable =
+            if is_reusable { Some(sentry) } else { shut_down(sentry, last.is_none(), &context.sentries).await };
+        // Reading the pipes may have finished already.
+        let _ = gone.send(());
+        (last, reusable)
+    };
+    let read = async {
+        let give_up = async {
+            let _ = is_gone.await;
+            tokio::time::sleep(DRAIN_TIMEOUT).await;
+        };
+        tokio::select! {
+            () = pipes.read(&secrets, &mut output, &context.log) => {}
+            () = give_up => {}
+        }
+    };
+    let ((last, reusable), ()) = tokio::join!(watch, read);
+    let schedule = *context.deadlines.borrow();
+    // A killed sentry sends no report. If the kill deadline has passed, the keeper killed it.
+    let was_due = context.env.boot_time() >= schedule.deadlines().kill_at;
+    let FinalReport { exit, stopped } = last.unwrap_or(FinalReport { exit: Exit::Unknown, stopped: was_due });
+    // The keeper or the forager may have killed the program while its sentry was paused.
+    let stopped = stopped || (was_due && exit == Exit::Signal(SIGKILL));
+    let end = if exit == Exit::Code(0) { StreamEnd::Complete } else { StreamEnd::MaybeCut };
+    let Captured { bytes: output, too_large, masked } = output.finish(end);
+    let (masked, log) = (masked.then_some(context.options.on_masked), context.log.bytes());
+    (ExitReport { exit, stopped: stopped.then(|| schedule.cause()), output, too_large, log, masked }, reusable)
+}
+
+/// Starts a sentry.
+fn spawn(context: &Context, folder: &Path) -> io::Result<Sentry> {
+    let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
+    ours.set_nonblocking(true)?;
+    let control = UnixStream::from_std(ours)?;
+    let mut command = sentry(folder, context.mark);
+    command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null());
+    // The command owns the sentry's end of the socket, and closes it when this function returns.
+    let child = command.spawn()?;
+    let id = child.id().unwrap_or_default();
+    context.sentries.add(id);
+    Ok(Sentry { child, id, control, has_partial_request: false })
+}
+
+/// Sends the sentry its program and deadlines, waits for its final report, and enforces the kill deadline if the sentry
+/// does not. Returns `None` if the sentry exits without a report.
+async fn watch(
+    sentry: &mut Sentry,
+    pipes: [OwnedFd; DESCRIPTORS],
+    start: Start,
+    folder: &Path,
+    context: &Context,
+) -> Option<FinalReport> {
+    let (reader, writer) = sentry.control.split();
+    tokio::select! {
+        last = receive(reader, start.attempt, context) => last,
+        never = send((writer, &mut sentry.has_partial_request), pipes, start, folder, context) => match never {},
+        never = kill_deadline::enforce(sentry.id, context.env.clone(), context.deadlines.clone()) => match never {},
+    }
+}
+
+async fn receive(mut control: ReadHalf<'_>, attempt: AttemptRef, context: &Context) -> Option<FinalReport> {
+    loop {
+        match read(&mut control).await {
+            Ok(Some(SentryEvent::Started(program))) => {
+                let _ = context.reports.send((attempt, Report::Started(program))).await;
+            }
+            Ok(Some(SentryEvent::Ended { exit, stopped })) => return Some(FinalReport { exit, stopped }),
+            Ok(None) | Err(_) => return None,
+        }
+    }
+}
+
+/// Sends the start message, then each change of the deadlines. Never returns; `receive` detects a dead sentry.
+async fn send(
+    (mut control, has_partial_request): (WriteHalf<'_>, &mut bool),
+    pipes: [OwnedFd; DESCRIPTORS],
+    start: Start,
+    folder: &Path,
+    context: &Context,
+) -> Infallible {
+    let mut deadlines = context.deadlines.clone();
+    // No variable is dropped here, because the forager's names and values contain no NUL.
+    let own = start.environment.into_iter();
+    let own = own.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?)));
+    let first = SentryRequest::Start {
+        command: start.command,
+        environment: context.environment.iter().cloned().chain(own).collect(),
+        folder: context.options.cwd.as_deref().unwrap_or(folder).to_owned(),
+        input: start.input,
+        guarded: start.guarded,
+        deadlines: deadlines.borrow_and_update().deadlines(),
+    };
+    if send_start(&mut control, pipes, first).await.is_ok() {
+        while deadlines.changed().await.is_ok() {
+            let request = SentryRequest::Deadlines(deadlines.borrow_and_update().deadlines());
+            let Ok(frame) = encode(&request) else { break };
+            *has_partial_request = true;
+            if control.write_all(&frame).await.is_err() {
+                break;
+            }
+            *has_partial_request = false;
+        }
+    }
+    std::future::pending().await
+}
+
+/// Sends the start message with the write ends of the pipes, and closes the keeper's copies of them.
+async fn send_start(
+    control: &mut WriteHalf<'_>,
+    pipes: [OwnedFd; DESCRIPTORS],
+    first: SentryRequest,
+) -> io::Result<()> {
+    let frame = encode(&first).map_err(io::Error::other)?;
+    drop(first);
+    let socket = control.as_ref();
+    let ends = pipes.each_ref().map(AsFd::as_fd);
+    let sent = socket.async_io(Interest::WRITABLE, || send_with(socket, &frame, ends)).await?;
+    drop(pipes);
+    control.write_all(&frame[sent..]).await
+}
+
+/// Shuts down an idle sentry.
+async fn shut_down_idle(sentry: Option<Sentry>, sentries: &Sentries) {
+    if let Some(sentry) = sentry {
+        shut_down(sentry, false, sentries).await;
+    }
+}
+
+/// Waits for a sentry to exit, killing it if necessary. If it was lost, also kills the orphans that it left.
+async fn shut_down(sentry: Sentry, is_lost: bool, sentries: &Sentries) -> Option<Sentry> {
+    let Sentry { mut child, id, control, .. } = sentry;
+    // Closing the connection makes the sentry exit.
+    drop(control);
+    if is_lost || tokio::time::timeout(SENTRY_EXIT_TIMEOUT, child.wait()).await.is_err() {
+        // Fails only if the sentry has already exited.
+        let _ = child.kill().await;
+    }
+    sentries.remove(id);
+    if is_lost {
+        sentries.kill_orphans().await;
+    }
+    None
+}

@@ -1,0 +1,194 @@
+//! Tests of the keeper server: idle exit, leases, suspension and report batching.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use antfarm_env::{Environment, SystemEnvironment, Task};
+use antfarm_model::{Fence, GraphNo, NodeNo};
+use tokio::net::UnixStream;
+
+use super::*;
+
+/// Clocks that the test advances manually. Spawned tasks never run.
+#[derive(Clone, Default)]
+struct Clocks {
+    monotonic_ms: Arc<AtomicU64>,
+    suspended_ms: Arc<AtomicU64>,
+}
+
+impl Environment for Clocks {
+    fn monotonic(&self) -> Duration {
+        Duration::from_millis(self.monotonic_ms.load(Ordering::Relaxed))
+    }
+
+    fn boot_time(&self) -> Duration {
+        self.monotonic() + Duration::from_millis(self.suspended_ms.load(Ordering::Relaxed))
+    }
+
+    fn wall_ms(&self) -> u64 {
+        0
+    }
+
+    fn random(&self) -> u64 {
+        0
+    }
+
+    fn spawn(&self, _: Task) {}
+}
+
+impl Clocks {
+    fn pass(&self, time: Duration) {
+        let ms = u64::try_from(time.as_millis()).expect("a test is short");
+        self.monotonic_ms.fetch_add(ms, Ordering::Relaxed);
+    }
+}
+
+fn server() -> (Server, Clocks) {
+    let clocks = Clocks::default();
+    clocks.pass(Duration::from_hours(1));
+    let backend = Backend::Programs { work_dirs: WorkDirs::new("/nowhere".into()), mark: 2 };
+    (Server::new(Env::new(clocks.clone()), backend), clocks)
+}
+
+fn attempt() -> AttemptRef {
+    AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 0, fence: Fence(3) }
+}
+
+fn start(guarded: bool) -> KeeperRequest {
+    start_of(attempt(), guarded)
+}
+
+fn start_of(attempt: AttemptRef, guarded: bool) -> KeeperRequest {
+    let (command, environment) = (vec!["/bin/true".to_owned()], Vec::new());
+    let start = Start { attempt, mark: 1, guarded, command, environment, input: "null".into(), output_bytes: 1_000 };
+    KeeperRequest::Start(start)
+}
+
+fn lease(server: &Server, length: Duration) -> KeeperRequest {
+    KeeperRequest::Lease(Deadlines {
+        stop_at: server.env.boot_time() + length,
+        kill_at: server.env.boot_time() + 2 * length,
+    })
+}
+
+fn ended(server: &Server) -> Option<&ExitReport> {
+    server.attempts[&attempt()].ended.as_ref()
+}
+
+#[test]
+fn idle_keeper_exits_only_after_the_idle_timeout() {
+    let (mut server, clocks) = server();
+    assert!(!server.is_done());
+    clocks.pass(IDLE_TIMEOUT / 2);
+    assert!(!server.is_done());
+    clocks.pass(IDLE_TIMEOUT / 2);
+    assert!(server.is_done());
+}
+
+#[test]
+fn keeper_stays_alive_until_its_results_are_acknowledged() {
+    let (mut server, clocks) = server();
+    server.handle_request(start(false));
+    clocks.pass(100 * IDLE_TIMEOUT);
+    assert!(!server.is_done(), "it runs");
+    server.report(attempt(), Report::Ended(ExitReport::not_started("it is a test".into(), None)));
+    clocks.pass(100 * IDLE_TIMEOUT);
+    assert!(!server.is_done(), "its end is not told");
+    server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
+    assert!(!server.is_done());
+    clocks.pass(IDLE_TIMEOUT);
+    assert!(server.is_done());
+}
+
+#[tokio::test]
+async fn attached_keeper_exits_only_on_request_and_with_no_running_program() {
+    let (mut server, clocks) = server();
+    let (ours, _theirs) = UnixStream::pair().expect("a machine has sockets");
+    server.attach(Channel::open(&Env::new(SystemEnvironment::current()), ours), Vec::new());
+    clocks.pass(100 * IDLE_TIMEOUT);
+    assert!(!server.is_done());
+    server.handle_request(start(false));
+    server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
+    server.handle_request(KeeperRequest::Shutdown);
+    assert!(!server.is_done(), "what runs cannot be forgotten");
+    server.report(attempt(), Report::Ended(ExitReport::not_started("it is a test".into(), None)));
+    assert!(server.is_done());
+}
+
+#[test]
+fn guarded_attempt_needs_a_lease_and_no_attempt_starts_twice() {
+    let (mut server, clocks) = server();
+    server.handle_request(start(true));
+    assert_eq!(ended(&server).and_then(|ended| ended.stopped), Some(StopCause::Interrupted));
+    server.handle_request(lease(&server, Duration::from_secs(1)));
+    server.handle_request(start(true));
+    assert!(ended(&server).is_some(), "what has ended is not started again");
+    server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
+    server.handle_request(start(true));
+    assert!(ended(&server).is_none());
+    clocks.pass(Duration::from_secs(1));
+    server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
+    assert!(server.attempts.contains_key(&attempt()), "what runs cannot be forgotten");
+}
+
+#[test]
+fn suspension_revokes_the_lease_until_the_next_grant() {
+    let (mut server, clocks) = server();
+    server.handle_request(lease(&server, Duration::from_hours(1)));
+    server.handle_request(start(true));
+    let deadlines = |server: &Server| server.attempts[&attempt()].deadlines();
+    server.check_suspension();
+    assert_eq!(deadlines(&server), server.lease);
+    clocks.suspended_ms.store(1_000, Ordering::Relaxed);
+    server.check_suspension();
+    assert_eq!((deadlines(&server), server.lease), (Deadlines::PAST, Deadlines::PAST));
+    server.handle_request(lease(&server, Duration::from_hours(1)));
+    server.check_suspension();
+    assert!(
+        deadlines(&server).stop_at > server.env.boot_time(),
+        "a sentry that was asked to end does not go on all the same"
+    );
+}
+
+#[test]
+fn exit_report_is_delayed_only_if_others_run_and_no_stop_was_requested() {
+    let (mut server, clocks) = server();
+    let [one, two, three] = [1, 2, 3].map(|fence| AttemptRef { fence: Fence(fence), ..attempt() });
+    let end = |server: &mut Server, attempt| {
+        server.report(attempt, Report::Ended(ExitReport::not_started("it is a test".into(), None)));
+        server.send_exits();
+        server.exit_batch.due_in(server.env.monotonic())
+    };
+    for attempt in [one, two, three] {
+        server.handle_request(start_of(attempt, false));
+    }
+    clocks.pass(Duration::from_millis(80));
+    assert_eq!(end(&mut server, one), Some(Duration::from_millis(10)));
+    clocks.pass(Duration::from_millis(10));
+    server.send_exits();
+    assert_eq!(server.exit_batch.due_in(server.env.monotonic()), None, "it is told");
+    server.handle_request(KeeperRequest::Stop { attempt: two, grace_ms: 1_000, cause: StopCause::Cancelled });
+    assert_eq!(end(&mut server, two), None, "somebody waits for it");
+    assert_eq!(end(&mut server, three), None, "no other runs");
+}
+
+#[test]
+fn disconnect_grace_extends_a_running_attempt_but_allows_no_start() {
+    let (mut server, clocks) = server();
+    let second = Duration::from_secs(1);
+    let with_grace = |attempt| {
+        let KeeperRequest::Start(start) = start_of(attempt, true) else { unreachable!() };
+        KeeperRequest::StartWithGrace { start, grace_ms: 60_000 }
+    };
+    server.handle_request(lease(&server, second));
+    server.handle_request(with_grace(attempt()));
+    for _ in 0..2 {
+        assert_eq!(server.attempts[&attempt()].deadlines().kill_at, server.lease.kill_at + 60 * second);
+        server.handle_request(lease(&server, 2 * second));
+    }
+    clocks.pass(2 * second);
+    let late = AttemptRef { index: 1, ..attempt() };
+    server.handle_request(with_grace(late));
+    assert!(!server.attempts[&late].is_running());
+    server.handle_request(KeeperRequest::Lease(Deadlines::PAST));
+    assert_eq!(server.attempts[&attempt()].deadlines(), Deadlines::PAST);
+}

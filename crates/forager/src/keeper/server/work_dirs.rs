@@ -1,0 +1,199 @@
+//! Working directories of attempts. A directory that its attempt left untouched is reused for the next one.
+//!
+//! Creating and removing a directory is expensive. Some file systems scan recently deleted inodes on each allocation
+//! (ext4 without a journal does), or wait for the disk on each removal.
+
+use std::fs::{self, Metadata};
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::remove_tree::remove_tree;
+
+/// The maximum number of free directories kept for reuse.
+const MAX_FREE: usize = 256;
+
+/// The pool of working directories in a data directory. Clones share it.
+#[derive(Debug, Clone)]
+pub(super) struct WorkDirs(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    parent: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Empty directories that are free for reuse.
+    free: Vec<WorkDir>,
+    /// The number of the most recently created directory.
+    last: u64,
+}
+
+/// An empty working directory for one attempt.
+#[derive(Debug)]
+pub(super) struct WorkDir {
+    path: PathBuf,
+    created: Stamp,
+}
+
+/// The metadata that changes when a directory or its contents are modified.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Stamp {
+    device: u64,
+    inode: u64,
+    mode: u32,
+    owner: (u32, u32),
+    changed: (i64, i64),
+}
+
+impl WorkDirs {
+    /// Creates a pool in `folder`. Existing entries are never used.
+    pub(super) fn new(folder: PathBuf) -> Self {
+        Self(Arc::new(Inner { parent: folder, state: Mutex::default() }))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns an empty directory, which the caller must give back. The error is a message for the user.
+    pub(super) fn take(&self) -> Result<WorkDir, String> {
+        let mut state = self.lock();
+        if let Some(free) = state.free.pop() {
+            return Ok(free);
+        }
+        loop {
+            state.last += 1;
+            let path = self.0.parent.join(state.last.to_string());
+            match WorkDir::create(path.clone()) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {} // left by a previous keeper
+                created => {
+                    return created
+                        .map_err(|error| format!("cannot create its working directory {}: {error}", path.display()));
+                }
+            }
+        }
+    }
+
+    /// Reuses or removes a directory once its attempt has no processes left.
+    pub(super) async fn give_back(&self, folder: WorkDir) {
+        if folder.is_untouched() {
+            let mut state = self.lock();
+            if state.free.len() < MAX_FREE {
+                return state.free.push(folder);
+            }
+        }
+        remove_tree(&folder.path).await;
+    }
+
+    /// Removes the free directories.
+    pub(super) fn remove_free(&self) {
+        for folder in std::mem::take(&mut self.lock().free) {
+            // If another process has written into it, the next forager removes it at startup.
+            let _ = fs::remove_dir(&folder.path);
+        }
+    }
+}
+
+impl WorkDir {
+    fn create(path: PathBuf) -> io::Result<Self> {
+        fs::create_dir(&path)?;
+        let created = Stamp::of(&fs::symlink_metadata(&path)?);
+        Ok(Self { path, created })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Whether the directory is still empty, with the same inode, mode, owner and change time.
+    fn is_untouched(&self) -> bool {
+        let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Stamp::of(&now) == self.created);
+        // The change time is coarse, so it can miss a write in the clock tick of the creation.
+        is_same && fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none())
+    }
+}
+
+impl Stamp {
+    fn of(folder: &Metadata) -> Self {
+        Self {
+            device: folder.dev(),
+            inode: folder.ino(),
+            mode: folder.mode(),
+            owner: (folder.uid(), folder.gid()),
+            changed: (folder.ctime(), folder.ctime_nsec()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    use super::*;
+
+    /// Whether a directory is reused after `touch`. Also checks that the next attempt's directory is empty and usable.
+    async fn is_reused_after(touch: impl FnOnce(&Path)) -> bool {
+        let parent = tempfile::tempdir().expect("a temporary folder");
+        let work_dirs = WorkDirs::new(parent.path().to_owned());
+        let first = work_dirs.take().expect("it can be made");
+        let path = first.path().to_owned();
+        touch(&path);
+        work_dirs.give_back(first).await;
+        let next = work_dirs.take().expect("it can be made");
+        let metadata = fs::symlink_metadata(next.path()).expect("it is there");
+        assert!(metadata.is_dir() && metadata.mode() & 0o700 == 0o700, "{metadata:?}");
+        assert_eq!(fs::read_dir(next.path()).expect("it is a folder").count(), 0);
+        let is_same = next.path() == path;
+        assert!(is_same || fs::symlink_metadata(path).is_err(), "what is not handed on is removed");
+        is_same
+    }
+
+    #[tokio::test]
+    async fn directory_is_reused_only_if_untouched() {
+        assert!(is_reused_after(|_| {}).await);
+        let touches: [fn(&Path); 6] = [
+            |path| fs::write(path.join("file"), "left").expect("it can be written"),
+            |path| fs::create_dir_all(path.join("a/b")).expect("it can be made"),
+            |path| fs::set_permissions(path, Permissions::from_mode(0o500)).expect("it is ours"),
+            |path| fs::remove_dir(path).expect("it is empty"),
+            |path| {
+                fs::remove_dir(path).expect("it is empty");
+                fs::write(path, "a file").expect("the name is free");
+            },
+            |path| {
+                fs::remove_dir(path).expect("it is empty");
+                symlink(".", path).expect("the name is free");
+            },
+        ];
+        for (number, touch) in touches.into_iter().enumerate() {
+            assert!(!is_reused_after(touch).await, "touch {number}");
+        }
+    }
+
+    #[tokio::test]
+    async fn remove_spare_deletes_all_free_directories() {
+        let parent = tempfile::tempdir().expect("a temporary folder");
+        let left = || fs::read_dir(parent.path()).expect("it is a folder").count();
+        let work_dirs = WorkDirs::new(parent.path().to_owned());
+        let [one, two] = [(); 2].map(|()| work_dirs.take().expect("it can be made"));
+        work_dirs.give_back(one).await;
+        work_dirs.give_back(two).await;
+        assert_eq!(left(), 2);
+        work_dirs.remove_free();
+        assert_eq!(left(), 0);
+    }
+
+    #[test]
+    fn directories_of_a_previous_keeper_are_not_reused() {
+        let parent = tempfile::tempdir().expect("a temporary folder");
+        fs::create_dir_all(parent.path().join("1/old")).expect("it can be made");
+        fs::write(parent.path().join("2"), "old").expect("it can be written");
+        let folder = WorkDirs::new(parent.path().to_owned()).take().expect("it can be made");
+        assert_eq!(folder.path(), parent.path().join("3"));
+    }
+}

@@ -1,0 +1,131 @@
+//! Pins a process with a pidfd, so that a signal reaches the process that was inspected.
+
+use std::io;
+use std::os::fd::OwnedFd;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal, test_kill_process};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+
+use crate::process::proc_files::{listed_children, status};
+use crate::process::{Backoff, ProcessMark};
+
+/// A process pinned by a pidfd. Its pid cannot be reused until it has exited.
+#[derive(Debug)]
+pub(crate) struct PinnedProcess {
+    id: u32,
+    descriptor: OwnedFd,
+}
+
+impl PinnedProcess {
+    /// Pins the process that currently has this pid. Returns `None` if there is none or it has exited.
+    pub(crate) fn open(id: u32) -> io::Result<Option<Self>> {
+        let Some(pid) = pid(id) else { return Ok(None) };
+        match pidfd_open(pid, PidfdFlags::empty()) {
+            Ok(descriptor) => Ok(Some(Self { id, descriptor }).filter(|pinned| !pinned.has_ended())),
+            // Depending on the kernel, an id that names only a thread or a group causes one of the last two.
+            Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Pins the marked process. Returns `None` if it has exited, and an error if the pid's owner cannot be identified.
+    pub(crate) fn marked(mark: ProcessMark) -> io::Result<Option<Self>> {
+        let Some(pinned) = Self::open(mark.id)? else { return Ok(None) };
+        match status(mark.id)?.filter(|_| mark.started_ticks != ProcessMark::UNKNOWN_START) {
+            // The status is that of the held process only if it still runs after the read.
+            _ if pinned.has_ended() => Ok(None),
+            Some(status) => Ok((status.started_ticks == mark.started_ticks).then_some(pinned)),
+            // The id now belongs to another user.
+            None if pid(mark.id).map(test_kill_process) == Some(Err(Errno::PERM)) => Ok(None),
+            None => Err(io::Error::other(format!("process {} is running and cannot be identified", mark.id))),
+        }
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.id
+    }
+
+    /// Whether all its threads are known to have exited, reaped or not.
+    pub(crate) fn has_ended(&self) -> bool {
+        let mut polled = [PollFd::new(&self.descriptor, PollFlags::IN)];
+        let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
+        poll(&mut polled, Some(&no_wait)).is_ok_and(|ready| ready > 0)
+    }
+
+    /// Waits until the process has exited.
+    pub(crate) async fn ended(&self) {
+        let mut backoff = Backoff::new();
+        while self.readable().await.is_err() && !self.has_ended() {
+            tokio::time::sleep(backoff.next()).await;
+        }
+    }
+
+    async fn readable(&self) -> io::Result<()> {
+        let copy = self.descriptor.try_clone()?;
+        #[expect(
+            deprecated,
+            reason = "its successor is unsafe, for types that do not own their descriptor; this one does"
+        )]
+        let copy = AsyncFd::with_interest(copy, Interest::READABLE)?;
+        copy.readable().await.map(drop)
+    }
+
+    /// Whether the process is running, and is a child of `parent`.
+    pub(crate) fn is_child_of(&self, parent: &Self) -> io::Result<bool> {
+        Ok(self.has_parent(parent.id)? && !parent.has_ended())
+    }
+
+    /// Whether the process is running, and is a child of the process that currently has this pid.
+    pub(super) fn has_parent(&self, parent: u32) -> io::Result<bool> {
+        let is_child = match status(self.id)? {
+            Some(status) => status.parent == parent,
+            None => listed_children(parent)?.contains(&self.id),
+        };
+        Ok(is_child && !self.has_ended())
+    }
+
+    /// Sends SIGCONT, which resumes a paused process.
+    pub(crate) fn resume(&self) {
+        self.signal(Signal::CONT);
+    }
+
+    /// Sends SIGKILL. This has no effect if the process has exited.
+    pub(crate) fn kill(&self) {
+        self.signal(Signal::KILL);
+    }
+
+    fn signal(&self, signal: Signal) {
+        if let Err(error) = pidfd_send_signal(&self.descriptor, signal)
+            && error != Errno::SRCH
+        {
+            tracing::warn!(process = self.id, %error, "a process could not be signalled");
+        }
+    }
+}
+
+fn pid(id: u32) -> Option<Pid> {
+    i32::try_from(id).ok().and_then(Pid::from_raw)
+}
+
+/// Whether any thread of a process runs.
+#[cfg(test)]
+pub(crate) fn is_running(id: u32) -> bool {
+    PinnedProcess::open(id).expect("a pidfd can be opened").is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_start_time_does_not_prove_an_exit() {
+        let own = ProcessMark::of(std::process::id()).expect("this process runs");
+        let find = |started_ticks| PinnedProcess::marked(ProcessMark { started_ticks, ..own });
+        assert!(matches!(find(own.started_ticks), Ok(Some(_))));
+        assert!(matches!(find(own.started_ticks + 1), Ok(None)));
+        assert!(find(ProcessMark::UNKNOWN_START).is_err());
+    }
+}

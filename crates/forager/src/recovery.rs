@@ -1,0 +1,81 @@
+//! Recovery after a restart. Attempts that the keeper still has continue; the others have an unknown outcome.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+use antfarm_protocol::{AttemptRef, Outcome};
+
+use crate::error::StartError;
+use crate::journal::{Journal, JournalState, OpenAttempt};
+use crate::keeper::{Connection, KeeperError, KeeperKind};
+use crate::process::Leftover;
+use crate::remove_tree::{make_writable, remove_tree};
+use crate::report::Report;
+
+/// Keeps in `journaled.open` the attempts that the keeper has, running or ended. Every other started attempt is
+/// journaled as interrupted, after its remaining processes have been killed.
+pub(crate) async fn recover(
+    journal: &mut Journal,
+    journaled: &mut JournalState,
+    (keeper_kind, found): (&KeeperKind, Option<&Connection>),
+    data: &Path,
+    rebooted: bool,
+) -> Result<(), StartError> {
+    let held = held(found);
+    let open = std::mem::take(&mut journaled.open);
+    let (open, lost): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        open.into_iter().partition(|(attempt, _)| held.contains(attempt));
+    journaled.open = open;
+    // After a reboot no process remains, and the journaled pids belong to unrelated processes.
+    if !rebooted {
+        kill_lost(keeper_kind, &lost, found.is_none().then_some(data)).await?;
+    }
+    if !lost.is_empty() {
+        tracing::warn!(attempts = lost.len(), "attempts of a previous forager process were interrupted");
+    }
+    for attempt in lost.into_keys() {
+        let report = Report::result(attempt, Outcome::Interrupted);
+        journal.append_report_synced(report.clone())?;
+        journaled.reports.insert(attempt, report);
+    }
+    Ok(journal.commit()?)
+}
+
+/// The attempts that are running under the keeper, but are not open in the journal.
+pub(crate) fn unjournaled(journaled: &JournalState, found: Option<&Connection>) -> Vec<AttemptRef> {
+    let running = found.iter().flat_map(|found| &found.inventory.held).filter(|held| !held.has_ended);
+    running.map(|held| held.attempt).filter(|attempt| !journaled.open.contains_key(attempt)).collect()
+}
+
+/// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
+pub(crate) async fn prepare_work_dir(folder: &Path, found: Option<&Connection>) -> io::Result<()> {
+    tokio::fs::create_dir_all(folder).await?;
+    // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.
+    let _ = make_writable(folder);
+    if found.is_some() {
+        return Ok(());
+    }
+    let mut entries = tokio::fs::read_dir(folder).await?;
+    while let Some(entry) = entries.next_entry().await? {
+        remove_tree(&entry.path()).await;
+    }
+    Ok(())
+}
+
+fn held(found: Option<&Connection>) -> BTreeSet<AttemptRef> {
+    found.iter().flat_map(|found| &found.inventory.held).map(|held| held.attempt).collect()
+}
+
+async fn kill_lost(
+    keeper_kind: &KeeperKind,
+    lost: &BTreeMap<AttemptRef, OpenAttempt>,
+    gone: Option<&Path>,
+) -> Result<(), KeeperError> {
+    let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();
+    let processes = keeper_kind.kill_leftovers(&left, gone).await?;
+    if processes > 0 {
+        tracing::warn!(processes, "killed processes left running by a previous forager process");
+    }
+    Ok(())
+}

@@ -1,0 +1,208 @@
+//! Keeps a session open with one queen, and reconnects with backoff.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use antfarm_env::{Env, Net};
+use antfarm_model::{FeatureLevel, TokenSecret};
+use antfarm_planted::{Bug, planted};
+use antfarm_protocol::{Extension, Goodbye};
+use tokio::sync::{Notify, mpsc, oneshot};
+
+use crate::config::QueenAddress;
+use crate::session::pump::{Pump, pump};
+use crate::session::reachability::Reachability;
+use crate::session::socket::{ConnectError, Connection, connect};
+use crate::session::watchdog::Watchdog;
+use crate::session::{Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
+
+/// The initial reconnect delay, which doubles after each failure.
+const MIN_BACKOFF: Duration = Duration::from_millis(50);
+
+/// The maximum reconnect delay.
+const MAX_BACKOFF: Duration = Duration::from_secs(2);
+
+/// The timeout for opening a connection, including its handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// If a connection attempt is still pending after these delays, another one starts in parallel.
+const OVERLAP_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
+
+/// The time limit for opening a replacement, which must get several tries within a lease.
+const REPLACE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The shortest pause between two tries to replace a connection.
+const REPLACE_PAUSE: Duration = Duration::from_millis(200);
+
+/// A session that lasted this long resets the reconnect delay.
+const STABLE_AFTER: Duration = Duration::from_secs(1);
+
+/// The state that all connection tasks of a forager share.
+pub(crate) struct Context {
+    pub(crate) env: Env,
+    pub(crate) net: Net,
+    /// Sent instead of a certificate by the canary of a drill.
+    pub(crate) canary_token: Option<TokenSecret>,
+    /// The channel to the event loop.
+    pub(crate) events: mpsc::Sender<Event>,
+    /// The largest frame, in bytes.
+    pub(crate) frame_bytes: usize,
+    /// The number of the next session.
+    pub(crate) next: AtomicU64,
+    /// Notified to make tasks that are backing off retry at once.
+    pub(crate) retry_now: Notify,
+    /// The highest protocol level to offer.
+    pub(crate) level: FeatureLevel,
+    /// The first message of every session, if the forager has labels.
+    pub(crate) labels: Option<Extension>,
+    /// The last message of every session, once the forager has stopped cleanly.
+    pub(crate) goodbye: OnceLock<Goodbye>,
+    /// The connection results of all addresses.
+    pub(crate) reachability: Mutex<Reachability>,
+}
+
+impl Context {
+    fn reachability(&self) -> MutexGuard<'_, Reachability> {
+        self.reachability.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn report_failure(&self, address: &QueenAddress, cause: String) {
+        tracing::debug!(queen = %address, %cause, "no session");
+        if let Some(causes) = self.reachability().failed(address.as_str(), cause, self.env.monotonic()) {
+            tracing::warn!("cannot reach any queen, retrying: {causes}");
+        }
+    }
+}
+
+/// Counts a session as open until dropped, which also happens when its task is cancelled.
+struct OpenSession<'a> {
+    context: &'a Context,
+    opened_at: Duration,
+    was_stable: bool,
+}
+
+impl<'a> OpenSession<'a> {
+    fn new(address: &QueenAddress, context: &'a Context) -> Self {
+        if context.reachability().opened() {
+            tracing::info!(queen = %address, "connected to a queen");
+        }
+        Self { context, opened_at: context.env.monotonic(), was_stable: true }
+    }
+
+    /// Returns whether the session lasted long enough to count as stable.
+    fn close(mut self) -> bool {
+        self.was_stable = self.context.env.monotonic().saturating_sub(self.opened_at) >= STABLE_AFTER;
+        self.was_stable
+    }
+}
+
+impl Drop for OpenSession<'_> {
+    fn drop(&mut self) {
+        self.context.reachability().closed(self.was_stable);
+    }
+}
+
+/// The handle to the connection task of one address. Dropping it stops the task.
+#[derive(Debug)]
+pub(crate) struct Connector {
+    _stop: oneshot::Sender<()>,
+}
+
+impl Connector {
+    /// Starts the task that keeps a session open with the queen at `address`.
+    pub(crate) fn open(address: QueenAddress, context: Arc<Context>) -> Self {
+        let (end, ended) = oneshot::channel();
+        let env = context.env.clone();
+        env.spawn(async move {
+            tokio::select! {
+                biased;
+                _ = ended => {}
+                () = context.events.closed() => {}
+                () = reconnect_forever(&address, &context) => {}
+            }
+        });
+        Self { _stop: end }
+    }
+}
+
+/// Reconnects forever. There is at most one session at a time.
+async fn reconnect_forever(address: &QueenAddress, context: &Context) {
+    let mut wait = MIN_BACKOFF;
+    loop {
+        match tokio::time::timeout(CONNECT_TIMEOUT, connect_overlapping(address, context)).await {
+            Ok(Ok(mut connection)) => {
+                let session = OpenSession::new(address, context);
+                while let Some(replacement) = serve(connection, address, context).await {
+                    connection = replacement;
+                }
+                if session.close() {
+                    wait = MIN_BACKOFF;
+                } else {
+                    context.report_failure(
+                        address,
+                        "the session closed immediately (a refusal is logged once, above)".to_owned(),
+                    );
+                }
+            }
+            Ok(Err(error)) => context.report_failure(address, error.to_string()),
+            Err(_) => context.report_failure(address, "the connection timed out".to_owned()),
+        }
+        let jitter = if planted(Bug::NoJitter) { wait / 2 } else { context.env.jitter(wait / 2) };
+        // An early retry does not reset the backoff.
+        let _ = tokio::time::timeout(wait / 2 + jitter, context.retry_now.notified()).await;
+        wait = (wait * 2).min(MAX_BACKOFF);
+    }
+}
+
+/// Returns the first result of overlapping tries. A queen that loses power during a handshake never answers it, and
+/// waiting that out could cost the lease. A try over a slow link is left to finish.
+async fn connect_overlapping(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
+    let after = async |delay| {
+        tokio::time::sleep(delay).await;
+        Box::pin(connect(address, context)).await
+    };
+    tokio::select! {
+        biased;
+        result = connect(address, context) => result,
+        result = after(OVERLAP_AFTER[0]) => result,
+        result = after(OVERLAP_AFTER[1]) => result,
+    }
+}
+
+/// Runs a session. Returns the connection that replaces it, if it stalled.
+async fn serve(connection: Connection, address: &QueenAddress, context: &Context) -> Option<Connection> {
+    let Connection { socket, cluster, level, watchdog } = connection;
+    let session = SessionNo(context.next.fetch_add(1, Ordering::Relaxed));
+    let (messages, queue) = mpsc::channel(OUTGOING_MESSAGES);
+    let (extensions, extension_queue) = mpsc::channel(OUTGOING_EXTENSIONS);
+    let outgoing = Outgoing { messages, extensions };
+    let opened = Event::Opened { session, address: address.clone(), cluster, outgoing };
+    context.events.send(opened).await.ok()?;
+    let replacement = tokio::select! {
+        biased;
+        reason = pump(socket, Pump { session, level, watchdog: &watchdog, context }, queue, extension_queue) => {
+            tracing::debug!(queen = %address, %reason, "a session has ended");
+            None
+        }
+        replacement = replace_when_stalled(&watchdog, address, context) => Some(replacement),
+    };
+    context.events.send(Event::Closed { session }).await.ok()?;
+    replacement
+}
+
+/// Opens a replacement for a stalled connection. The old one is kept until that works, since it may still recover
+/// first if the queen or the whole link is down.
+async fn replace_when_stalled(watchdog: &Watchdog, address: &QueenAddress, context: &Context) -> Connection {
+    loop {
+        watchdog.stalled().await;
+        if let Ok(Ok(connection)) = tokio::time::timeout(REPLACE_TIMEOUT, connect(address, context)).await
+            && watchdog.is_stalled()
+        {
+            tracing::warn!(queen = %address, "the queen is not responding; replacing the connection");
+            connection.watchdog.ignore_hellos();
+            return connection;
+        }
+        tokio::time::sleep(REPLACE_PAUSE + context.env.jitter(REPLACE_PAUSE)).await;
+    }
+}

@@ -16,15 +16,15 @@ use antfarm_model::MemberId;
 use crate::error::Failure;
 use crate::levels::agree_on_initial;
 use crate::member::Member;
-use crate::transport::{Context, Door, Peers, Purpose, Refusal, Request, Response, StatusV1, knock};
+use crate::transport::{Context, JoinResponse, Peers, Purpose, Refusal, Request, Response, StatusV1, try_join};
 
-const ASK_WITHIN: Duration = Duration::from_millis(500);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Interval between status polls during bootstrap.
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Interval between a joining replica's polls of its `join` addresses.
-const KNOCK_EVERY: Duration = Duration::from_millis(500);
+const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The Raft operations that bootstrapping and joining need.
 pub(crate) trait Initialise: Send + Sync {
@@ -52,23 +52,23 @@ pub(crate) struct Joining {
 impl Joining {
     /// Returns once the replica is initialised or has stopped. Fails if the cluster refuses it.
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
-        let mut told = false;
+        let mut has_warned = false;
         while replica.is_initialised().await == Some(false) {
             let mut silent = Vec::new();
             for address in &self.addresses {
-                match knock(&self.context, address).await {
-                    Door::Open => {}
-                    Door::Shut(Refusal::Removed(_)) => return Err(Failure::Removed),
-                    Door::Shut(refusal) => {
+                match try_join(&self.context, address).await {
+                    JoinResponse::Accepted => {}
+                    JoinResponse::Refused(Refusal::Removed(_)) => return Err(Failure::Removed),
+                    JoinResponse::Refused(refusal) => {
                         return Err(Failure::NotTaken { address: address.clone(), reason: refusal.to_string() });
                     }
-                    Door::Nobody(why) => silent.push(format!("{address}: {why}")),
+                    JoinResponse::Unreachable(why) => silent.push(format!("{address}: {why}")),
                 }
             }
-            if silent.len() == self.addresses.len() && !std::mem::replace(&mut told, true) {
+            if silent.len() == self.addresses.len() && !std::mem::replace(&mut has_warned, true) {
                 tracing::warn!(?silent, "none of the queens in `join` is responding yet");
             }
-            tokio::time::sleep(KNOCK_EVERY + self.context.env.jitter(KNOCK_EVERY)).await;
+            tokio::time::sleep(JOIN_POLL_INTERVAL + self.context.env.jitter(JOIN_POLL_INTERVAL)).await;
         }
         Ok(())
     }
@@ -78,14 +78,14 @@ impl Bootstrap {
     /// Returns once the replica is initialised or has stopped. Fails if a peer refuses it.
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
         while replica.is_initialised().await == Some(false) {
-            let answers = self.ask_all().await;
+            let statuses = self.request_statuses().await;
             if let Some((member, refusal)) = self.context.refusals.borrow().clone() {
                 let is_removed = refusal == Refusal::Removed(self.member);
                 let reason = refusal.to_string();
                 return Err(if is_removed { Failure::Removed } else { Failure::Refused { member, reason } });
             }
             if self.is_first()
-                && self.may_begin(&answers)
+                && self.may_bootstrap(&statuses)
                 && let Some(level) = agree_on_initial(&self.context, &self.initial_members).await
             {
                 tracing::info!(
@@ -95,7 +95,7 @@ impl Bootstrap {
                 );
                 replica.initialise(self.initial_members.clone()).await;
             }
-            tokio::time::sleep(ASK_EVERY + self.context.env.jitter(ASK_EVERY)).await;
+            tokio::time::sleep(POLL_INTERVAL + self.context.env.jitter(POLL_INTERVAL)).await;
         }
         Ok(())
     }
@@ -104,19 +104,19 @@ impl Bootstrap {
         self.initial_members.keys().next() == Some(&self.member)
     }
 
-    async fn ask_all(&self) -> BTreeMap<MemberId, StatusV1> {
+    async fn request_statuses(&self) -> BTreeMap<MemberId, StatusV1> {
         let others = self.initial_members.iter().filter(|(id, _)| **id != self.member);
         let asked = others.map(async |(id, member)| {
-            let answer = self.peers.call(*id, &member.raft, Purpose::Control, &Request::Status, ASK_WITHIN).await;
+            let answer = self.peers.call(*id, &member.raft, Purpose::Control, &Request::Status, STATUS_TIMEOUT).await;
             if let Ok(Response::Status(status)) = answer { Some((*id, status)) } else { None }
         });
         futures_util::future::join_all(asked).await.into_iter().flatten().collect()
     }
 
     /// Whether all other members reported that they are empty and have the same initial members.
-    fn may_begin(&self, answers: &BTreeMap<MemberId, StatusV1>) -> bool {
+    fn may_bootstrap(&self, statuses: &BTreeMap<MemberId, StatusV1>) -> bool {
         let ours: Vec<u64> = self.initial_members.keys().map(|id| id.0).collect();
-        for (id, status) in answers {
+        for (id, status) in statuses {
             if status.initial_members != ours {
                 tracing::error!(
                     member = %id, theirs = ?status.initial_members, ?ours,
@@ -125,6 +125,6 @@ impl Bootstrap {
                 return false;
             }
         }
-        answers.len() + 1 == ours.len() && answers.values().all(|status| !status.initialised)
+        statuses.len() + 1 == ours.len() && statuses.values().all(|status| !status.initialised)
     }
 }

@@ -18,7 +18,7 @@ const MIN_INTERVAL_MS: u64 = 10_000;
 /// The interval is at least this many times as long as the last digest took.
 const COST_FACTOR: u32 = 100;
 
-const KEPT: usize = 8;
+const MAX_DIGESTS: usize = 8;
 
 /// The recent digests of one replica. Cheap to clone.
 #[derive(Clone)]
@@ -76,7 +76,7 @@ impl Checkpoints {
             let (now, mut history) = (this.env.monotonic(), this.history());
             (history.computing, history.cost, history.finished_at) = (false, now.saturating_sub(began), now);
             history.digests.insert(index, digest);
-            if history.digests.len() > KEPT {
+            if history.digests.len() > MAX_DIGESTS {
                 history.digests.pop_first();
             }
         });

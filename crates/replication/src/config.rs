@@ -7,7 +7,7 @@ use antfarm_model::{Limits, MemberId, Name};
 use antfarm_planted::{Bug, planted};
 use openraft::{Config, SnapshotPolicy};
 
-use crate::disk_watch::STANDSTILL_TIMEOUTS;
+use crate::disk_watch::STALL_TIMEOUTS;
 use crate::member::Member;
 
 /// The configuration of a replica. [`ReplicaConfig::new`] fills in the defaults.
@@ -147,16 +147,16 @@ impl ReplicaConfig {
     }
 
     /// Entries between checks for a due snapshot. Scales with `entries_kept`, so the log does not grow far beyond that.
-    fn entries_between_questions(&self) -> u64 {
+    fn entries_between_checks(&self) -> u64 {
         if planted(Bug::PurgedAtOnce) {
             return 1;
         }
-        (self.entries_kept / 2).clamp(1, MOST_ENTRIES_BETWEEN_QUESTIONS)
+        (self.entries_kept / 2).clamp(1, MAX_ENTRIES_BETWEEN_CHECKS)
     }
 
     /// How long pending writes may make no progress before the disk counts as stalled.
-    pub(crate) fn standstill(&self) -> Duration {
-        self.election_timeout_max * STANDSTILL_TIMEOUTS
+    pub(crate) fn disk_stall_limit(&self) -> Duration {
+        self.election_timeout_max * STALL_TIMEOUTS
     }
 
     /// Builds the openraft configuration. `DESIGN.md` explains each value that differs from openraft's default.
@@ -171,10 +171,10 @@ impl ReplicaConfig {
             enable_pre_vote: Some(true),
             allow_log_reversion: Some(true),
             install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.entries_between_questions()),
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.entries_between_checks()),
             replication_lag_threshold: u64::MAX,
             max_in_snapshot_log_to_keep: if planted(Bug::PurgedAtOnce) { 0 } else { self.entries_kept },
-            purge_batch_size: PURGE_BATCH_ENTRIES.min(self.entries_between_questions()),
+            purge_batch_size: PURGE_BATCH_ENTRIES.min(self.entries_between_checks()),
             backoff: RECONNECT_BACKOFF.to_owned(),
             ..Config::default()
         }
@@ -191,7 +191,7 @@ const OPENRAFT_ELECTION_MS: u64 = 60 * 60 * 1000;
 const SNAPSHOT_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
 /// openraft checks at least this often whether a snapshot is due. The state machine decides by the bytes applied.
-const MOST_ENTRIES_BETWEEN_QUESTIONS: u64 = 256;
+const MAX_ENTRIES_BETWEEN_CHECKS: u64 = 256;
 
 const PURGE_BATCH_ENTRIES: u64 = 64;
 

@@ -23,15 +23,15 @@ use crate::config::ReplicaConfig;
 use crate::drafts::Drafting;
 use crate::durations::Durations;
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, TransferError};
+use crate::failover::Campaigns;
 use crate::feed::Feed;
 use crate::levels::{self, SupportedLevels};
 use crate::member::Member;
 use crate::membership::{Change, Changed, Removed};
 use crate::metrics::Metrics;
-use crate::replica::Office;
+use crate::replica::ConfirmedLeadership;
 use crate::state_machine::StateMachine;
 use crate::status::{Leadership, ReplicaStatus};
-use crate::succession::Campaigns;
 use crate::tasks::Tasks;
 use crate::timing::Timing;
 use crate::transport::{Context, Peers, Purpose, Request, Response};
@@ -57,7 +57,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
 pub(crate) trait Core: Send + Sync {
     fn leadership(&self) -> watch::Receiver<Leadership>;
     fn members(&self) -> watch::Receiver<BTreeMap<MemberId, Member>>;
-    fn open_office(&self) -> BoxFuture<'_, Result<Office, NotLeading>>;
+    fn confirm_leadership(&self) -> BoxFuture<'_, Result<ConfirmedLeadership, NotLeading>>;
     fn drafted(&self, upload: u64) -> BoxFuture<'_, ()>;
     fn propose<'a>(&'a self, entry: &'a Entry) -> BoxFuture<'a, Result<Proposal, ProposeError>>;
     fn quorum_acked(&self) -> Option<Duration>;
@@ -107,7 +107,7 @@ impl Core for RaftCore {
         self.members.subscribe()
     }
 
-    fn open_office(&self) -> BoxFuture<'_, Result<Office, NotLeading>> {
+    fn confirm_leadership(&self) -> BoxFuture<'_, Result<ConfirmedLeadership, NotLeading>> {
         Box::pin(async {
             let mut retries = 0;
             loop {
@@ -145,7 +145,7 @@ impl Core for RaftCore {
     }
 
     fn leader_heard(&self) -> Option<Duration> {
-        self.context.heard.ago()
+        self.context.leader_contact.ago()
     }
 
     fn timing(&self) -> &Timing {
@@ -244,32 +244,35 @@ impl RaftCore {
     }
 
     /// Confirms leadership with one quorum read. The term comes from the read, so it is the term the quorum confirmed.
-    async fn confirm(&self) -> Result<Office, NotLeading> {
+    async fn confirm(&self) -> Result<ConfirmedLeadership, NotLeading> {
         let read = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_TIMEOUT);
         let linearizer = match self.raft.get_read_linearizer(read).await {
             Ok(linearizer) => linearizer,
             Err(RaftError::Fatal(_)) => return Err(NotLeading::Stopped),
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => return Err(NotLeading::NoQuorum),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
-                return Err(NotLeading::NotLeader { leader: self.other(&forward) });
+                return Err(NotLeading::NotLeader { leader: self.other_leader(&forward) });
             }
         };
         let term = linearizer.read_log_id().committed_leader_id().term;
         let index = linearizer.read_log_id().index();
-        let office =
-            || Office { epoch: self.feed.epoch(term), index: LogIndex(index), cause: self.campaigns.cause(term) };
+        let leadership = || ConfirmedLeadership {
+            epoch: self.feed.epoch(term),
+            index: LogIndex(index),
+            cause: self.campaigns.cause(term),
+        };
         if planted(Bug::OfficeBeforeBarrier) {
-            return Ok(office());
+            return Ok(leadership());
         }
         match linearizer.try_await_ready(&self.raft, Some(READ_TIMEOUT)).await {
-            Ok(Ok(_)) => Ok(office()),
+            Ok(Ok(_)) => Ok(leadership()),
             Ok(Err(_)) => Err(NotLeading::NoQuorum),
             Err(_) => Err(NotLeading::Stopped),
         }
     }
 
     /// The leader that `forward` names, unless it is this member.
-    pub(crate) fn other(&self, forward: &ForwardToLeader<Types>) -> Option<MemberId> {
+    pub(crate) fn other_leader(&self, forward: &ForwardToLeader<Types>) -> Option<MemberId> {
         forward.leader_id.map(MemberId).filter(|leader| *leader != self.config.member)
     }
 
@@ -318,7 +321,7 @@ impl RaftCore {
         }
         // Waiting for the leader whose silence caused the election would prolong the failover.
         let (timing, now) = (&self.context.timing, self.context.env.monotonic());
-        if self.context.heard.leader() == Some(id)
+        if self.context.leader_contact.leader() == Some(id)
             && timing.seen_at(id).is_some_and(|at| now > at + timing.election_min)
         {
             return None;
@@ -364,14 +367,14 @@ impl Initialise for Raft<Types, StateMachine> {
 /// stalled is published as a follower, because openraft may be blocked on that disk and still report it as leader.
 pub(crate) async fn watch_metrics(
     metrics: Metrics,
-    mut still: watch::Receiver<bool>,
+    mut disk_stalled: watch::Receiver<bool>,
     (leadership, members): (watch::Sender<Leadership>, watch::Sender<BTreeMap<MemberId, Member>>),
     failure: watch::Sender<Option<Failure>>,
 ) {
     let mut receiver = metrics.receiver();
     loop {
         let now = match metrics.leadership() {
-            Leadership::Leading { .. } if *still.borrow_and_update() => Leadership::Following { leader: None },
+            Leadership::Leading { .. } if *disk_stalled.borrow_and_update() => Leadership::Following { leader: None },
             now @ (Leadership::Leading { .. } | Leadership::Following { .. }) => now,
         };
         leadership.send_if_modified(|known| std::mem::replace(known, now) != now);
@@ -383,7 +386,7 @@ pub(crate) async fn watch_metrics(
         let changed = tokio::select! {
             biased;
             changed = receiver.changed() => changed.is_ok(),
-            Ok(()) = still.changed() => true,
+            Ok(()) = disk_stalled.changed() => true,
         };
         if !changed {
             failure.send_replace(Some(metrics.failure().unwrap_or(Failure::Panicked)));

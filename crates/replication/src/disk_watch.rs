@@ -15,10 +15,10 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 /// A disk counts as stalled after this many maximum election timeouts without a completed write.
-pub(crate) const STANDSTILL_TIMEOUTS: u32 = 10;
+pub(crate) const STALL_TIMEOUTS: u32 = 10;
 
 /// The number of checks per stall limit.
-const LOOKS: u32 = 6;
+const CHECKS_PER_LIMIT: u32 = 6;
 
 /// Tracks pending writes and when they last made progress. Clones share the state.
 #[derive(Clone)]
@@ -58,7 +58,7 @@ impl DiskWatch {
     }
 
     /// How long the pending writes have made no progress. Zero if there are none.
-    pub(crate) fn still_for(&self) -> Duration {
+    pub(crate) fn stalled_for(&self) -> Duration {
         let now = self.env.monotonic();
         let queue = self.queue();
         if queue.waiting == 0 { Duration::ZERO } else { now.saturating_sub(queue.moved_at) }
@@ -68,17 +68,17 @@ impl DiskWatch {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sets `still` while the disk has made no progress for more than `limit`, and logs each change. Never returns.
-    pub(crate) async fn run(self, limit: Duration, still: watch::Sender<bool>) {
+    /// Sets `disk_stalled` while the disk has made no progress for more than `limit`, and logs each change. Never returns.
+    pub(crate) async fn run(self, limit: Duration, disk_stalled: watch::Sender<bool>) {
         loop {
-            sleep(limit / LOOKS).await;
-            let still_for = self.still_for();
-            let stands = still_for > limit && !planted(Bug::OfficeWithoutDisk);
-            if !still.send_if_modified(|stood| std::mem::replace(stood, stands) != stands) {
+            sleep(limit / CHECKS_PER_LIMIT).await;
+            let stalled_for = self.stalled_for();
+            let is_stalled = stalled_for > limit && !planted(Bug::OfficeWithoutDisk);
+            if !disk_stalled.send_if_modified(|was_stalled| std::mem::replace(was_stalled, is_stalled) != is_stalled) {
                 continue;
             }
-            if stands {
-                tracing::error!(?still_for, "disk stalled; this queen cannot be leader until an fsync completes");
+            if is_stalled {
+                tracing::error!(?stalled_for, "disk stalled; this queen cannot be leader until an fsync completes");
             } else {
                 tracing::warn!("disk recovered; this queen can be leader again");
             }
@@ -124,7 +124,7 @@ mod tests {
         let watch = DiskWatch::new(Env::new(clock.clone()));
         let still_at = |ms: u64| {
             clock.0.store(ms, Ordering::Relaxed);
-            watch.still_for().as_millis()
+            watch.stalled_for().as_millis()
         };
         assert_eq!(still_at(5_000), 0, "nothing waits");
         watch.queued();

@@ -18,19 +18,19 @@ use tokio::time::{sleep, timeout};
 
 use crate::feed::Feed;
 use crate::member::Member;
-use crate::transport::{Peers, Purpose, ReadV1, Request, Response};
+use crate::transport::{DraftQueryV1, Peers, Purpose, Request, Response};
 
 /// An inline graph larger than this is also built on a blocking thread.
-const MAX_AT_ONCE_BYTES: usize = 64 << 10;
+const MAX_INLINE_BYTES: usize = 64 << 10;
 
 /// How long the leader waits for the other voters' drafts after finishing its own.
-const OTHERS_BEHIND: Duration = Duration::from_secs(1);
+const VOTERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The leader stops waiting for a voter that does not respond within this time.
-const ANSWER_WITHIN: Duration = Duration::from_millis(250);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Interval between polls of a voter that is still building its draft.
-const ASK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The drafts that this replica builds in advance, at most one per upload in the state. Cheap to clone.
 #[derive(Clone)]
@@ -40,21 +40,21 @@ pub(crate) struct Drafting {
     /// The index of the last entry that was checked for completed uploads.
     followed: Arc<AtomicU64>,
     /// The drafts that were started, by upload id.
-    begun: Arc<Mutex<BTreeMap<u64, Reading>>>,
+    started: Arc<Mutex<BTreeMap<u64, PendingDraft>>>,
 }
 
 /// A draft that is being built or is ready.
 #[derive(Clone)]
-struct Reading {
+struct PendingDraft {
     /// Closed when the draft is ready.
-    over: watch::Receiver<()>,
+    ready: watch::Receiver<()>,
     /// The finished draft, until it is taken.
     draft: Arc<Mutex<Option<Draft>>>,
 }
 
 impl Drafting {
     pub(crate) fn new(env: Env, feed: Feed) -> Self {
-        Self { env, feed, followed: Arc::default(), begun: Arc::default() }
+        Self { env, feed, followed: Arc::default(), started: Arc::default() }
     }
 
     /// Returns the drafts of the graphs that `entry` submits, waiting for unfinished ones. Call before applying it.
@@ -73,15 +73,15 @@ impl Drafting {
 
     async fn draft_of(&self, source: &GraphSource) -> Option<Draft> {
         let parts = match source {
-            GraphSource::Inline(bytes) if bytes.len() <= MAX_AT_ONCE_BYTES => {
+            GraphSource::Inline(bytes) if bytes.len() <= MAX_INLINE_BYTES => {
                 return Some(Draft::read(vec![Arc::clone(bytes)]));
             }
             GraphSource::Inline(bytes) => vec![Arc::clone(bytes)],
             GraphSource::Uploaded { upload, parts } => {
-                let begun = self.begun().remove(upload);
-                if let Some(mut reading) = begun {
-                    let _ = reading.over.changed().await; // only ever closed, never sent to
-                    return reading.draft.lock().unwrap_or_else(PoisonError::into_inner).take();
+                let started = self.started().remove(upload);
+                if let Some(mut pending) = started {
+                    let _ = pending.ready.changed().await; // only ever closed, never sent to
+                    return pending.draft.lock().unwrap_or_else(PoisonError::into_inner).take();
                 }
                 // No draft was started because the parts came from a snapshot. `apply` reports missing parts.
                 self.feed.read(|state| state.uploaded(*upload, *parts))?
@@ -92,11 +92,11 @@ impl Drafting {
 
     /// Call after applying `entry`. Starts drafts for the uploads that it completed, and drops those of removed ones.
     pub(crate) fn follow(&self, index: LogIndex, entry: &Entry) {
-        let mut begun = self.begun();
-        if !begun.is_empty() {
-            self.feed.read(|state| begun.retain(|upload, _| state.is_uploading(*upload)));
+        let mut started = self.started();
+        if !started.is_empty() {
+            self.feed.read(|state| started.retain(|upload, _| state.is_uploading(*upload)));
         }
-        drop(begun);
+        drop(started);
         for command in &entry.commands {
             let Command::Upload { upload, parts, .. } = command else { continue };
             let complete = self.feed.read(|state| state.uploaded(*upload, *parts));
@@ -108,10 +108,10 @@ impl Drafting {
     }
 
     fn begin(&self, upload: u64, parts: Vec<Arc<[u8]>>) {
-        let (ends, over) = watch::channel(());
-        let reading = Reading { over, draft: Arc::default() };
-        let (env, draft) = (self.env.clone(), Arc::clone(&reading.draft));
-        self.begun().insert(upload, reading);
+        let (ends, ready) = watch::channel(());
+        let pending = PendingDraft { ready, draft: Arc::default() };
+        let (env, draft) = (self.env.clone(), Arc::clone(&pending.draft));
+        self.started().insert(upload, pending);
         self.env.spawn(async move {
             let read = env.blocking(move || Draft::read(parts)).await;
             *draft.lock().unwrap_or_else(PoisonError::into_inner) = Some(read);
@@ -121,43 +121,43 @@ impl Drafting {
 
     /// Waits until this replica has built the draft of a complete upload. Returns at once if none was started.
     pub(crate) async fn drafted(&self, upload: u64) {
-        let begun = self.begun().get(&upload).cloned();
-        if let Some(mut reading) = begun {
-            let _ = reading.over.changed().await; // only ever closed, never sent to
+        let started = self.started().get(&upload).cloned();
+        if let Some(mut pending) = started {
+            let _ = pending.ready.changed().await; // only ever closed, never sent to
         }
     }
 
-    /// Whether this replica has applied up to `asked.applied`, and the upload's draft is ready or not needed.
-    pub(crate) fn has_read(&self, asked: ReadV1) -> bool {
-        let is_over = |reading: &Reading| reading.over.has_changed().is_err(); // an error means closed
-        self.followed.load(Ordering::Acquire) >= asked.applied && self.begun().get(&asked.upload).is_none_or(is_over)
+    /// Whether this replica has applied up to `query.applied`, and the upload's draft is ready or not needed.
+    pub(crate) fn has_draft(&self, query: DraftQueryV1) -> bool {
+        let is_ready = |pending: &PendingDraft| pending.ready.has_changed().is_err(); // an error means closed
+        self.followed.load(Ordering::Acquire) >= query.applied && self.started().get(&query.upload).is_none_or(is_ready)
     }
 
     /// Waits until `others` have their drafts too, because a replica that reaches the submission without its draft
     /// delays the entries after it. This affects only latency, not correctness.
     pub(crate) async fn drafted_by(&self, others: BTreeMap<MemberId, Member>, peers: &Peers, upload: u64) {
-        let asked = ReadV1 { upload, applied: self.followed.load(Ordering::Acquire) };
-        let all = others.iter().map(|(id, member)| has_read_it(peers, *id, member, asked));
-        let _ = timeout(OTHERS_BEHIND, join_all(all)).await;
+        let query = DraftQueryV1 { upload, applied: self.followed.load(Ordering::Acquire) };
+        let all = others.iter().map(|(id, member)| wait_for_draft(peers, *id, member, query));
+        let _ = timeout(VOTERS_TIMEOUT, join_all(all)).await;
     }
 
     /// Drops all drafts, after a snapshot at index `applied` has replaced the state.
     pub(crate) fn clear(&self, applied: LogIndex) {
-        self.begun().clear();
+        self.started().clear();
         self.followed.store(applied.0, Ordering::Release);
     }
 
-    fn begun(&self) -> MutexGuard<'_, BTreeMap<u64, Reading>> {
-        self.begun.lock().unwrap_or_else(PoisonError::into_inner)
+    fn started(&self) -> MutexGuard<'_, BTreeMap<u64, PendingDraft>> {
+        self.started.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Polls a member until it has its draft. Gives up if a request fails.
-async fn has_read_it(peers: &Peers, id: MemberId, member: &Member, asked: ReadV1) {
-    let request = Request::HasRead(asked);
-    let ask = || peers.call(id, &member.raft, Purpose::Control, &request, ANSWER_WITHIN);
-    while let Ok(Response::HasRead(false)) = ask().await {
-        sleep(ASK_EVERY).await;
+async fn wait_for_draft(peers: &Peers, id: MemberId, member: &Member, query: DraftQueryV1) {
+    let request = Request::HasDraft(query);
+    let ask = || peers.call(id, &member.raft, Purpose::Control, &request, RESPONSE_TIMEOUT);
+    while let Ok(Response::HasDraft(false)) = ask().await {
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -173,19 +173,19 @@ mod tests {
     async fn a_draft_is_ready_only_after_its_last_part_is_applied_and_it_is_built() {
         let feed = Feed::new(State::new(0), 8);
         let drafting = Drafting::new(Env::new(SystemEnvironment::current()), feed.clone());
-        let asked = ReadV1 { upload: 7, applied: 2 };
+        let query = DraftQueryV1 { upload: 7, applied: 2 };
         let bytes: Arc<[u8]> = (*b"no graph, which also takes somebody to read it").into();
         for (index, part) in [(1, 1), (2, 0)] {
-            let upload = Command::Upload { upload: asked.upload, part, bytes: Arc::clone(&bytes), parts: 2 };
+            let upload = Command::Upload { upload: query.upload, part, bytes: Arc::clone(&bytes), parts: 2 };
             let entry = Entry { epoch: Epoch(1), wall: WallTime(1), elapsed: Elapsed(1), commands: vec![upload] };
             feed.apply(Position { index: LogIndex(index), term: 1 }, &entry, &mut Drafts::default());
-            assert!(!drafting.has_read(asked), "its last part has not come, or is not followed yet");
+            assert!(!drafting.has_draft(query), "its last part has not come, or is not followed yet");
             drafting.follow(LogIndex(index), &entry);
         }
-        assert!(!drafting.has_read(asked), "its reading has not begun, as nothing has run since");
-        drafting.drafted(asked.upload).await;
-        assert!(drafting.has_read(asked));
-        assert!(drafting.has_read(ReadV1 { upload: 8, applied: 2 }), "there is nothing to wait for");
-        assert!(!drafting.has_read(ReadV1 { upload: 8, applied: 3 }), "it may be about to come");
+        assert!(!drafting.has_draft(query), "its reading has not begun, as nothing has run since");
+        drafting.drafted(query.upload).await;
+        assert!(drafting.has_draft(query));
+        assert!(drafting.has_draft(DraftQueryV1 { upload: 8, applied: 2 }), "there is nothing to wait for");
+        assert!(!drafting.has_draft(DraftQueryV1 { upload: 8, applied: 3 }), "it may be about to come");
     }
 }

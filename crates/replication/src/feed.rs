@@ -96,7 +96,7 @@ impl Feed {
             (Subjects::of(state, &outcome.events), outcome, state.take_garbage())
         });
         let outcome = Arc::new(outcome);
-        self.tell(Item::Applied(outcome.clone(), entry.wall, Arc::new(subjects)), position.index);
+        self.publish(Item::Applied(outcome.clone(), entry.wall, Arc::new(subjects)), position.index);
         (outcome, garbage)
     }
 
@@ -116,7 +116,7 @@ impl Feed {
     pub(crate) fn install(&self, state: State) -> State {
         let index = state.applied().index;
         let former = self.write(|current| std::mem::replace(current, state));
-        self.tell(Item::Installed(index), index);
+        self.publish(Item::Installed(index), index);
         former
     }
 
@@ -152,7 +152,7 @@ impl Feed {
     }
 
     /// Publishes `item` and the applied index. It is not an error if there are no subscribers.
-    fn tell(&self, item: Item, index: LogIndex) {
+    fn publish(&self, item: Item, index: LogIndex) {
         if let Some(outcomes) = self.outcomes.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
             let _ = outcomes.send(item);
         }

@@ -110,14 +110,14 @@ impl PeerDisks {
             return Ok(());
         }
         let mut noted = Ok(());
-        durable(|on_durable| noted = self.note(member, disk, on_durable)).await?;
+        durable(|on_durable| noted = self.record_disk(member, disk, on_durable)).await?;
         noted?;
         self.seen().insert(member, disk);
         Ok(())
     }
 
     /// Queues a write of the disk id, unless a different one is already recorded.
-    fn note(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), DiskRefused> {
+    fn record_disk(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), DiskRefused> {
         let seen = self.seen();
         let noted = match self.engine.fact(Fact::PeerDisk(member.0)) {
             None if seen.len() >= MEMBERS_REMEMBERED => Err(DiskRefused::TooMany),

@@ -42,7 +42,7 @@ struct Committed {
 }
 
 /// The commit index is only a hint for the next start, so it is written at most this often.
-const SAVE_COMMITTED_EVERY: Duration = Duration::from_millis(100);
+const SAVE_COMMITTED_INTERVAL: Duration = Duration::from_millis(100);
 
 impl LogStore {
     /// Opens the log, and repeats the last recorded purge in case a crash interrupted it.
@@ -56,7 +56,7 @@ impl LogStore {
             last_sync: LastSync::default(),
         };
         if let Some(purged) = store.purged()? {
-            store.engine.purge_to(purged.index, unwatched());
+            store.engine.purge_to(purged.index, ignore_completion());
         }
         Ok(store)
     }
@@ -81,7 +81,7 @@ impl LogStore {
 
     /// Whether `vote` only marks an already durable vote as won. That mark promises nothing, so it can be synced with
     /// the entries that follow, which saves each member one sync per election.
-    fn is_kept(&self, vote: &Vote) -> bool {
+    fn is_already_durable(&self, vote: &Vote) -> bool {
         vote.committed && self.voted_for == Some(vote.leader_id)
     }
 
@@ -91,7 +91,7 @@ impl LogStore {
 }
 
 /// A callback for a write that nobody waits for. If the write fails, the engine stops and the next append fails.
-fn unwatched() -> OnDurable {
+fn ignore_completion() -> OnDurable {
     Box::new(|_| ())
 }
 
@@ -139,8 +139,8 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        if planted(Bug::VoteBeforeSync) || self.is_kept(vote) {
-            self.engine.save_vote(encode_vote(vote), unwatched());
+        if planted(Bug::VoteBeforeSync) || self.is_already_durable(vote) {
+            self.engine.save_vote(encode_vote(vote), ignore_completion());
             return Ok(());
         }
         durable(|on_durable| self.engine.save_vote(encode_vote(vote), self.timed(on_durable)))
@@ -153,10 +153,10 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.committed.last = committed;
         let now = self.env.monotonic();
-        let due = self.committed.saved_at.is_none_or(|saved| now >= saved + SAVE_COMMITTED_EVERY);
+        let due = self.committed.saved_at.is_none_or(|saved| now >= saved + SAVE_COMMITTED_INTERVAL);
         if let (Some(committed), true) = (committed, due) {
             self.committed.saved_at = Some(now);
-            self.engine.save_fact(Fact::Committed, encode_log_id(committed), unwatched());
+            self.engine.save_fact(Fact::Committed, encode_log_id(committed), ignore_completion());
         }
         Ok(())
     }
@@ -178,7 +178,7 @@ impl RaftLogStorage<Types> for LogStore {
             .map(|entry| Record { index: entry.log_id.index, payload: encode_entry(&entry) })
             .collect();
         if planted(Bug::AckBeforeSync) {
-            self.engine.append(records, unwatched());
+            self.engine.append(records, ignore_completion());
             callback.io_completed(Ok(()));
             return Ok(());
         }
@@ -199,8 +199,8 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         // The purge index is queued first, so no crash can leave a purged log without it.
-        self.engine.save_fact(Fact::Purged, encode_log_id(upto), unwatched());
-        self.engine.purge_to(upto.index, unwatched());
+        self.engine.save_fact(Fact::Purged, encode_log_id(upto), ignore_completion());
+        self.engine.purge_to(upto.index, ignore_completion());
         Ok(())
     }
 }

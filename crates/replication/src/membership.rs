@@ -29,23 +29,23 @@ use tokio::time::{sleep, timeout};
 use crate::core::{Core as _, RaftCore};
 use crate::error::{ChangeError, NotLeading, TransferError};
 use crate::member::Member;
-use crate::replica::Office;
+use crate::replica::ConfirmedLeadership;
 use crate::transport::{Purpose, Request, Response, is_at};
 use crate::types::{Membership, StoredMembership};
 
-pub(crate) use removed::{Removed, expelled};
+pub(crate) use removed::{Removed, wait_for_removal};
 
 /// A member that responds within this time counts as reachable.
-const ANSWER_WITHIN: Duration = Duration::from_millis(500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The pause before a failed status request is retried.
-const ASK_AGAIN: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// How long a promotion waits for the learner to catch up.
-const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long to wait for a change to commit. After that, its outcome is unknown.
-const COMMIT_WITHIN: Duration = Duration::from_secs(3);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A membership change.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,21 +102,21 @@ impl RaftCore {
     async fn commit_change(&self, change: &Change) -> Result<Changed, ChangeError> {
         let mut met_another = false;
         loop {
-            let office = self.current_office().await?;
+            let leadership = self.confirm_for_change().await?;
             let stored = self.configuration().await?;
-            met_another |= !self.await_in_force(&stored).await?;
+            met_another |= !self.await_applied(&stored).await?;
             let removed = self.feed.read(|state| state.removed_members().clone());
             let Some(next) = plan::next(stored.membership(), &removed, change)? else {
-                return Ok(Changed { index: office.index, new: false });
+                return Ok(Changed { index: leadership.index, new: false });
             };
             if met_another {
                 return Err(ChangeError::UnderWay);
             }
-            self.check(change, &next, office.index).await?;
+            self.check(change, &next, leadership.index).await?;
             if matches!(change, Change::Remove { id, .. } if *id == self.config.member) {
-                return Err(self.step_aside().await);
+                return Err(self.transfer_before_removal().await);
             }
-            let term = self.feed.term(office.epoch).ok_or(ChangeError::NotLeader { leader: None })?;
+            let term = self.feed.term(leadership.epoch).ok_or(ChangeError::NotLeader { leader: None })?;
             match self.append_configuration(change, next, &stored, term).await {
                 Err(ChangeError::UnderWay) => met_another = true,
                 appended => {
@@ -158,21 +158,21 @@ impl RaftCore {
     }
 
     /// Waits until a configuration is committed and applied. Returns true if it already was.
-    async fn await_in_force(&self, stored: &StoredMembership) -> Result<bool, ChangeError> {
+    async fn await_applied(&self, stored: &StoredMembership) -> Result<bool, ChangeError> {
         let index = LogIndex(stored.log_id().as_ref().map_or(0, |id| id.index));
         let mut applied = self.feed.applied();
         if *applied.borrow_and_update() >= index {
             return Ok(true);
         }
-        match timeout(self.with_latency(COMMIT_WITHIN), applied.wait_for(|applied| *applied >= index)).await {
+        match timeout(self.with_latency(COMMIT_TIMEOUT), applied.wait_for(|applied| *applied >= index)).await {
             Ok(Ok(_)) => Ok(false),
             Ok(Err(_)) => Err(ChangeError::Stopped),
             Err(_) => Err(ChangeError::UnderWay),
         }
     }
 
-    async fn current_office(&self) -> Result<Office, ChangeError> {
-        self.open_office().await.map_err(|error| match error {
+    async fn confirm_for_change(&self) -> Result<ConfirmedLeadership, ChangeError> {
+        self.confirm_leadership().await.map_err(|error| match error {
             NotLeading::NotLeader { leader } => ChangeError::NotLeader { leader },
             NotLeading::NoQuorum => ChangeError::NotLeader { leader: None },
             NotLeading::Stopped => ChangeError::Stopped,
@@ -181,8 +181,8 @@ impl RaftCore {
 
     /// The effective configuration, which may not be committed yet.
     async fn configuration(&self) -> Result<Arc<StoredMembership>, ChangeError> {
-        let looked = self.raft.with_raft_state(|state| state.membership_state.effective().clone());
-        looked.await.map_err(|_| ChangeError::Stopped)
+        let reading = self.raft.with_raft_state(|state| state.membership_state.effective().clone());
+        reading.await.map_err(|_| ChangeError::Stopped)
     }
 
     /// Waits until a learner has the entries up to `committed`, the commit index at the time of the request.
@@ -194,7 +194,7 @@ impl RaftCore {
             }
             Ok(())
         };
-        timeout(self.with_latency(CATCH_UP_WITHIN), caught_up).await.unwrap_or_else(|_| {
+        timeout(self.with_latency(CATCH_UP_TIMEOUT), caught_up).await.unwrap_or_else(|_| {
             if !self.seems_to_lead() {
                 return Err(ChangeError::NotLeader { leader: None });
             }
@@ -220,29 +220,30 @@ impl RaftCore {
     /// The voters of a configuration that respond.
     async fn responding(&self, next: &Membership) -> BTreeSet<MemberId> {
         let voters: Vec<MemberId> = next.voter_ids().map(MemberId).collect();
-        let asked = voters.iter().map(async |id| {
+        let request = voters.iter().map(async |id| {
             let member = next.get_node(&id.0)?;
-            let is_there = *id == self.config.member || self.answers(*id, member).await;
-            is_there.then_some(*id)
+            let is_reachable = *id == self.config.member || self.responds(*id, member).await;
+            is_reachable.then_some(*id)
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        join_all(request).await.into_iter().flatten().collect()
     }
 
-    async fn answers(&self, id: MemberId, member: &Member) -> bool {
-        let asked = async {
+    async fn responds(&self, id: MemberId, member: &Member) -> bool {
+        let request = async {
             loop {
-                let answer = self.peers.call(id, &member.raft, Purpose::Control, &Request::Status, COMMIT_WITHIN).await;
+                let answer =
+                    self.peers.call(id, &member.raft, Purpose::Control, &Request::Status, COMMIT_TIMEOUT).await;
                 if matches!(answer, Ok(Response::Status(_))) {
                     return;
                 }
                 // A connection that has just failed is not tried again at once.
-                sleep(ASK_AGAIN).await;
+                sleep(RETRY_DELAY).await;
             }
         };
         tokio::select! {
             biased;
-            () = asked => true,
-            () = self.context.timing.peer_timeout(id, ANSWER_WITHIN) => false,
+            () = request => true,
+            () = self.context.timing.peer_timeout(id, RESPONSE_TIMEOUT) => false,
         }
     }
 
@@ -252,7 +253,7 @@ impl RaftCore {
     }
 
     /// Transfers leadership so that the successor can remove this member. Returns the error to give the caller.
-    async fn step_aside(&self) -> ChangeError {
+    async fn transfer_before_removal(&self) -> ChangeError {
         match self.transfer(None).await {
             Ok(leader) => ChangeError::NotLeader { leader: Some(leader) },
             Err(TransferError::NotLeader { leader }) => ChangeError::NotLeader { leader },
@@ -282,14 +283,16 @@ impl RaftCore {
             }
             self.raft.append_membership(next, EntryPayload::Blank, conditions).await
         };
-        let error = match timeout(self.with_latency(COMMIT_WITHIN), appended).await {
+        let error = match timeout(self.with_latency(COMMIT_TIMEOUT), appended).await {
             Ok(Ok(written)) => return Ok(LogIndex(written.log_id.index)),
             Ok(Err(RaftError::Fatal(_))) => return Err(ChangeError::Stopped),
             Ok(Err(RaftError::APIError(error))) => error,
             Err(_) => return Err(ChangeError::OutcomeUnknown),
         };
         Err(match error {
-            ClientWriteError::ForwardToLeader(forward) => ChangeError::NotLeader { leader: self.other(&forward) },
+            ClientWriteError::ForwardToLeader(forward) => {
+                ChangeError::NotLeader { leader: self.other_leader(&forward) }
+            }
             ClientWriteError::LogEntryDiscarded(_) => ChangeError::OutcomeUnknown,
             ClientWriteError::PreconditionFailed(PreconditionFailed::CommittedLeaderIdMismatch { .. }) => {
                 ChangeError::NotLeader { leader: None }

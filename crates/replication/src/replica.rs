@@ -19,6 +19,7 @@ use crate::config::ReplicaConfig;
 use crate::core::{Core, Proposal};
 use crate::disk_watch::DiskWatch;
 use crate::error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};
+use crate::failover::ElectionCause;
 use crate::feed::{Feed, Outcomes};
 use crate::levels::SupportedLevels;
 use crate::member::Member;
@@ -26,7 +27,6 @@ use crate::membership::{Change, Changed};
 use crate::regressions::LogRegression;
 use crate::runtime::Hooks;
 use crate::status::{Leadership, ReplicaStatus};
-use crate::succession::ElectionCause;
 use crate::timing::Latency;
 use crate::transport::{ForeignQueen, check_not_foreign};
 
@@ -42,7 +42,7 @@ pub struct Replica {
 
 /// A confirmed leadership: a quorum acknowledged the term, and all entries of earlier terms are applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Office {
+pub struct ConfirmedLeadership {
     /// The epoch to propose in and to send to foragers.
     pub epoch: Epoch,
     /// All entries up to this index, including the leader's first one, are committed and applied.
@@ -100,7 +100,7 @@ impl Replica {
         self.feed.outcomes()
     }
 
-    /// Watches who seems to lead. This is only a hint; [`open_office`](Self::open_office) confirms leadership.
+    /// Watches who seems to lead. This is only a hint; [`confirm_leadership`](Self::confirm_leadership) confirms leadership.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.core.leadership()
     }
@@ -111,14 +111,14 @@ impl Replica {
     }
 
     /// Confirms leadership with a quorum read, waits until all earlier entries are applied, and returns the epoch.
-    pub async fn open_office(&self) -> Result<Office, NotLeading> {
-        self.core.open_office().await
+    pub async fn confirm_leadership(&self) -> Result<ConfirmedLeadership, NotLeading> {
+        self.core.confirm_leadership().await
     }
 
     /// Waits until the state contains everything that was committed before this call. This is a linearizable read on
     /// the leader; it uses a round of heartbeats and relies on no clock.
     pub async fn read_index(&self) -> Result<LogIndex, NotLeading> {
-        Ok(self.core.open_office().await?.index)
+        Ok(self.core.confirm_leadership().await?.index)
     }
 
     /// Proposes an entry, and returns once it is queued. Entries are appended in the order in which these calls return.
@@ -181,7 +181,7 @@ impl Replica {
 
     /// For how long writes to the log have been waiting without any of them becoming durable.
     pub fn disk_stalled_for(&self) -> Duration {
-        self.disk_watch.still_for()
+        self.disk_watch.stalled_for()
     }
 
     /// The lengths of the proposal queue, the fullest peer queue and the log engine's write queue.

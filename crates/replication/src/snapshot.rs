@@ -104,12 +104,12 @@ struct Records {
 impl Records {
     fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
         if !self.fill(LENGTH_BYTES)? {
-            return if self.unread().is_empty() { Ok(None) } else { Err(self.cut()) };
+            return if self.unread().is_empty() { Ok(None) } else { Err(self.truncated()) };
         }
         let (length, _) = self.unread().split_first_chunk::<LENGTH_BYTES>().expect("fill was asked for that much");
         let end = LENGTH_BYTES + u32::from_le_bytes(*length) as usize;
         if !self.fill(end)? {
-            return Err(self.cut());
+            return Err(self.truncated());
         }
         let record = self.unread()[LENGTH_BYTES..end].to_vec();
         self.position += end;
@@ -132,7 +132,7 @@ impl Records {
         Ok(true)
     }
 
-    fn cut(&self) -> io::Error {
+    fn truncated(&self) -> io::Error {
         let text = format!("the snapshot is truncated inside a record, after {} bytes", self.bytes);
         io::Error::new(io::ErrorKind::InvalidData, text)
     }

@@ -17,12 +17,13 @@ use crate::core::{BoxFuture, RaftCore, watch_metrics};
 use crate::disk_watch::DiskWatch;
 use crate::election::{Timer, Voter};
 use crate::error::StartError;
+use crate::failover::{self, Campaigns, Failover};
 use crate::feed::Feed;
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
 use crate::lineage::Lineage;
 use crate::log_store::LogStore;
-use crate::membership::{Removed, expelled};
+use crate::membership::{Removed, wait_for_removal};
 use crate::metrics::Metrics;
 use crate::record::decode_vote;
 use crate::regressions::Regressions;
@@ -30,10 +31,9 @@ use crate::replica::Replica;
 use crate::runtime::Hooks;
 use crate::state_machine::StateMachine;
 use crate::status::Leadership;
-use crate::succession::{self, Campaigns, Succession};
 use crate::tasks::Tasks;
 use crate::timing::Timing;
-use crate::transport::{self, Context, Gate, Handler, Heard, LifeV1, Links, NetworkFactory, Peers};
+use crate::transport::{self, Context, Gate, Handler, LeaderContact, Links, NetworkFactory, Peers, ProcessStartV1};
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
 
@@ -65,7 +65,7 @@ async fn assemble(
     config.check()?;
     let raft_config = Arc::new(config.to_openraft()?);
     let failure = watch::Sender::new(None);
-    let (disk_watch, still) = (DiskWatch::new(env.clone()), watch::Sender::new(false));
+    let (disk_watch, disk_stalled) = (DiskWatch::new(env.clone()), watch::Sender::new(false));
     let engine: Arc<dyn LogEngine> = Arc::new(WatchedEngine::new(engine, failure.clone(), disk_watch.clone()));
     let identity = Identity::establish(engine.as_ref(), &config, &env).await?;
     let files = SnapshotFiles::open(disk, snapshots)?;
@@ -80,7 +80,7 @@ async fn assemble(
         frame_bytes: transport::MAX_FRAME_BYTES,
         tasks: tasks.clone(),
         refusals: watch::Sender::new(None),
-        heard: Heard::new(env.clone()),
+        leader_contact: LeaderContact::new(env.clone()),
         links: Links::new(),
         timing: Timing::new(env.clone(), &config),
         levels: Levels::new(max_level, engine.clone()),
@@ -89,9 +89,9 @@ async fn assemble(
     });
     let members = watch::Sender::new(BTreeMap::new());
     let peers = Arc::new(Peers::new(context.clone(), members.subscribe()));
-    let gate = Gate::new(context.clone(), still.subscribe());
+    let gate = Gate::new(context.clone(), disk_stalled.subscribe());
     let network = NetworkFactory { context: context.clone(), peers: peers.clone(), files: files.clone(), gate };
-    let life = LifeV1 { began_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
+    let process_start = ProcessStartV1 { started_after_term: engine.vote().map_or(Ok(0), |vote| term_of(&vote))? };
     let log = LogStore::open(engine.clone(), env, config.entries_bytes()).map_err(|error| stored(&error))?;
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
     let machine =
@@ -128,32 +128,32 @@ async fn assemble(
         config,
     };
     let hints = (core.leadership.clone(), core.members.clone());
-    tasks.spawn(watch_metrics(metrics, still.subscribe(), hints, core.failure.clone()));
-    tasks.spawn(disk_watch.clone().run(core.config.standstill(), still.clone()));
-    let (statements, heard) = mpsc::channel(succession::MAX_UNHEARD);
-    let succession = Succession::new(
+    tasks.spawn(watch_metrics(metrics, disk_stalled.subscribe(), hints, core.failure.clone()));
+    tasks.spawn(disk_watch.clone().run(core.config.disk_stall_limit(), disk_stalled.clone()));
+    let (failure_reports, received_reports) = mpsc::channel(failover::MAX_QUEUED_REPORTS);
+    let failover = Failover::new(
         context.clone(),
         core.peers.clone(),
         raft.clone(),
-        heard,
+        received_reports,
         core.campaigns.clone(),
         core.config.election_timeout_max,
     );
-    tasks.spawn(succession.run());
+    tasks.spawn(failover.run());
     let voter = Arc::new(Voter::new(context.clone(), raft.clone()));
     tasks.spawn(Timer::new(context.clone(), raft.clone(), voter.clone()).run());
     tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), core.members.subscribe()));
     let handler = Handler {
         voter,
         installer: transport::Installer::new(raft.clone(), tasks.clone()),
-        still: still.subscribe(),
+        disk_stalled: disk_stalled.subscribe(),
         context,
         raft,
         files,
         engine,
         initial_members: core.config.initial_members.keys().map(|id| id.0).collect(),
-        life,
-        statements,
+        process_start,
+        failure_reports,
         campaigns: core.campaigns.clone(),
         drafting: core.drafting.clone(),
         connections: Mutex::default(),
@@ -168,7 +168,7 @@ fn begin(core: &RaftCore) {
     let (member, removed, failure) = (core.config.member, core.removed.clone(), core.failure.clone());
     let refusals = core.context.refusals.clone();
     core.tasks.spawn(async move {
-        failure.send_replace(Some(expelled(member, removed, refusals).await));
+        failure.send_replace(Some(wait_for_removal(member, removed, refusals).await));
     });
     let joining = Joining { context: core.context.clone(), addresses: core.config.join.clone() };
     let bootstrap = Bootstrap {

@@ -21,10 +21,10 @@ use crate::lineage::Lineage;
 use crate::membership::Removed;
 use crate::record::invalid;
 use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
-use crate::types::{Answer, LogId, Payload, SnapshotMeta, StoredMembership, Types};
+use crate::types::{EntryOutcome, LogId, Payload, SnapshotMeta, StoredMembership, Types};
 
 /// An operation that delays other entries for longer than this is logged.
-const LONG: Duration = Duration::from_millis(20);
+const SLOW_OPERATION: Duration = Duration::from_millis(20);
 
 /// The state machine of a replica.
 pub(crate) struct StateMachine {
@@ -96,7 +96,7 @@ impl StateMachine {
         &mut self,
         id: LogId,
         payload: EntryPayload<Payload, u64, crate::member::Member>,
-    ) -> io::Result<Answer> {
+    ) -> io::Result<EntryOutcome> {
         let position = Position { index: LogIndex(id.index), term: id.leader_id.term };
         self.last = Some(id);
         match payload {
@@ -113,7 +113,10 @@ impl StateMachine {
                 self.checkpoints.on_applied(entry.elapsed);
                 self.lineage.set_uid(self.feed.read(antfarm_scheduler::State::cluster_uid));
                 self.drafting.follow(position.index, &entry);
-                self.held_up(began, if waited > LONG { "decoding a graph" } else { "applying an entry" });
+                self.record_stall(
+                    began,
+                    if waited > SLOW_OPERATION { "decoding a graph" } else { "applying an entry" },
+                );
                 if !removed.is_empty() {
                     self.free(removed);
                 }
@@ -139,10 +142,10 @@ impl StateMachine {
     }
 
     /// Records that the operation `by` has blocked other entries since `began`, and logs a long stall.
-    fn held_up(&self, began: Duration, by: &'static str) {
+    fn record_stall(&self, began: Duration, by: &'static str) {
         let took = self.env.monotonic().saturating_sub(began);
         self.stalls.add(took);
-        if took > LONG {
+        if took > SLOW_OPERATION {
             tracing::info!(
                 ms = took.as_millis(),
                 cause = by,
@@ -161,8 +164,8 @@ impl StateMachine {
     /// Advances past a membership entry. A new state already includes the initial configuration, at index 0.
     fn skip_membership(&self, position: Position, before: &StoredMembership) {
         if position.index > LogIndex(0) {
-            let still = |id: &u64| self.membership.get_node(id).is_some();
-            let gone = before.nodes().map(|(id, _)| *id).filter(|id| !still(id)).map(MemberId);
+            let remains = |id: &u64| self.membership.get_node(id).is_some();
+            let gone = before.nodes().map(|(id, _)| *id).filter(|id| !remains(id)).map(MemberId);
             self.feed.skip_membership(position, gone);
             let voters: Vec<u64> = self.membership.voter_ids().collect();
             tracing::debug!(index = position.index.0, ?voters, "membership applied");
@@ -173,7 +176,7 @@ impl StateMachine {
     fn publish_identity(&self) {
         self.feed.read(|state| {
             let members = self.membership.nodes().map(|(id, _)| MemberId(*id));
-            self.removed.learn(state.removed_members());
+            self.removed.update(state.removed_members());
             self.lineage.add_members(members.chain(state.removed_members().iter().copied()));
             self.lineage.set_seed(state.restore_seed());
             self.lineage.set_uid(state.cluster_uid());
@@ -190,7 +193,7 @@ impl StateMachine {
         self.since_snapshot = 0;
         let began = self.env.monotonic();
         let state = self.feed.read(antfarm_scheduler::State::snapshot);
-        self.held_up(began, "the state was copied for a snapshot");
+        self.record_stall(began, "the state was copied for a snapshot");
         SnapshotBuilder {
             files: self.files.clone(),
             state: Some(state),

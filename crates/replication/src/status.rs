@@ -9,7 +9,7 @@ use crate::durations::Timed;
 use crate::member::Member;
 
 /// This replica's view of who leads. It is only a hint: an epoch comes from
-/// [`Replica::open_office`](crate::Replica::open_office) only.
+/// [`Replica::confirm_leadership`](crate::Replica::confirm_leadership) only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leadership {
     /// This member seems to lead in this term.

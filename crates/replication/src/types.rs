@@ -18,7 +18,7 @@ pub(crate) struct Types;
 
 impl RaftTypeConfig for Types {
     type D = Payload;
-    type R = Answer;
+    type R = EntryOutcome;
     type NodeId = u64;
     type Node = Member;
     type Term = u64;
@@ -56,7 +56,7 @@ pub(crate) fn log_id(term: u64, index: u64) -> LogId {
 pub(crate) struct Payload(pub(crate) Bytes);
 
 /// The outcome of an entry; blank and membership entries have none.
-pub(crate) type Answer = Option<Arc<Outcome>>;
+pub(crate) type EntryOutcome = Option<Arc<Outcome>>;
 
 impl fmt::Debug for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -29,7 +29,7 @@ impl WatchedEngine {
         disk.queued();
         Box::new(move |result| {
             disk.done();
-            if let Some(error) = result.as_ref().err().filter(|error| ends_the_engine(error)) {
+            if let Some(error) = result.as_ref().err().filter(|error| is_fatal(error)) {
                 failure.send_if_modified(|known| {
                     let first = known.is_none();
                     known.get_or_insert_with(|| Failure::Storage(error.to_string()));
@@ -42,7 +42,7 @@ impl WatchedEngine {
 }
 
 /// Whether the error is fatal. A rejected write leaves the engine unchanged and usable.
-fn ends_the_engine(error: &StorageError) -> bool {
+fn is_fatal(error: &StorageError) -> bool {
     match error {
         StorageError::OutOfOrder { .. } | StorageError::TooLarge { .. } => false,
         StorageError::Io { .. } if planted(Bug::FailedSyncIgnored) || planted(Bug::OfficeWithoutDisk) => false,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use antfarm_model::{Epoch, FeatureLevel, ForagerNo, Name};
 use antfarm_protocol::{ForagerMessage, HeartbeatAck, HistoryRead};
-use antfarm_replication::{Leadership as Hint, NotLeading, Office as Confirmation};
+use antfarm_replication::{ConfirmedLeadership as Confirmation, Leadership as Hint, NotLeading};
 use antfarm_scheduler::Refusal;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
@@ -150,7 +150,7 @@ impl Task {
         }
         let (replica, results) = (self.shared.replica.clone(), self.quorum_reads.clone());
         self.shared.env.spawn(async move {
-            let result = replica.open_office().await;
+            let result = replica.confirm_leadership().await;
             if result.is_err() {
                 tokio::time::sleep(QUORUM_READ_RETRY).await;
             }

@@ -115,7 +115,7 @@ impl Timer {
         if self.vote.replace(vote) != Some(vote) {
             self.leaderless_terms = if vote.committed { 0 } else { self.leaderless_terms.saturating_add(1) };
             (self.campaigns, self.wait) = (0, Wait::start(&self.context));
-        } else if self.context.heard.at() > Some(self.wait.since) {
+        } else if self.context.leader_contact.at() > Some(self.wait.since) {
             self.campaigns = 0;
         }
     }
@@ -162,7 +162,7 @@ impl Timer {
             term = vote.leader_id.term,
             attempt = self.campaigns,
             leaderless_terms = self.leaderless_terms,
-            leader_silent_for = self.context.heard.ago().map(tracing::field::debug),
+            leader_silent_for = self.context.leader_contact.ago().map(tracing::field::debug),
             ?round_trip,
             ?sync,
             "election timeout; requesting pre-votes"

@@ -61,7 +61,7 @@ impl Voter {
 
     /// Until when the last leader counts as alive.
     pub(super) fn follows_leader_until(&self) -> Duration {
-        self.context.heard.at().map_or(Duration::ZERO, |at| at + self.context.timing.contact_timeout())
+        self.context.leader_contact.at().map_or(Duration::ZERO, |at| at + self.context.timing.contact_timeout())
     }
 
     /// Until when the candidate that this member voted for may take to collect votes, connect and send a heartbeat.
@@ -69,7 +69,7 @@ impl Voter {
         let timing = &self.context.timing;
         let latency = timing.latency();
         let wait = timing.election_min + 3 * latency.round_trip + latency.sync;
-        let undecided = self.granted().vote_at.filter(|at| Some(*at) > self.context.heard.at());
+        let undecided = self.granted().vote_at.filter(|at| Some(*at) > self.context.leader_contact.at());
         undecided.map_or(Duration::ZERO, |at| at + wait)
     }
 

@@ -20,7 +20,7 @@ impl Removed {
     }
 
     /// Updates the copy from the replicated state.
-    pub(crate) fn learn(&self, removed: &BTreeSet<MemberId>) {
+    pub(crate) fn update(&self, removed: &BTreeSet<MemberId>) {
         self.0.send_if_modified(|known| {
             let is_news = known != removed;
             if is_news {
@@ -36,15 +36,15 @@ impl Removed {
 }
 
 /// Waits until this member learns of its own removal, by applying it or from a peer's refusal.
-pub(crate) async fn expelled(member: MemberId, removed: Removed, refusals: Refusals) -> Failure {
+pub(crate) async fn wait_for_removal(member: MemberId, removed: Removed, refusals: Refusals) -> Failure {
     let (mut removed, mut refusals) = (removed.0.subscribe(), refusals.subscribe());
     let own = Refusal::Removed(member);
     let applied = removed.wait_for(|removed| removed.contains(&member));
-    let told = refusals.wait_for(|last| last.as_ref().is_some_and(|(_, refusal)| *refusal == own));
+    let refused = refusals.wait_for(|last| last.as_ref().is_some_and(|(_, refusal)| *refusal == own));
     tokio::select! {
         biased;
         _ = applied => {}
-        _ = told => {}
+        _ = refused => {}
     }
     Failure::Removed
 }

@@ -11,14 +11,14 @@ use tokio::time::{sleep, timeout};
 
 use crate::transport::gate::Gate;
 use crate::transport::peers::{CallError, Context, Peers};
-use crate::transport::wire::{AppendAnswerV1, AppendV1, Purpose, Request, Response};
+use crate::transport::wire::{AppendResponseV1, AppendV1, Purpose, Request, Response};
 use crate::types::{LogId, Vote};
 
 /// The limit for a request whose connection keeps making progress: the largest entry at 40 KB/s.
 pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// A smaller batch costs less than asking whether the follower has it.
-const ASK_FIRST_BYTES: usize = 16 << 10;
+const MIN_PROBED_BYTES: usize = 16 << 10;
 
 /// One stream of AppendEntries requests.
 pub(super) struct Appender {
@@ -42,11 +42,11 @@ impl Appender {
         if let Some(last) = last
             && last.leader_id.term < Vote::from(append.vote).leader_id.term
             && last.index < self.missing_from
-            && append.entries.iter().map(Bytes::len).sum::<usize>() > ASK_FIRST_BYTES
+            && append.entries.iter().map(Bytes::len).sum::<usize>() > MIN_PROBED_BYTES
         {
             let empty = AppendV1 { previous: Some(last.into()), first_index: 0, entries: Vec::new(), ..append };
             let response = self.call(&Request::Append(empty)).await?;
-            if response != Response::Append(AppendAnswerV1::Conflict) {
+            if response != Response::Append(AppendResponseV1::Conflict) {
                 return Ok(response);
             }
             self.missing_from = last.index;
@@ -61,7 +61,7 @@ impl Appender {
         let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
             (request, timing.heartbeat, planted(Bug::HeartbeatDeadline))
         } else {
-            (&Request::Life, timing.election_max, planted(Bug::BatchDeadline))
+            (&Request::ProcessStart, timing.election_max, planted(Bug::BatchDeadline))
         };
         tokio::select! {
             biased;
@@ -75,7 +75,7 @@ impl Appender {
         sleep(interval).await;
         loop {
             let next = sleep(interval);
-            if !self.gate.is_shut(self.target) {
+            if !self.gate.is_closed(self.target) {
                 let _ = timeout(interval, self.call_once(request)).await; // the awaited response comes first
             }
             next.await;

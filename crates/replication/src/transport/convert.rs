@@ -8,7 +8,9 @@ use openraft::raft::{
 };
 
 use crate::record::{decode_entry, encode_entry};
-use crate::transport::wire::{AppendAnswerV1, AppendV1, TransferAnswerV1, TransferV1, VoteAnswerV1, VoteRequestV1};
+use crate::transport::wire::{
+    AppendResponseV1, AppendV1, TransferResponseV1, TransferV1, VoteRequestV1, VoteResponseV1,
+};
 use crate::types::{LogId, Types, Vote};
 
 pub(super) fn append_to_wire(request: &AppendEntriesRequest<Types>) -> io::Result<AppendV1> {
@@ -59,21 +61,21 @@ fn commit_within_term(vote: Vote, commit: Option<LogId>) -> Option<LogId> {
     commit.filter(|commit| commit.leader_id.term <= vote.leader_id.term)
 }
 
-pub(super) fn append_answer_to_wire(answer: &AppendEntriesResponse<Types>) -> AppendAnswerV1 {
+pub(super) fn append_response_to_wire(answer: &AppendEntriesResponse<Types>) -> AppendResponseV1 {
     match answer {
-        AppendEntriesResponse::Success => AppendAnswerV1::Success,
-        AppendEntriesResponse::PartialSuccess(upto) => AppendAnswerV1::PartialSuccess(upto.map(Into::into)),
-        AppendEntriesResponse::Conflict => AppendAnswerV1::Conflict,
-        AppendEntriesResponse::HigherVote(vote) => AppendAnswerV1::HigherVote((*vote).into()),
+        AppendEntriesResponse::Success => AppendResponseV1::Success,
+        AppendEntriesResponse::PartialSuccess(upto) => AppendResponseV1::PartialSuccess(upto.map(Into::into)),
+        AppendEntriesResponse::Conflict => AppendResponseV1::Conflict,
+        AppendEntriesResponse::HigherVote(vote) => AppendResponseV1::HigherVote((*vote).into()),
     }
 }
 
-pub(super) fn append_answer_from_wire(answer: AppendAnswerV1) -> AppendEntriesResponse<Types> {
+pub(super) fn append_response_from_wire(answer: AppendResponseV1) -> AppendEntriesResponse<Types> {
     match answer {
-        AppendAnswerV1::Success => AppendEntriesResponse::Success,
-        AppendAnswerV1::PartialSuccess(upto) => AppendEntriesResponse::PartialSuccess(upto.map(Into::into)),
-        AppendAnswerV1::Conflict => AppendEntriesResponse::Conflict,
-        AppendAnswerV1::HigherVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
+        AppendResponseV1::Success => AppendEntriesResponse::Success,
+        AppendResponseV1::PartialSuccess(upto) => AppendEntriesResponse::PartialSuccess(upto.map(Into::into)),
+        AppendResponseV1::Conflict => AppendEntriesResponse::Conflict,
+        AppendResponseV1::HigherVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
     }
 }
 
@@ -93,11 +95,11 @@ pub(super) fn vote_from_wire(request: VoteRequestV1) -> VoteRequest<Types> {
     }
 }
 
-pub(super) fn vote_answer_to_wire(answer: &VoteResponse<Types>) -> VoteAnswerV1 {
-    VoteAnswerV1 { vote: answer.vote.into(), granted: answer.vote_granted, last: answer.last_log_id.map(Into::into) }
+pub(super) fn vote_response_to_wire(answer: &VoteResponse<Types>) -> VoteResponseV1 {
+    VoteResponseV1 { vote: answer.vote.into(), granted: answer.vote_granted, last: answer.last_log_id.map(Into::into) }
 }
 
-pub(super) fn vote_answer_from_wire(answer: VoteAnswerV1) -> VoteResponse<Types> {
+pub(super) fn vote_response_from_wire(answer: VoteResponseV1) -> VoteResponse<Types> {
     VoteResponse { vote: answer.vote.into(), vote_granted: answer.granted, last_log_id: answer.last.map(Into::into) }
 }
 
@@ -113,25 +115,25 @@ pub(super) fn transfer_from_wire(request: TransferV1) -> TransferLeaderRequest<T
     TransferLeaderRequest::new(request.from.into(), request.to, request.last.map(Into::into))
 }
 
-pub(super) fn transfer_answer_to_wire(answer: &TransferLeaderResponse<Types>) -> TransferAnswerV1 {
+pub(super) fn transfer_response_to_wire(answer: &TransferLeaderResponse<Types>) -> TransferResponseV1 {
     match answer {
-        Ok(()) => TransferAnswerV1::Accepted,
+        Ok(()) => TransferResponseV1::Accepted,
         Err(TransferLeaderError::VoteChanged { expected, actual }) => {
-            TransferAnswerV1::VoteChanged { expected: (*expected).into(), actual: (*actual).into() }
+            TransferResponseV1::VoteChanged { expected: (*expected).into(), actual: (*actual).into() }
         }
         Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
-            TransferAnswerV1::LogNotFlushed { expected: expected.map(Into::into), actual: actual.map(Into::into) }
+            TransferResponseV1::LogNotFlushed { expected: expected.map(Into::into), actual: actual.map(Into::into) }
         }
     }
 }
 
-pub(super) fn transfer_answer_from_wire(answer: TransferAnswerV1) -> TransferLeaderResponse<Types> {
+pub(super) fn transfer_response_from_wire(answer: TransferResponseV1) -> TransferLeaderResponse<Types> {
     match answer {
-        TransferAnswerV1::Accepted => Ok(()),
-        TransferAnswerV1::VoteChanged { expected, actual } => {
+        TransferResponseV1::Accepted => Ok(()),
+        TransferResponseV1::VoteChanged { expected, actual } => {
             Err(TransferLeaderError::VoteChanged { expected: expected.into(), actual: actual.into() })
         }
-        TransferAnswerV1::LogNotFlushed { expected, actual } => Err(TransferLeaderError::LogNotFlushed {
+        TransferResponseV1::LogNotFlushed { expected, actual } => Err(TransferLeaderError::LogNotFlushed {
             expected: expected.map(Into::into),
             actual: actual.map(Into::into),
         }),

@@ -29,7 +29,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     }
 
     /// Sets the maximum frame length.
-    pub(super) fn allow(&mut self, max_bytes: usize) {
+    pub(super) fn set_max_bytes(&mut self, max_bytes: usize) {
         self.max_bytes = max_bytes;
     }
 

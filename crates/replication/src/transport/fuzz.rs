@@ -7,8 +7,8 @@ use futures_util::FutureExt as _;
 use super::frame::FrameReader;
 use super::hello::{HelloV1, WelcomeV1};
 use super::wire::{
-    AppendAnswerV1, AppendV1, LifeV1, ReadV1, Request, Response, SnapshotEndV1, StatementV1, StatusV1,
-    TransferAnswerV1, TransferV1, VoteAnswerV1, VoteRequestV1,
+    AppendResponseV1, AppendV1, DraftQueryV1, FailureReportV1, ProcessStartV1, Request, Response, SnapshotEndV1,
+    StatusV1, TransferResponseV1, TransferV1, VoteRequestV1, VoteResponseV1,
 };
 use crate::codec::{self, Kind};
 use crate::fuzz::{FOLDER, GROWTH, decode, head, is_the_same_again};
@@ -34,11 +34,11 @@ fn requests_of_peers() {
         Request::SnapshotBegin(head()),
         Request::SnapshotChunk(Bytes::from_static(b"part")),
         Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 4, crc: 5 }),
-        Request::Life,
+        Request::ProcessStart,
         Request::SupportedLevel,
         Request::InitialLevel(2),
-        Request::Gone(StatementV1 { vote, last }),
-        Request::HasRead(ReadV1 { upload: 5, applied: 300 }),
+        Request::LeaderFailed(FailureReportV1 { vote, last }),
+        Request::HasDraft(DraftQueryV1 { upload: 5, applied: 300 }),
     ];
     Target::new(FOLDER, "requests_of_peers")
         .samples(requests.iter().map(|request| codec::encode(Kind::Request, request)))
@@ -60,11 +60,11 @@ fn requests_of_peers() {
                 | Request::Status
                 | Request::SnapshotChunk(_)
                 | Request::SnapshotEnd(_)
-                | Request::Life
-                | Request::Gone(_)
+                | Request::ProcessStart
+                | Request::LeaderFailed(_)
                 | Request::SupportedLevel
                 | Request::InitialLevel(_)
-                | Request::HasRead(_) => {}
+                | Request::HasDraft(_) => {}
             }
         });
 }
@@ -74,16 +74,16 @@ fn responses_of_peers() {
     let (vote, last) = (VoteV1::from(Vote::new_committed(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
     let status = |members| StatusV1 { initialised: true, initial_members: members, wall_ms: 9 };
     let responses = [
-        Response::Append(AppendAnswerV1::PartialSuccess(last)),
-        Response::Append(AppendAnswerV1::HigherVote(vote)),
-        Response::Vote(VoteAnswerV1 { vote, granted: true, last }),
-        Response::Transfer(TransferAnswerV1::VoteChanged { expected: vote, actual: vote }),
-        Response::Transfer(TransferAnswerV1::LogNotFlushed { expected: last, actual: None }),
+        Response::Append(AppendResponseV1::PartialSuccess(last)),
+        Response::Append(AppendResponseV1::HigherVote(vote)),
+        Response::Vote(VoteResponseV1 { vote, granted: true, last }),
+        Response::Transfer(TransferResponseV1::VoteChanged { expected: vote, actual: vote }),
+        Response::Transfer(TransferResponseV1::LogNotFlushed { expected: last, actual: None }),
         Response::Status(status(vec![1, 2, 3])),
-        Response::GoOn,
+        Response::Ack,
         Response::Installed { vote },
         Response::Failed,
-        Response::Life(LifeV1 { began_after_term: 7 }),
+        Response::ProcessStart(ProcessStartV1 { started_after_term: 7 }),
         Response::Progress,
     ];
     Target::new(FOLDER, "responses_of_peers")

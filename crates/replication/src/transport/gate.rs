@@ -20,7 +20,7 @@ pub(crate) struct Gate {
     context: Arc<Context>,
     opened_at: Duration,
     /// Whether the disk has stalled.
-    still: watch::Receiver<bool>,
+    disk_stalled: watch::Receiver<bool>,
 }
 
 /// The length of a pause, in contact timeouts. A follower gives up on its leader after one, waits two more on 0.1.0 if
@@ -31,17 +31,17 @@ const SILENT_TIMEOUTS: u32 = 5;
 const PROBE_TIMEOUTS: u32 = 1;
 
 impl Gate {
-    pub(crate) fn new(context: Arc<Context>, still: watch::Receiver<bool>) -> Self {
-        Self { opened_at: context.env.monotonic(), context, still }
+    pub(crate) fn new(context: Arc<Context>, disk_stalled: watch::Receiver<bool>) -> Self {
+        Self { opened_at: context.env.monotonic(), context, disk_stalled }
     }
 
     /// A gate for a new replication stream. It counts the quorum's silence only from now on.
     pub(super) fn reopened(&self) -> Self {
-        Self::new(self.context.clone(), self.still.clone())
+        Self::new(self.context.clone(), self.disk_stalled.clone())
     }
 
     /// Whether the leader must not send to `target`. Responses to requests in flight open the gate again.
-    pub(super) fn is_shut(&self, target: MemberId) -> bool {
+    pub(super) fn is_closed(&self, target: MemberId) -> bool {
         let timing = &self.context.timing;
         if timing.is_alone() || planted(Bug::NeverSilent) {
             return false;
@@ -49,11 +49,12 @@ impl Gate {
         let age = self.context.env.monotonic().saturating_sub(self.opened_at);
         // While one follower waits for a retransmission, the rest of its quorum must stay in contact.
         let is_needed = || timing.is_following(target) && timing.has_quorum();
-        *self.still.borrow() || (is_quiet(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
+        *self.disk_stalled.borrow()
+            || (is_quiet(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
     }
 
     pub(super) async fn wait_until_open(&self, target: MemberId) {
-        while self.is_shut(target) {
+        while self.is_closed(target) {
             tokio::time::sleep(self.context.timing.heartbeat).await;
         }
     }

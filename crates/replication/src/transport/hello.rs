@@ -40,7 +40,7 @@ const MAX_BYTES: usize = 4 << 10;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The target member id that matches any member.
-pub(super) const ANYBODY: MemberId = MemberId(0);
+pub(super) const ANY_MEMBER: MemberId = MemberId(0);
 
 /// The read and write halves of a peer connection.
 pub(super) struct Connection {
@@ -116,7 +116,7 @@ pub(super) enum HandshakeError {
     Refused(Refusal),
 }
 
-/// Connects to member `to`, or to [`ANYBODY`], with at least that protocol version. The caller sets the timeout.
+/// Connects to member `to`, or to [`ANY_MEMBER`], with at least that protocol version. The caller sets the timeout.
 pub(super) async fn connect(
     context: &Context,
     address: &str,
@@ -130,7 +130,7 @@ pub(super) async fn connect(
 
 /// Completes a handshake with a queen that is about to be added.
 pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), HandshakeError> {
-    let dial = Dial { context, address, to: ANYBODY, purpose: Purpose::Probe, expect_newcomer: true };
+    let dial = Dial { context, address, to: ANY_MEMBER, purpose: Purpose::Probe, expect_newcomer: true };
     dial.connect(PROTOCOL).await.map(drop)
 }
 
@@ -138,7 +138,7 @@ pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), Hand
 pub(super) async fn greet(net: &Net, own: &identity::Identity, address: &str) -> io::Result<WelcomeV1> {
     let mut connection = Connection::new(net.connect(address).await?);
     let (cluster, from, disk, purpose) = (own.cluster.clone(), own.member, own.disk, Purpose::Probe);
-    let hello = HelloV1 { magic: MAGIC, protocol: NEWEST_PROTOCOL, cluster, from, to: ANYBODY, disk, purpose };
+    let hello = HelloV1 { magic: MAGIC, protocol: NEWEST_PROTOCOL, cluster, from, to: ANY_MEMBER, disk, purpose };
     connection.send(Kind::Hello, &hello).await?;
     connection.receive(Kind::Welcome).await
 }
@@ -161,11 +161,11 @@ impl Dial<'_> {
             (connection, welcome) = self.send_hello(PROTOCOL).await?;
         }
         let (member, disk) = self.check_welcome(welcome, &mut connection).await?;
-        if self.to != ANYBODY && member != self.to {
+        if self.to != ANY_MEMBER && member != self.to {
             return Err(HandshakeError::Refused(Refusal::OtherMember { ours: member, asked: self.to }));
         }
         self.context.disks.check(member, disk).await?;
-        connection.reader.allow(self.context.frame_bytes);
+        connection.reader.set_max_bytes(self.context.frame_bytes);
         Ok(connection)
     }
 
@@ -261,7 +261,7 @@ pub(super) async fn receive(
         // The entry that added this leader may arrive late.
         lineage.set_source(hello.from);
     }
-    connection.reader.allow(context.frame_bytes);
+    connection.reader.set_max_bytes(context.frame_bytes);
     Ok((hello.from, hello.purpose, connection))
 }
 
@@ -290,7 +290,7 @@ fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Conte
     if hello.cluster != identity.cluster {
         return Err(Refusal::OtherCluster { ours: identity.cluster.clone(), theirs: hello.cluster.clone() });
     }
-    if hello.to != ANYBODY && hello.to != identity.member {
+    if hello.to != ANY_MEMBER && hello.to != identity.member {
         return Err(Refusal::OtherMember { ours: identity.member, asked: hello.to });
     }
     // Only a recorded disk shows that a 0.1.0 peer belongs to a cluster with a unique id.

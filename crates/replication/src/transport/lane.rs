@@ -22,10 +22,10 @@ use crate::transport::peers::{CallError, Context};
 use crate::transport::wire::{Purpose, Request, Response};
 
 /// The capacity of the queue of calls to a lane's task.
-pub(super) const QUEUED: usize = 16;
+pub(super) const MAX_QUEUED: usize = 16;
 
 /// The maximum number of requests in flight. Further ones wait in the queue.
-const OUTSTANDING: usize = 64;
+const MAX_IN_FLIGHT: usize = 64;
 
 /// The timeout of a connection attempt, not counting measured latency.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -36,9 +36,9 @@ const STALLED_AFTER: Duration = Duration::from_secs(3);
 /// Extra time for each byte sent until the peer reports progress, which 0.1.0 does not: 2 Mbit/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(4);
 
-/// After a failed connection attempt, calls fail at once for this long, plus jitter. It doubles up to `BACKOFF_MOST`.
-const BACKOFF_LEAST: Duration = Duration::from_millis(10);
-const BACKOFF_MOST: Duration = Duration::from_millis(160);
+/// After a failed connection attempt, calls fail at once for this long, plus jitter. It doubles up to `MAX_BACKOFF`.
+const MIN_BACKOFF: Duration = Duration::from_millis(10);
+const MAX_BACKOFF: Duration = Duration::from_millis(160);
 
 /// The backoff after a refused handshake, which a quick retry would not fix.
 const BACKOFF_REFUSED: Duration = Duration::from_secs(1);
@@ -58,7 +58,7 @@ struct Call {
 impl Lane {
     /// Starts the task; it connects when it is first needed.
     pub(super) fn open(context: Arc<Context>, member: MemberId, address: &str, purpose: Purpose) -> Self {
-        let (calls, queue) = mpsc::channel(QUEUED);
+        let (calls, queue) = mpsc::channel(MAX_QUEUED);
         let address: Arc<str> = address.into();
         let tasks = context.tasks.clone();
         let wait = Backoff::default();
@@ -98,7 +98,7 @@ struct LaneTask {
 }
 
 /// A request that was sent, or is being sent.
-struct Unanswered {
+struct InFlight {
     bytes: u32,
     answer: oneshot::Sender<Result<Response, CallError>>,
 }
@@ -169,7 +169,7 @@ impl LaneTask {
             Err(_) => HandshakeError::Io(io::ErrorKind::TimedOut.into()),
         };
         let reason = error.to_string();
-        let wait = self.after(error);
+        let wait = self.on_failure(error);
         self.wait.seen_at = self.context.timing.seen_at(self.member);
         self.wait.until = Some((Instant::now() + wait + self.context.env.jitter(wait), reason.clone()));
         Err(reason)
@@ -180,7 +180,7 @@ impl LaneTask {
     }
 
     /// Returns the backoff after a failed connection attempt. Logs only the first failure of a series.
-    fn after(&mut self, error: HandshakeError) -> Duration {
+    fn on_failure(&mut self, error: HandshakeError) -> Duration {
         let first = self.wait.failures == 0;
         self.wait.failures = self.wait.failures.saturating_add(1);
         if first {
@@ -188,8 +188,8 @@ impl LaneTask {
         }
         match error {
             HandshakeError::Io(_) => {
-                let doubled = BACKOFF_LEAST * 2_u32.saturating_pow(self.wait.failures - 1).min(1 << 10);
-                doubled.min(BACKOFF_MOST)
+                let doubled = MIN_BACKOFF * 2_u32.saturating_pow(self.wait.failures - 1).min(1 << 10);
+                doubled.min(MAX_BACKOFF)
             }
             HandshakeError::Refused(_) => BACKOFF_REFUSED,
             HandshakeError::RefusedByPeer(refusal) => {
@@ -221,7 +221,7 @@ impl LaneTask {
         &mut self,
         connection: Connection,
         first: Call,
-        unanswered: &mut VecDeque<Unanswered>,
+        unanswered: &mut VecDeque<InFlight>,
     ) -> Result<(), Closed> {
         let Connection { mut reader, mut writer, .. } = connection;
         let (mut outgoing, mut is_writing) = (Bytes::new(), false);
@@ -235,7 +235,7 @@ impl LaneTask {
                     progressed_at = Instant::now();
                 }
                 (outgoing, is_writing) = (encode_frame(&body).map_err(Closed::Invalid)?, true);
-                unanswered.push_back(Unanswered { bytes: u32::try_from(body.len()).unwrap_or(u32::MAX), answer });
+                unanswered.push_back(InFlight { bytes: u32::try_from(body.len()).unwrap_or(u32::MAX), answer });
             }
             let unreported = unanswered.front().filter(|_| !reports_progress).map_or(0, |request| request.bytes);
             let patience = STALLED_AFTER + TIME_PER_BYTE * unreported;
@@ -258,7 +258,7 @@ impl LaneTask {
                 () = sleep_until(progressed_at + patience), if !unanswered.is_empty() && !planted(Bug::NoDeadline) => {
                     return Err(Closed::Stalled(patience));
                 }
-                call = self.queue.recv(), if !is_writing && unanswered.len() < OUTSTANDING => match call {
+                call = self.queue.recv(), if !is_writing && unanswered.len() < MAX_IN_FLIGHT => match call {
                     Some(call) => next = Some(call),
                     None => return Ok(()),
                 },
@@ -290,7 +290,7 @@ mod tests {
     use crate::tasks::Tasks;
     use crate::timing::Timing;
     use crate::transport::frame::write_frame;
-    use crate::transport::heard::Heard;
+    use crate::transport::leader_contact::LeaderContact;
     use crate::transport::links::Links;
     use crate::transport::wire::SnapshotEndV1;
     use crate::types::Vote;
@@ -327,7 +327,7 @@ mod tests {
             frame_bytes: 1 << 10,
             tasks: Tasks::new(env.clone()),
             refusals: watch::Sender::new(None),
-            heard: Heard::new(env.clone()),
+            leader_contact: LeaderContact::new(env.clone()),
             links: Links::new(),
             lineage: crate::lineage::Lineage::default(),
             regressions: crate::regressions::Regressions::default(),

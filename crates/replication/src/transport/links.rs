@@ -26,7 +26,7 @@ struct Peer {
 
 /// The state of the connections with one peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct LinkState {
     /// Whether at least one connection is open.
     pub(crate) is_open: bool,
     /// How often the last connection closed after the other side had closed at least one.
@@ -49,10 +49,10 @@ impl Links {
         self.0.changed.subscribe()
     }
 
-    pub(crate) fn standing(&self, member: MemberId) -> Standing {
+    pub(crate) fn link_state(&self, member: MemberId) -> LinkState {
         let peers = self.peers();
         let peer = peers.get(&member);
-        Standing { is_open: peer.is_some_and(|peer| peer.open > 0), breaks: peer.map_or(0, |peer| peer.breaks) }
+        LinkState { is_open: peer.is_some_and(|peer| peer.open > 0), breaks: peer.map_or(0, |peer| peer.breaks) }
     }
 
     pub(super) fn open(&self, member: MemberId) -> Link {
@@ -104,8 +104,8 @@ mod tests {
 
     const PEER: MemberId = MemberId(2);
 
-    fn standing(links: &Links) -> (bool, u64) {
-        let Standing { is_open, breaks } = links.standing(PEER);
+    fn link_state(links: &Links) -> (bool, u64) {
+        let LinkState { is_open, breaks } = links.link_state(PEER);
         (is_open, breaks)
     }
 
@@ -114,17 +114,17 @@ mod tests {
         let links = Links::new();
         let (control, heartbeat) = (links.open(PEER), links.open(PEER));
         control.broke();
-        assert_eq!(standing(&links), (true, 0));
+        assert_eq!(link_state(&links), (true, 0));
         heartbeat.broke();
-        assert_eq!(standing(&links), (false, 1));
+        assert_eq!(link_state(&links), (false, 1));
         let _again = links.open(PEER);
-        assert_eq!(standing(&links), (true, 1));
+        assert_eq!(link_state(&links), (true, 1));
     }
 
     #[test]
     fn closing_a_connection_locally_does_not_count_as_a_break() {
         let links = Links::new();
         drop(links.open(PEER));
-        assert_eq!(standing(&links), (false, 0));
+        assert_eq!(link_state(&links), (false, 0));
     }
 }

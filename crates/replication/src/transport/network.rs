@@ -133,7 +133,7 @@ impl RaftNetworkV2<Types> for Network {
         rpc: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        if self.gate.is_shut(self.target) {
+        if self.gate.is_closed(self.target) {
             let silent = Unreachable::from_string("quorum lost or disk stalled: this leader has stopped sending");
             return Err(RPCError::Unreachable(silent));
         }
@@ -142,7 +142,7 @@ impl RaftNetworkV2<Types> for Network {
         let sent = self.context.regressions.sending(self.target, &rpc);
         match self.appender.send(append, last).await {
             Ok(Response::Append(answer)) => {
-                let answer = convert::append_answer_from_wire(answer);
+                let answer = convert::append_response_from_wire(answer);
                 sent.answered(&answer);
                 Ok(answer)
             }
@@ -162,7 +162,7 @@ impl RaftNetworkV2<Types> for Network {
                 if answer.granted {
                     self.context.timing.record_following(self.target);
                 }
-                Ok(convert::vote_answer_from_wire(answer))
+                Ok(convert::vote_response_from_wire(answer))
             }
             Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
@@ -176,7 +176,7 @@ impl RaftNetworkV2<Types> for Network {
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
         match self.call(Purpose::Control, &Request::PreVote(convert::vote_to_wire(&rpc)), within).await {
-            Ok(Response::Vote(answer)) => Ok(convert::vote_answer_from_wire(answer)),
+            Ok(Response::Vote(answer)) => Ok(convert::vote_response_from_wire(answer)),
             Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
         }
@@ -203,7 +203,7 @@ impl RaftNetworkV2<Types> for Network {
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
         match self.call(Purpose::Control, &Request::Transfer(convert::transfer_to_wire(&rpc)), within).await {
-            Ok(Response::Transfer(answer)) => Ok(convert::transfer_answer_from_wire(answer)),
+            Ok(Response::Transfer(answer)) => Ok(convert::transfer_response_from_wire(answer)),
             Ok(_) => Err(unexpected()),
             Err(error) => Err(self.error(&error, RPCTypes::TransferLeader, within)),
         }

@@ -18,9 +18,9 @@ use crate::membership::Removed;
 use crate::regressions::Regressions;
 use crate::tasks::Tasks;
 use crate::timing::Timing;
-use crate::transport::heard::Heard;
 use crate::transport::hello::Refusal;
 use crate::transport::lane::{self, Lane};
+use crate::transport::leader_contact::LeaderContact;
 use crate::transport::links::Links;
 use crate::transport::wire::{Purpose, Request, Response};
 
@@ -34,7 +34,7 @@ pub(crate) struct Context {
     pub(crate) frame_bytes: usize,
     pub(crate) tasks: Tasks,
     pub(crate) refusals: Refusals,
-    pub(crate) heard: Heard,
+    pub(crate) leader_contact: LeaderContact,
     pub(crate) links: Links,
     pub(crate) timing: Timing,
     pub(crate) levels: Levels,
@@ -93,14 +93,15 @@ impl Peers {
     pub(crate) async fn ping(&self, member: MemberId, within: Duration) {
         let Some(address) = self.members.borrow().get(&member).map(|at| at.raft.clone()) else { return };
         let _ =
-            tokio::time::timeout(within, self.call(member, &address, Purpose::Control, &Request::Life, within)).await;
+            tokio::time::timeout(within, self.call(member, &address, Purpose::Control, &Request::ProcessStart, within))
+                .await;
     }
 
     /// The longest queue of calls to any peer.
     pub(crate) fn longest_queue(&self) -> QueueLength {
         let lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         let length = lanes.values().map(Lane::queued).max().unwrap_or(0);
-        QueueLength { name: "calls to a peer", length, limit: lane::QUEUED }
+        QueueLength { name: "calls to a peer", length, limit: lane::MAX_QUEUED }
     }
 
     fn lane(&self, member: MemberId, address: &str, purpose: Purpose) -> Lane {

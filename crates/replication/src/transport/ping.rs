@@ -41,7 +41,7 @@ async fn ping(context: &Context, peers: &Peers, member: MemberId, address: &str)
     loop {
         let sent_at = context.env.monotonic();
         // Every release replies to this request without waiting for consensus or the disk.
-        let replied = peers.call(member, address, Purpose::Control, &Request::Life, TIMEOUT).await.is_ok();
+        let replied = peers.call(member, address, Purpose::Control, &Request::ProcessStart, TIMEOUT).await.is_ok();
         let took = context.env.monotonic().saturating_sub(sent_at);
         if replied && is_connected {
             context.timing.record_round_trip(member, took);

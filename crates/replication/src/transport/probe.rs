@@ -14,65 +14,66 @@ use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
 
 /// The timeout of the first try, without the round trips.
-const WITHIN: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// What a probe shows about a member's leadership of a term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum ProbeResult {
     /// The address refuses connections, or resets them.
     Refused,
     /// The member's process has restarted, so it cannot lead in that term any more.
-    NewLife,
+    Restarted,
     /// The member responds, and may still lead.
     Alive,
     /// The connection closed or timed out without a result. Another probe may be conclusive.
-    Nothing,
+    Inconclusive,
     /// The error proves nothing, and another probe would not help.
-    Unclear,
+    Unknown,
 }
 
 /// Connects to a member that led in `term`. The timeout grows with `attempt`, which counts from 1.
-pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64, attempt: u32) -> Finding {
+pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64, attempt: u32) -> ProbeResult {
     // One round trip each for TCP, TLS, the hello and the request.
-    let within = WITHIN * attempt + 4 * context.timing.round_trip(member);
-    match timeout(within, ask(context, member, address)).await {
-        Ok(Ok(began_after)) if began_after >= term => Finding::NewLife,
-        Ok(Ok(_)) => Finding::Alive,
-        Ok(Err(HandshakeError::Io(error))) => read(error.kind()),
-        Ok(Err(HandshakeError::RefusedByPeer(_) | HandshakeError::Refused(_))) => Finding::Unclear,
-        Err(_) => Finding::Nothing,
+    let within = TIMEOUT * attempt + 4 * context.timing.round_trip(member);
+    match timeout(within, request_start_term(context, member, address)).await {
+        Ok(Ok(started_after)) if started_after >= term => ProbeResult::Restarted,
+        Ok(Ok(_)) => ProbeResult::Alive,
+        Ok(Err(HandshakeError::Io(error))) => classify(error.kind()),
+        Ok(Err(HandshakeError::RefusedByPeer(_) | HandshakeError::Refused(_))) => ProbeResult::Unknown,
+        Err(_) => ProbeResult::Inconclusive,
     }
 }
 
 /// Whether a member, which may be this one, responds at an address.
 pub(crate) async fn is_at(context: &Context, member: MemberId, address: &str) -> bool {
-    let asked = async {
+    let request = async {
         if member == context.identity.member {
             let welcome = hello::greet(&context.net, &context.identity, address).await;
             return matches!(welcome, Ok(hello::WelcomeV1::Introduction { disk, .. }) if disk == context.identity.disk);
         }
-        call_once(context, member, address, &Request::Life).await.is_ok()
+        call_once(context, member, address, &Request::ProcessStart).await.is_ok()
     };
-    timeout(hello::TIMEOUT, asked).await.unwrap_or(false)
+    timeout(hello::TIMEOUT, request).await.unwrap_or(false)
 }
 
 /// Classifies a connection error. Only a refusal or a reset shows that no process is listening.
-fn read(kind: io::ErrorKind) -> Finding {
+fn classify(kind: io::ErrorKind) -> ProbeResult {
     if matches!(kind, io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset) {
-        Finding::Refused
+        ProbeResult::Refused
     } else if matches!(kind, io::ErrorKind::UnexpectedEof | io::ErrorKind::BrokenPipe) {
-        Finding::Nothing
+        ProbeResult::Inconclusive
     } else {
-        Finding::Unclear
+        ProbeResult::Unknown
     }
 }
 
 /// Requests the term of the vote that the member's process started with.
-async fn ask(context: &Context, member: MemberId, address: &str) -> Result<u64, HandshakeError> {
-    let Response::Life(life) = call_once(context, member, address, &Request::Life).await? else {
+async fn request_start_term(context: &Context, member: MemberId, address: &str) -> Result<u64, HandshakeError> {
+    let Response::ProcessStart(process_start) = call_once(context, member, address, &Request::ProcessStart).await?
+    else {
         return Err(io::Error::from(io::ErrorKind::InvalidData).into());
     };
-    Ok(life.began_after_term)
+    Ok(process_start.started_after_term)
 }
 
 /// Sends one request over a new connection. The caller sets the timeout.

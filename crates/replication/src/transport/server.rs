@@ -19,20 +19,20 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::codec::{self, Kind};
 use crate::drafts::Drafting;
 use crate::election::Voter;
+use crate::failover::{Campaigns, take_over};
 use crate::log_store::durable;
 use crate::state_machine::StateMachine;
-use crate::succession::{Campaigns, take_over};
 use crate::transport::convert;
 use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, Connection};
 use crate::transport::incoming::Incoming;
 use crate::transport::installer::Installer;
 use crate::transport::peers::Context;
-use crate::transport::wire::{LifeV1, Purpose, Request, Response, StatementV1, StatusV1};
+use crate::transport::wire::{FailureReportV1, ProcessStartV1, Purpose, Request, Response, StatusV1};
 use crate::types::Types;
 
 /// The maximum number of connections that have not completed their handshake.
-const UNKNOWN_CONNECTIONS: usize = 32;
+const MAX_HANDSHAKES: usize = 32;
 
 /// The connection is closed if writing a response takes longer than this.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -52,39 +52,39 @@ pub(crate) struct Handler {
     pub(crate) engine: Arc<dyn LogEngine>,
     /// The ids in this replica's `initial_members`. Empty if it joins an existing cluster.
     pub(crate) initial_members: Vec<u64>,
-    pub(crate) life: LifeV1,
+    pub(crate) process_start: ProcessStartV1,
     /// Passes peers' reports of a failed leader to the failover task.
-    pub(crate) statements: mpsc::Sender<(MemberId, StatementV1)>,
+    pub(crate) failure_reports: mpsc::Sender<(MemberId, FailureReportV1)>,
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
     pub(crate) voter: Arc<Voter>,
     /// Whether the disk hangs. This member must then not count as part of a working quorum.
-    pub(crate) still: watch::Receiver<bool>,
+    pub(crate) disk_stalled: watch::Receiver<bool>,
     /// One sender per peer and purpose. A new connection replaces it, which closes the old connection.
     pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
 }
 
 /// How a connection ended.
 #[derive(PartialEq, Eq)]
-enum End {
+enum ClosedBy {
     /// The peer or the network closed it.
-    Broke,
+    Peer,
     /// This side closed it.
-    Ours,
+    ThisSide,
 }
 
-async fn reply(writer: &mut WriteHalf<Stream>, response: &Response) -> Result<(), End> {
+async fn reply(writer: &mut WriteHalf<Stream>, response: &Response) -> Result<(), ClosedBy> {
     let body = codec::encode(Kind::Response, response);
     match timeout(WRITE_TIMEOUT, write_frame(writer, &body)).await {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(_)) => Err(End::Broke),
-        Err(_) => Err(End::Ours),
+        Ok(Err(_)) => Err(ClosedBy::Peer),
+        Err(_) => Err(ClosedBy::ThisSide),
     }
 }
 
 /// Accepts connections until the task is cancelled.
 pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>) {
-    let unknown = Arc::new(Semaphore::new(UNKNOWN_CONNECTIONS));
+    let unknown = Arc::new(Semaphore::new(MAX_HANDSHAKES));
     loop {
         let Ok(permit) = unknown.clone().acquire_owned().await else { return };
         match listener.accept_peer().await {
@@ -95,10 +95,10 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
             Ok(handshake) => {
                 let handler = handler.clone();
                 handler.context.tasks.clone().spawn(async move {
-                    let greeted = handler.clone().greeted(handshake).await;
+                    let accept_peer = handler.clone().accept_peer(handshake).await;
                     drop(permit);
-                    if let Some((member, purpose, connection)) = greeted {
-                        handler.attend(member, purpose, connection).await;
+                    if let Some((member, purpose, connection)) = accept_peer {
+                        handler.serve_peer(member, purpose, connection).await;
                     }
                 });
             }
@@ -107,7 +107,7 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
 }
 
 impl Handler {
-    async fn greeted(self: Arc<Self>, handshake: Handshake) -> Option<(MemberId, Purpose, Connection)> {
+    async fn accept_peer(self: Arc<Self>, handshake: Handshake) -> Option<(MemberId, Purpose, Connection)> {
         let (stream, peer) = handshake.await.ok()?;
         match timeout(
             hello::TIMEOUT + self.context.timing.latency().commit(),
@@ -115,7 +115,7 @@ impl Handler {
         )
         .await
         {
-            Ok(Ok(greeted)) => Some(greeted),
+            Ok(Ok(accept_peer)) => Some(accept_peer),
             Ok(Err(error)) => {
                 tracing::warn!(from = peer.address, %error, "a connection to the peer port was refused");
                 None
@@ -125,7 +125,7 @@ impl Handler {
     }
 
     /// Serves a connection until it breaks or its peer opens another one for the same purpose.
-    async fn attend(&self, member: MemberId, purpose: Purpose, connection: Connection) {
+    async fn serve_peer(&self, member: MemberId, purpose: Purpose, connection: Connection) {
         let (replace, mut replaced) = oneshot::channel();
         let link = match purpose {
             Purpose::Probe => None,
@@ -134,25 +134,25 @@ impl Handler {
                 Some(self.context.links.open(member))
             }
         };
-        if self.carry(member, purpose, connection, &mut replaced).await == End::Broke
+        if self.serve_requests(member, purpose, connection, &mut replaced).await == ClosedBy::Peer
             && let Some(link) = link
         {
             link.broke();
         }
     }
 
-    async fn carry(
+    async fn serve_requests(
         &self,
         member: MemberId,
         purpose: Purpose,
         mut connection: Connection,
         replaced: &mut oneshot::Receiver<()>,
-    ) -> End {
+    ) -> ClosedBy {
         let mut incoming = None;
         loop {
             let frame = tokio::select! {
                 biased;
-                Ok(()) | Err(_) = &mut *replaced => return End::Ours,
+                Ok(()) | Err(_) = &mut *replaced => return ClosedBy::ThisSide,
                 frame = self.receive(member, purpose, &mut connection) => frame,
             };
             let frame = match frame {
@@ -160,13 +160,13 @@ impl Handler {
                 Err(end) => return end,
             };
             if self.context.removed.contains(member) {
-                return End::Ours; // the peer learns the reason in its next handshake
+                return ClosedBy::ThisSide; // the peer learns the reason in its next handshake
             }
             let request = match codec::decode(Kind::Request, &frame) {
                 Ok(request) => request,
                 Err(error) => {
                     tracing::warn!(%member, %error, "cannot decode a request from a peer");
-                    return End::Ours;
+                    return ClosedBy::ThisSide;
                 }
             };
             let installs = matches!(request, Request::SnapshotEnd(_));
@@ -175,7 +175,7 @@ impl Handler {
                 tokio::select! {
                     biased;
                     answer = &mut answer => break answer,
-                    () = sleep(PROGRESS_INTERVAL), if installs || (purpose != Purpose::Probe && !*self.still.borrow()) => {
+                    () = sleep(PROGRESS_INTERVAL), if installs || (purpose != Purpose::Probe && !*self.disk_stalled.borrow()) => {
                         if let Err(end) = reply(&mut connection.writer, &Response::Progress).await {
                             return end;
                         }
@@ -193,22 +193,27 @@ impl Handler {
     }
 
     /// Reads the next frame, and reports progress if it arrives slowly.
-    async fn receive(&self, member: MemberId, purpose: Purpose, connection: &mut Connection) -> Result<Bytes, End> {
+    async fn receive(
+        &self,
+        member: MemberId,
+        purpose: Purpose,
+        connection: &mut Connection,
+    ) -> Result<Bytes, ClosedBy> {
         let mut reported_at = None;
         loop {
             let frame = connection.reader.advance().await.map_err(|error| {
                 if error.kind() != io::ErrorKind::InvalidData {
-                    return End::Broke;
+                    return ClosedBy::Peer;
                 }
                 tracing::warn!(%member, ?purpose, %error, "refused a frame from a peer");
-                End::Ours
+                ClosedBy::ThisSide
             })?;
             self.context.timing.record_seen(member);
             if let Some(frame) = frame {
                 return Ok(frame);
             }
             if matches!(purpose, Purpose::Append | Purpose::Snapshot) {
-                self.context.heard.note_bytes(member);
+                self.context.leader_contact.record_bytes(member);
                 if reported_at.get_or_insert_with(Instant::now).elapsed() >= PROGRESS_INTERVAL {
                     reported_at = Some(Instant::now());
                     reply(&mut connection.writer, &Response::Progress).await?;
@@ -228,7 +233,7 @@ impl Handler {
         request: AppendEntriesRequest<Types>,
     ) -> io::Result<AppendEntriesResponse<Types>> {
         let (vote, previous) = (request.vote, request.prev_log_id);
-        let skips_sync = purpose == Purpose::Heartbeat && request.entries.is_empty() && !*self.still.borrow();
+        let skips_sync = purpose == Purpose::Heartbeat && request.entries.is_empty() && !*self.disk_stalled.borrow();
         // `with_raft_state` would log an error whenever the response wins the race and this future is dropped.
         let is_accepted = async {
             let (sender, receiver) = oneshot::channel();
@@ -258,9 +263,9 @@ impl Handler {
             Request::Append(request) => {
                 let answer = self.append(purpose, convert::append_from_wire(&request)?).await?;
                 if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-                    self.context.heard.note(member);
+                    self.context.leader_contact.record(member);
                 }
-                Response::Append(convert::append_answer_to_wire(&answer))
+                Response::Append(convert::append_response_to_wire(&answer))
             }
             Request::Vote(request) => {
                 let request = convert::vote_from_wire(request);
@@ -269,11 +274,11 @@ impl Handler {
                 if answer.vote_granted {
                     tracing::debug!(term, candidate, "vote granted");
                 }
-                Response::Vote(convert::vote_answer_to_wire(&answer))
+                Response::Vote(convert::vote_response_to_wire(&answer))
             }
             Request::PreVote(request) => {
                 let answer = self.voter.pre_vote(convert::vote_from_wire(request)).await.map_err(io::Error::other)?;
-                Response::Vote(convert::vote_answer_to_wire(&answer))
+                Response::Vote(convert::vote_response_to_wire(&answer))
             }
             Request::Transfer(request) => {
                 let request = convert::transfer_from_wire(request);
@@ -281,7 +286,7 @@ impl Handler {
                     self.campaigns.handed_over(request.from_leader());
                 }
                 let answer = take_over(&self.context, raft, request).await.map_err(io::Error::other)?;
-                Response::Transfer(convert::transfer_answer_to_wire(&answer))
+                Response::Transfer(convert::transfer_response_to_wire(&answer))
             }
             Request::Status => Response::Status(self.status().await?),
             Request::SupportedLevel => Response::SupportedLevel(self.context.levels.supported.0),
@@ -291,22 +296,22 @@ impl Handler {
                 }
                 Response::SupportedLevel(self.context.levels.supported.0)
             }
-            Request::Life => Response::Life(self.life),
-            Request::Gone(statement) => {
+            Request::ProcessStart => Response::ProcessStart(self.process_start),
+            Request::LeaderFailed(report) => {
                 // A full queue drops the report, which is harmless: peers repeat it.
-                let _ = self.statements.try_send((member, statement));
-                Response::GoOn
+                let _ = self.failure_reports.try_send((member, report));
+                Response::Ack
             }
-            Request::HasRead(asked) => Response::HasRead(self.drafting.has_read(asked)),
+            Request::HasDraft(asked) => Response::HasDraft(self.drafting.has_draft(asked)),
             Request::SnapshotBegin(head) => {
                 *incoming = Some(Incoming::begin(&self.files, head)?);
-                Response::GoOn
+                Response::Ack
             }
             Request::SnapshotChunk(content) => {
                 let mut snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?;
                 let written = self.context.env.blocking(move || snapshot.chunk(&content).map(|()| snapshot));
                 *incoming = Some(written.await?);
-                Response::GoOn
+                Response::Ack
             }
             Request::SnapshotEnd(end) => {
                 let snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?.end(end)?;

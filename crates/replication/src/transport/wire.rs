@@ -28,17 +28,17 @@ pub(crate) enum Request {
     PreVote(VoteRequestV1),
     Transfer(TransferV1),
     Status,
-    /// Starts a snapshot transfer. The response to it and to each chunk is [`Response::GoOn`].
+    /// Starts a snapshot transfer. The response to it and to each chunk is [`Response::Ack`].
     SnapshotBegin(SnapshotHead),
     SnapshotChunk(Bytes),
     /// Ends the transfer. The receiver reports progress while it installs, then sends [`Response::Installed`].
     SnapshotEnd(SnapshotEndV1),
-    /// Asks for the term that the receiver's process started with; also a ping. The response is [`Response::Life`].
-    Life,
-    /// Reports that the sender found a leader dead or silent. The response is [`Response::GoOn`].
-    Gone(StatementV1),
-    /// Asks whether the receiver has built an upload's draft. It responds at once with [`Response::HasRead`].
-    HasRead(ReadV1),
+    /// Asks for the term that the receiver's process started with; also a ping. The response is [`Response::ProcessStart`].
+    ProcessStart,
+    /// Reports that the sender found a leader dead or silent. The response is [`Response::Ack`].
+    LeaderFailed(FailureReportV1),
+    /// Asks whether the receiver has built an upload's draft. It responds at once with [`Response::HasDraft`].
+    HasDraft(DraftQueryV1),
     /// Asks for the highest feature level that the receiver supports.
     SupportedLevel,
     /// Announces the level of a cluster that is being bootstrapped. The response is [`Response::SupportedLevel`].
@@ -54,18 +54,18 @@ impl Request {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Response {
-    Append(AppendAnswerV1),
-    Vote(VoteAnswerV1),
-    Transfer(TransferAnswerV1),
+    Append(AppendResponseV1),
+    Vote(VoteResponseV1),
+    Transfer(TransferResponseV1),
     Status(StatusV1),
-    GoOn,
+    Ack,
     Installed {
         vote: VoteV1,
     },
     /// The request failed, for example because the replica has stopped or a snapshot step came out of order.
     Failed,
-    Life(LifeV1),
-    HasRead(bool),
+    ProcessStart(ProcessStartV1),
+    HasDraft(bool),
     /// The request is still arriving or being processed; its response follows. Every release accepts this at any time.
     Progress,
     SupportedLevel(u16),
@@ -82,7 +82,7 @@ pub(crate) struct AppendV1 {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum AppendAnswerV1 {
+pub(crate) enum AppendResponseV1 {
     Success,
     PartialSuccess(Option<LogIdV1>),
     Conflict,
@@ -97,7 +97,7 @@ pub(crate) struct VoteRequestV1 {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct VoteAnswerV1 {
+pub(crate) struct VoteResponseV1 {
     pub(crate) vote: VoteV1,
     pub(crate) granted: bool,
     pub(crate) last: Option<LogIdV1>,
@@ -111,7 +111,7 @@ pub(crate) struct TransferV1 {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum TransferAnswerV1 {
+pub(crate) enum TransferResponseV1 {
     Accepted,
     VoteChanged { expected: VoteV1, actual: VoteV1 },
     LogNotFlushed { expected: Option<LogIdV1>, actual: Option<LogIdV1> },
@@ -129,22 +129,22 @@ pub(crate) struct StatusV1 {
 
 /// Shows whether a member's process has restarted since a given term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LifeV1 {
+pub(crate) struct ProcessStartV1 {
     /// The term of the stored vote at process start, or 0 if there was none. The process leads only in later terms.
-    pub(crate) began_after_term: u64,
+    pub(crate) started_after_term: u64,
 }
 
 /// A failure report: the sender found the leader of `vote` dead or silent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StatementV1 {
+pub(crate) struct FailureReportV1 {
     pub(crate) vote: VoteV1,
     /// The sender's last log id.
     pub(crate) last: Option<LogIdV1>,
 }
 
-/// Identifies the upload that `Request::HasRead` asks about.
+/// Identifies the upload that `Request::HasDraft` asks about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReadV1 {
+pub(crate) struct DraftQueryV1 {
     pub(crate) upload: u64,
     /// A log index at or after the upload's last part. A replica that has not applied it yet responds with false.
     pub(crate) applied: u64,
@@ -208,11 +208,11 @@ mod tests {
         );
         let end = SnapshotEndV1 { vote, bytes: 4, crc: 5 };
         golden(Kind::Request, &Request::SnapshotEnd(end), &expect!["12 01 00 07 07 02 00 04 05"]);
-        golden(Kind::Request, &Request::Life, &expect!["12 01 00 08"]);
-        let statement = StatementV1 { vote, last };
-        golden(Kind::Request, &Request::Gone(statement), &expect!["12 01 00 09 07 02 00 01 06 fb 2c 01"]);
-        let read = ReadV1 { upload: 5, applied: 300 };
-        golden(Kind::Request, &Request::HasRead(read), &expect!["12 01 00 0a 05 fb 2c 01"]);
+        golden(Kind::Request, &Request::ProcessStart, &expect!["12 01 00 08"]);
+        let report = FailureReportV1 { vote, last };
+        golden(Kind::Request, &Request::LeaderFailed(report), &expect!["12 01 00 09 07 02 00 01 06 fb 2c 01"]);
+        let read = DraftQueryV1 { upload: 5, applied: 300 };
+        golden(Kind::Request, &Request::HasDraft(read), &expect!["12 01 00 0a 05 fb 2c 01"]);
         golden(Kind::Request, &Request::SupportedLevel, &expect!["12 01 00 0b"]);
         golden(Kind::Request, &Request::InitialLevel(2), &expect!["12 01 00 0c 02"]);
     }
@@ -221,26 +221,26 @@ mod tests {
     fn responses_keep_their_golden_bytes() {
         let (vote, last) = (VoteV1::from(Vote::new_committed(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
         for (answer, expected) in [
-            (AppendAnswerV1::Success, expect!["13 01 00 00 00"]),
-            (AppendAnswerV1::PartialSuccess(last), expect!["13 01 00 00 01 01 06 fb 2c 01"]),
-            (AppendAnswerV1::Conflict, expect!["13 01 00 00 02"]),
-            (AppendAnswerV1::HigherVote(vote), expect!["13 01 00 00 03 07 02 01"]),
+            (AppendResponseV1::Success, expect!["13 01 00 00 00"]),
+            (AppendResponseV1::PartialSuccess(last), expect!["13 01 00 00 01 01 06 fb 2c 01"]),
+            (AppendResponseV1::Conflict, expect!["13 01 00 00 02"]),
+            (AppendResponseV1::HigherVote(vote), expect!["13 01 00 00 03 07 02 01"]),
         ] {
             golden(Kind::Response, &Response::Append(answer), &expected);
         }
         golden(
             Kind::Response,
-            &Response::Vote(VoteAnswerV1 { vote, granted: true, last }),
+            &Response::Vote(VoteResponseV1 { vote, granted: true, last }),
             &expect!["13 01 00 01 07 02 01 01 01 06 fb 2c 01"],
         );
         for (answer, expected) in [
-            (TransferAnswerV1::Accepted, expect!["13 01 00 02 00"]),
+            (TransferResponseV1::Accepted, expect!["13 01 00 02 00"]),
             (
-                TransferAnswerV1::VoteChanged { expected: vote, actual: vote },
+                TransferResponseV1::VoteChanged { expected: vote, actual: vote },
                 expect!["13 01 00 02 01 07 02 01 07 02 01"],
             ),
             (
-                TransferAnswerV1::LogNotFlushed { expected: last, actual: None },
+                TransferResponseV1::LogNotFlushed { expected: last, actual: None },
                 expect!["13 01 00 02 02 01 06 fb 2c 01 00"],
             ),
         ] {
@@ -248,12 +248,12 @@ mod tests {
         }
         let status = StatusV1 { initialised: true, initial_members: vec![1, 2, 3], wall_ms: 9 };
         golden(Kind::Response, &Response::Status(status), &expect!["13 01 00 03 01 03 01 02 03 09"]);
-        golden(Kind::Response, &Response::GoOn, &expect!["13 01 00 04"]);
+        golden(Kind::Response, &Response::Ack, &expect!["13 01 00 04"]);
         golden(Kind::Response, &Response::Installed { vote }, &expect!["13 01 00 05 07 02 01"]);
         golden(Kind::Response, &Response::Failed, &expect!["13 01 00 06"]);
-        let life = LifeV1 { began_after_term: 7 };
-        golden(Kind::Response, &Response::Life(life), &expect!["13 01 00 07 07"]);
-        golden(Kind::Response, &Response::HasRead(true), &expect!["13 01 00 08 01"]);
+        let process_start = ProcessStartV1 { started_after_term: 7 };
+        golden(Kind::Response, &Response::ProcessStart(process_start), &expect!["13 01 00 07 07"]);
+        golden(Kind::Response, &Response::HasDraft(true), &expect!["13 01 00 08 01"]);
         golden(Kind::Response, &Response::Progress, &expect!["13 01 00 09"]);
         golden(Kind::Response, &Response::SupportedLevel(2), &expect!["13 01 00 0a 02"]);
     }

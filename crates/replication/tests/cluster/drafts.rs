@@ -27,15 +27,15 @@ fn uploads() -> Vec<Command> {
 #[tokio::test(start_paused = true)]
 async fn an_uploaded_graph_gives_the_same_state_on_all_replicas_and_after_a_restart() {
     let mut cluster = Cluster::running(3).await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];
     replica.drafted(UPLOAD).await; // returns at once for an unknown upload
     for command in uploads() {
-        commit(replica, office.epoch, command).await;
+        commit(replica, leadership.epoch, command).await;
     }
     replica.drafted(UPLOAD).await;
     let submit = || Command::Submit(GraphSource::Uploaded { upload: UPLOAD, parts: 2 });
-    let (index, reply) = commit(replica, office.epoch, submit()).await;
+    let (index, reply) = commit(replica, leadership.epoch, submit()).await;
     assert!(matches!(reply, Reply::Submitted { new: true, .. }), "{reply:?}");
     replica.drafted(UPLOAD).await; // returns at once: the submission consumed the upload
     cluster.agree(index).await;
@@ -54,20 +54,20 @@ async fn an_upload_loaded_from_a_snapshot_can_be_submitted() {
         config.entries_kept = 10;
     };
     cluster.start_all().await;
-    let (_, office) = cluster.leader().await;
+    let (_, leadership) = cluster.leader().await;
     for command in uploads() {
-        commit(&cluster.replicas[&1], office.epoch, command).await;
+        commit(&cluster.replicas[&1], leadership.epoch, command).await;
     }
     eventually("a snapshot takes the place of the uploads", async || {
         cluster.commit().await;
-        (cluster.replicas[&1].status().purged_index > office.index).then_some(())
+        (cluster.replicas[&1].status().purged_index > leadership.index).then_some(())
     })
     .await;
     cluster.crash(1).await;
     cluster.start(1).await.expect("it loads the snapshot");
-    let (_, office) = cluster.leader().await;
+    let (_, leadership) = cluster.leader().await;
     let submit = Command::Submit(GraphSource::Uploaded { upload: UPLOAD, parts: 2 });
-    let (_, reply) = commit(&cluster.replicas[&1], office.epoch, submit).await;
+    let (_, reply) = commit(&cluster.replicas[&1], leadership.epoch, submit).await;
     assert!(matches!(reply, Reply::Submitted { new: true, .. }), "{reply:?}");
     cluster.shutdown().await;
 }

@@ -53,19 +53,19 @@ async fn a_leader_of_three_that_restarts_at_once_never_resumes_its_term() {
 async fn a_leader_that_can_send_but_not_receive_is_replaced() {
     let cluster = Cluster::running(3).await;
     let committed = cluster.commit().await;
-    let (old, office) = cluster.leader().await;
+    let (old, leadership) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != old) {
         cluster.switch.mute(&address(other), &address(old));
     }
-    let unheard = propose(&cluster.replicas[&old], office.epoch).await;
+    let unheard = propose(&cluster.replicas[&old], leadership.epoch).await;
 
     let (new, successor) = cluster.leader_among(|id| id != old).await;
-    assert!(successor.epoch > office.epoch);
+    assert!(successor.epoch > leadership.epoch);
     assert!(successor.index > committed);
     let pending = propose(&cluster.replicas[&new], successor.epoch).await;
     let index = pending.await.expect("the new leader commits").position.index;
     assert_eq!(
-        cluster.replicas[&old].open_office().await,
+        cluster.replicas[&old].confirm_leadership().await,
         Err(NotLeading::NoQuorum),
         "the old one can confirm nothing"
     );
@@ -80,7 +80,7 @@ async fn a_leader_that_can_send_but_not_receive_is_replaced() {
 #[tokio::test(start_paused = true)]
 async fn an_isolated_follower_does_not_raise_the_term() {
     let cluster = Cluster::running(3).await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let lonely = (1..=3).find(|id| *id != leader).expect("there are others");
     for other in (1..=3).filter(|id| *id != lonely) {
         cluster.switch.cut(&address(lonely), &address(other));
@@ -93,7 +93,7 @@ async fn an_isolated_follower_does_not_raise_the_term() {
     let last = cluster.commit().await;
     cluster.switch.heal();
     cluster.agree(last).await;
-    assert_eq!(cluster.leader().await.1.epoch, office.epoch, "nobody was deposed");
+    assert_eq!(cluster.leader().await.1.epoch, leadership.epoch, "nobody was deposed");
     cluster.shutdown().await;
 }
 
@@ -115,13 +115,13 @@ async fn leadership_is_transferred_on_request() {
 #[tokio::test(start_paused = true)]
 async fn leadership_cannot_be_confirmed_without_a_quorum() {
     let mut cluster = Cluster::running(3).await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != leader) {
         cluster.crash(other).await;
     }
     let replica = &cluster.replicas[&leader];
-    assert_eq!(replica.open_office().await, Err(NotLeading::NoQuorum));
-    let pending = propose(replica, office.epoch).await;
+    assert_eq!(replica.confirm_leadership().await, Err(NotLeading::NoQuorum));
+    let pending = propose(replica, leadership.epoch).await;
     cluster.start((1..=3).find(|id| *id != leader).expect("there are others")).await.expect("a member comes back");
     let (_, again) = cluster.leader().await;
     assert!(tokio::time::timeout(PATIENCE, pending).await.is_ok(), "the proposal has ended, one way or the other");

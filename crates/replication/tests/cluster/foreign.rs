@@ -16,9 +16,9 @@ const UIDS: [(Option<u64>, Option<u64>); 4] = [(None, None), (Some(1), None), (N
 const SEVERAL_TRIES: Duration = Duration::from_secs(5);
 
 async fn set_uid(leader: &Replica, uid: Option<u64>) {
-    let office = eventually("it leads", async || leader.open_office().await.ok()).await;
+    let leadership = eventually("it leads", async || leader.confirm_leadership().await.ok()).await;
     let raise = |uid| vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetClusterUid([uid; 2])];
-    let entry = Entry { commands: uid.map(raise).unwrap_or_default(), ..entry(office.epoch) };
+    let entry = Entry { commands: uid.map(raise).unwrap_or_default(), ..entry(leadership.epoch) };
     leader.propose(&entry).await.expect("it is queued").await.expect("it commits");
 }
 

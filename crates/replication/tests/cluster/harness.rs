@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::{Elapsed, Epoch, LogIndex, MemberId, Name, WallTime};
-use antfarm_replication::{Change, ChangeError, Changed, Member, Office, Pending, Replica, ReplicaConfig, StartError};
+use antfarm_replication::{
+    Change, ChangeError, Changed, ConfirmedLeadership, Member, Pending, Replica, ReplicaConfig, StartError,
+};
 use antfarm_scheduler::{Entry, State};
 use antfarm_storage::{MemoryDisk, MemoryEngine};
 
@@ -132,15 +134,15 @@ impl Cluster {
     }
 
     /// Waits for a leader and confirms its leadership.
-    pub(crate) async fn leader(&self) -> (u64, Office) {
+    pub(crate) async fn leader(&self) -> (u64, ConfirmedLeadership) {
         self.leader_among(|_| true).await
     }
 
-    pub(crate) async fn leader_among(&self, eligible: impl Fn(u64) -> bool) -> (u64, Office) {
+    pub(crate) async fn leader_among(&self, eligible: impl Fn(u64) -> bool) -> (u64, ConfirmedLeadership) {
         eventually("a member leads", async || {
             for (id, replica) in self.replicas.iter().filter(|(id, _)| eligible(**id)) {
-                if let Ok(office) = replica.open_office().await {
-                    return Some((*id, office));
+                if let Ok(leadership) = replica.confirm_leadership().await {
+                    return Some((*id, leadership));
                 }
             }
             None
@@ -150,8 +152,8 @@ impl Cluster {
 
     /// Commits an empty entry through the leader and returns its index.
     pub(crate) async fn commit(&self) -> LogIndex {
-        let (id, office) = self.leader().await;
-        let pending = propose(&self.replicas[&id], office.epoch).await;
+        let (id, leadership) = self.leader().await;
+        let pending = propose(&self.replicas[&id], leadership.epoch).await;
         pending.await.expect("the entry commits").position.index
     }
 

@@ -37,7 +37,7 @@ async fn a_wiped_member_does_not_count_towards_a_quorum() {
     cluster.storages.insert(2, Storage::empty());
     cluster.start(2).await.expect("an empty member starts");
     tokio::time::timeout(PATIENCE, cluster.replicas[&2].failed()).await.expect("it is refused");
-    assert!(cluster.replicas[&1].open_office().await.is_err(), "one of three is no quorum");
+    assert!(cluster.replicas[&1].confirm_leadership().await.is_err(), "one of three is no quorum");
     cluster.start(3).await.expect("a member comes back");
     cluster.leader_among(|id| id != 2).await;
     cluster.shutdown().await;
@@ -68,6 +68,6 @@ async fn a_replica_refuses_the_data_directory_of_another_cluster_or_member() {
     assert!(matches!(cluster.start(1).await, Err(StartError::OtherMember { .. })));
     cluster.change = |_| ();
     cluster.start(1).await.expect("with its own names it starts");
-    eventually("it leads", async || cluster.replicas[&1].open_office().await.ok()).await;
+    eventually("it leads", async || cluster.replicas[&1].confirm_leadership().await.ok()).await;
     cluster.shutdown().await;
 }

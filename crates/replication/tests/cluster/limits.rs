@@ -12,9 +12,9 @@ fn lower_limits(config: &mut ReplicaConfig) {
 
 /// Commits an entry that exceeds the lowered frame size.
 async fn commit_large(cluster: &Cluster) -> LogIndex {
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let commands = vec![Command::Upload { upload: 1, part: 0, bytes: vec![7; 200 << 10].into(), parts: 2 }];
-    let pending = cluster.replicas[&leader].propose(&Entry { commands, ..entry(office.epoch) }).await;
+    let pending = cluster.replicas[&leader].propose(&Entry { commands, ..entry(leadership.epoch) }).await;
     let outcome = tokio::time::timeout(crate::harness::PATIENCE, pending.expect("the leader's limit allows it")).await;
     outcome.expect("replication is not stuck").expect("it commits").position.index
 }

@@ -2,9 +2,10 @@
 //!
 //! All tests but those in `system` run in virtual time, and every duration in them is virtual.
 
-mod begin;
+mod bootstrap;
 mod drafts;
 mod elect;
+mod failover;
 mod foreign;
 mod harness;
 mod identity;
@@ -17,7 +18,6 @@ mod rollback;
 mod show;
 mod snapshot;
 mod stop;
-mod succession;
 mod switch;
 mod system;
 mod timing;

@@ -73,7 +73,7 @@ async fn a_leader_transfers_leadership_before_it_is_removed() {
 #[tokio::test(start_paused = true)]
 async fn a_queen_that_missed_its_removal_stops_without_deposing_the_leader() {
     let mut cluster = Cluster::running(3).await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let away = (1..=3).find(|id| *id != leader).expect("there are others");
     for other in (1..=3).filter(|id| *id != away) {
         cluster.switch.cut(&address(away), &address(other));
@@ -86,7 +86,7 @@ async fn a_queen_that_missed_its_removal_stops_without_deposing_the_leader() {
     .await;
     cluster.switch.heal();
     assert_eq!(failure(&cluster, away).await, Failure::Removed);
-    assert_eq!(cluster.leader().await.1.epoch, office.epoch, "nobody was deposed");
+    assert_eq!(cluster.leader().await.1.epoch, leadership.epoch, "nobody was deposed");
     // It stops again after every restart, and its id cannot be reused.
     cluster.crash(away).await;
     cluster.start(away).await.expect("it starts");
@@ -109,9 +109,9 @@ async fn a_member_that_joins_from_a_snapshot_knows_the_removed_ids() {
     cluster.start_all().await;
     cluster.change(add(7)).await.expect("a learner that nobody has started");
     cluster.change(remove(7)).await.expect("it is removed again");
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     for _ in 0..1500 {
-        propose(&cluster.replicas[&leader], office.epoch).await.await.expect("it commits");
+        propose(&cluster.replicas[&leader], leadership.epoch).await.await.expect("it commits");
     }
     eventually("the removal is purged from the log", async || {
         (cluster.replicas[&1].status().purged_index.0 > 1000).then_some(())

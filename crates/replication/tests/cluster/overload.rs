@@ -24,18 +24,18 @@ async fn large_entries_replicate_and_too_large_ones_are_refused() {
         config.limits.frame_bytes = 3 * ENTRY_BYTES;
     };
     cluster.start_all().await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];
     let mut pending = Vec::new();
     for _ in 0..40 {
-        pending.push(replica.propose(&large(office.epoch, 60 << 10)).await.expect("it stands in line"));
+        pending.push(replica.propose(&large(leadership.epoch, 60 << 10)).await.expect("the proposal is queued"));
     }
-    let mut last = office.index;
+    let mut last = leadership.index;
     for proposal in pending {
         last = proposal.await.expect("it commits").position.index;
     }
     cluster.agree(last).await;
-    let refused = replica.propose(&large(office.epoch, ENTRY_BYTES as usize)).await;
+    let refused = replica.propose(&large(leadership.epoch, ENTRY_BYTES as usize)).await;
     assert!(matches!(refused, Err(ProposeError::TooLarge { limit: ENTRY_BYTES, .. })));
     cluster.shutdown().await;
 }
@@ -45,17 +45,17 @@ async fn proposals_beyond_the_in_flight_limit_wait() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| config.proposals_in_flight = 2;
     cluster.start_all().await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];
     for other in (1..=3).filter(|id| *id != leader) {
         cluster.switch.cut(&address(other), &address(leader));
     }
-    let first = propose(replica, office.epoch).await;
-    let _second = propose(replica, office.epoch).await;
-    let third = entry_waits(replica, office.epoch).await;
+    let first = propose(replica, leadership.epoch).await;
+    let _second = propose(replica, leadership.epoch).await;
+    let third = entry_waits(replica, leadership.epoch).await;
     assert!(third, "the third waits for one of the others");
     drop(first);
-    propose(replica, office.epoch).await;
+    propose(replica, leadership.epoch).await;
     cluster.switch.heal();
     cluster.shutdown().await;
 }
@@ -83,7 +83,7 @@ async fn a_slow_reader_of_outcomes_gets_a_lagged_gap() {
 #[tokio::test(start_paused = true)]
 async fn garbage_on_the_raft_port_closes_only_that_connection() {
     let cluster = Cluster::running(3).await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     for nonsense in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 64], &[4, 0, 0, 0, 1, 2, 3, 4, b'a', b'n', b't', b's']] {
         let mut stream = cluster.switch.at("stranger:1").connect(&address(leader)).await.expect("it listens");
         stream.write_all(nonsense).await.expect("it takes a few bytes");
@@ -92,6 +92,6 @@ async fn garbage_on_the_raft_port_closes_only_that_connection() {
         assert!(answer.is_empty());
     }
     cluster.agree(cluster.commit().await).await;
-    assert_eq!(cluster.leader().await.1.epoch, office.epoch);
+    assert_eq!(cluster.leader().await.1.epoch, leadership.epoch);
     cluster.shutdown().await;
 }

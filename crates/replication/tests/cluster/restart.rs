@@ -13,8 +13,8 @@ async fn a_crash_of_all_members_loses_nothing_that_was_acknowledged() {
         cluster.crash(id).await;
     }
     cluster.start_all().await;
-    let (_, office) = cluster.leader().await;
-    assert!(office.index > last);
-    cluster.agree(office.index).await;
+    let (_, leadership) = cluster.leader().await;
+    assert!(leadership.index > last);
+    cluster.agree(leadership.index).await;
     cluster.shutdown().await;
 }

@@ -16,12 +16,12 @@ async fn a_follower_that_was_down_catches_up_by_snapshot() {
     cluster.agree(cluster.commit().await).await;
     let behind = (1..=3).find(|id| *id != leader).expect("there are others");
     cluster.crash(behind).await;
-    let (leader, office) = cluster.leader().await;
-    let mut last = office.index;
+    let (leader, leadership) = cluster.leader().await;
+    let mut last = leadership.index;
     for _ in 0..20 {
         let mut pending = Vec::new();
         for _ in 0..100 {
-            pending.push(propose(&cluster.replicas[&leader], office.epoch).await);
+            pending.push(propose(&cluster.replicas[&leader], leadership.epoch).await);
         }
         for proposal in pending {
             last = proposal.await.expect("it commits").position.index;

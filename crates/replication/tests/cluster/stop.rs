@@ -12,23 +12,23 @@ use crate::harness::{Cluster, PATIENCE, entry, eventually, propose};
 #[tokio::test(start_paused = true)]
 async fn a_failing_disk_stops_the_leader_and_the_others_elect_a_new_one() {
     let cluster = Cluster::running(3).await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let error = StorageError::Io {
         path: "/log".into(),
         operation: "syncing",
         source: Arc::new(std::io::Error::other("no more disk")),
     };
     cluster.storages[&leader].engine.fail(&error);
-    let pending = cluster.replicas[&leader].propose(&entry(office.epoch)).await;
+    let pending = cluster.replicas[&leader].propose(&entry(leadership.epoch)).await;
     let failure = tokio::time::timeout(PATIENCE, cluster.replicas[&leader].failed()).await;
     let Ok(Failure::Storage(reason)) = failure else { panic!("the replica must stop: {failure:?}") };
     assert!(reason.contains("no more disk"), "{reason}");
     if let Ok(pending) = pending {
         assert_eq!(pending.await, Err(ProposeError::OutcomeUnknown));
     }
-    assert_eq!(cluster.replicas[&leader].open_office().await, Err(NotLeading::Stopped));
+    assert_eq!(cluster.replicas[&leader].confirm_leadership().await, Err(NotLeading::Stopped));
     let (_, successor) = cluster.leader_among(|id| id != leader).await;
-    assert!(successor.epoch > office.epoch);
+    assert!(successor.epoch > leadership.epoch);
     cluster.shutdown().await;
 }
 
@@ -46,12 +46,12 @@ async fn impatient() -> Cluster {
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_it_recovers() {
     let cluster = impatient().await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     cluster.storages[&leader].engine.hold(true);
-    let pending = propose(&cluster.replicas[&leader], office.epoch).await;
+    let pending = propose(&cluster.replicas[&leader], leadership.epoch).await;
     let committed = pending.await.expect("the others commit without it").position.index;
     let (_, successor) = cluster.leader_among(|id| id != leader).await;
-    assert!(successor.epoch > office.epoch && successor.index > committed);
+    assert!(successor.epoch > leadership.epoch && successor.index > committed);
     let seems = *cluster.replicas[&leader].leadership().borrow();
     assert!(matches!(seems, Leadership::Following { .. }), "{seems:?}");
 
@@ -63,16 +63,16 @@ async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_it_recovers() 
 #[tokio::test(start_paused = true)]
 async fn the_leader_steps_down_without_repeated_elections_when_all_disks_hang() {
     let cluster = impatient().await;
-    let (leader, office) = cluster.leader().await;
+    let (leader, leadership) = cluster.leader().await;
     let hold = |held| cluster.storages.values().for_each(|storage| storage.engine.hold(held));
     hold(true);
-    let pending = propose(&cluster.replicas[&leader], office.epoch).await;
+    let pending = propose(&cluster.replicas[&leader], leadership.epoch).await;
     eventually("the others miss their leader for long", async || {
         let mut others = cluster.replicas.iter().filter(|(id, _)| **id != leader);
         others.all(|(_, other)| other.leader_heard() > Some(Duration::from_secs(2))).then_some(())
     })
     .await;
-    eventually("the leader gives up office", async || {
+    eventually("the leader steps down", async || {
         let seems = *cluster.replicas[&leader].leadership().borrow();
         matches!(seems, Leadership::Following { .. }).then_some(())
     })
@@ -80,7 +80,7 @@ async fn the_leader_steps_down_without_repeated_elections_when_all_disks_hang() 
     hold(false);
     drop(pending);
     let (_, successor) = cluster.leader().await;
-    let terms = successor.epoch.0 - office.epoch.0;
+    let terms = successor.epoch.0 - leadership.epoch.0;
     assert!(terms <= 4, "{terms} terms: each of the two asks once while disks hang, and perhaps once more");
     cluster.agree(cluster.commit().await).await;
     cluster.shutdown().await;
@@ -92,7 +92,7 @@ async fn operations_fail_with_stopped_after_shutdown() {
     let replica = cluster.replicas[&1].clone();
     let mut outcomes = replica.outcomes();
     cluster.shutdown().await;
-    assert_eq!(replica.open_office().await, Err(NotLeading::Stopped));
+    assert_eq!(replica.confirm_leadership().await, Err(NotLeading::Stopped));
     assert_eq!(replica.propose(&entry(Epoch(1))).await.err(), Some(ProposeError::Stopped));
     assert_eq!(outcomes.next().await, Err(Gap::Stopped));
 }

@@ -53,10 +53,10 @@ async fn commit_batches(cluster: &Cluster, batch_entries: usize) -> LogIndex {
     let mut last = LogIndex(0);
     for _ in 0..20 {
         last = eventually("a batch commits", async || {
-            let (leader, office) = cluster.leader().await;
+            let (leader, leadership) = cluster.leader().await;
             let mut pending = Vec::new();
             for _ in 0..batch_entries {
-                pending.push(propose(&cluster.replicas[&leader], office.epoch).await);
+                pending.push(propose(&cluster.replicas[&leader], leadership.epoch).await);
             }
             Some(try_join_all(pending).await.ok()?.last()?.position.index)
         })
@@ -77,7 +77,7 @@ async fn replicas_on_sled_and_tcp_agree() {
 async fn a_replica_on_disk_comes_back_from_its_snapshot_and_log() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = on_sled(folder.path(), 1).await;
-    let (_, office) = cluster.leader().await;
+    let (_, leadership) = cluster.leader().await;
     let last = commit_batches(&cluster, 100).await;
     let purged = eventually("the log is purged behind a snapshot", async || {
         Some(cluster.replicas[&1].status().purged_index).filter(|purged| purged.0 > 0)
@@ -89,6 +89,6 @@ async fn a_replica_on_disk_comes_back_from_its_snapshot_and_log() {
     let applied = cluster.replicas[&1].read(|state| state.applied().index);
     assert!(applied >= purged, "the snapshot is loaded at once");
     let (_, reopened) = cluster.leader().await;
-    assert!(reopened.index > last && reopened.epoch > office.epoch);
+    assert!(reopened.index > last && reopened.epoch > leadership.epoch);
     cluster.shutdown().await;
 }

@@ -34,8 +34,10 @@ pub(super) async fn watch_leader(context: Arc<Context>, peers: Arc<Peers>, found
     loop {
         let round_trips = 2 * timing.latency().round_trip;
         let ping_after = timing.election_min.max(timing.election_max / 2) + round_trips;
-        let silence =
-            context.heard.leader().and_then(|leader| Some(Silence { leader, seen_at: timing.seen_at(leader)? }));
+        let silence = context
+            .leader_contact
+            .leader()
+            .and_then(|leader| Some(Silence { leader, seen_at: timing.seen_at(leader)? }));
         let Some(silence) = silence.filter(|silence| *found.borrow() != Some(*silence)) else {
             sleep(ping_after).await;
             continue;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::MemberId;
-use antfarm_replication::{ElectionCause, Office};
+use antfarm_replication::{ConfirmedLeadership, ElectionCause};
 use tokio::time::Instant;
 
 use crate::harness::{Cluster, address, eventually};
@@ -23,7 +23,7 @@ async fn patient(members: u64) -> Cluster {
     cluster
 }
 
-async fn next_leader(cluster: &Cluster, former: u64, before: Office) -> (u64, Office) {
+async fn next_leader(cluster: &Cluster, former: u64, before: ConfirmedLeadership) -> (u64, ConfirmedLeadership) {
     let found = tokio::time::timeout(AT_ONCE, cluster.leader_among(|id| id != former)).await;
     let (next, after) = found.expect("another member leads at once");
     assert_eq!(after.epoch.0, before.epoch.0 + 1, "one election is enough");

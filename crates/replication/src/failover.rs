@@ -3,7 +3,7 @@
 //! ```text
 //!  links: the last connection to the leader broke ────▶ probe its address ──▶ refused, reset, or restarted
 //!  silence: nothing arrives from the leader, and it ignores a ping ──────────────────▶│ own report
-//!  peers: "this vote's leader has failed; my last entry is …" ────────────▶ Inquest ◀─┤
+//!  peers: "this vote's leader has failed; my last entry is …" ───────────▶ Election ◀─┤
 //!                                                                             │       └──▶ sent to all voters
 //!                                openraft's leadership transfer vote ◀── campaign
 //! ```
@@ -12,9 +12,9 @@
 //! because neither Raft nor Antfarm relies on the leader lease.
 
 mod cause;
-mod inquest;
+mod election;
 #[cfg(test)]
-mod inquest_tests;
+mod election_tests;
 mod silence;
 
 use std::collections::BTreeMap;
@@ -31,25 +31,25 @@ use tokio::time::{sleep, timeout};
 
 use crate::member::Member;
 use crate::state_machine::StateMachine;
-use crate::transport::{Context, Finding, Peers, Purpose, Request, Standing, StatementV1, probe};
+use crate::transport::{Context, FailureReportV1, LinkState, Peers, ProbeResult, Purpose, Request, probe};
 use crate::types::{Types, Vote};
 
 pub(crate) use cause::Campaigns;
 pub use cause::ElectionCause;
-use inquest::{Inquest, STATE_AGAIN, Verdict, View};
+use election::{Decision, Election, REPORT_INTERVAL, View};
 use silence::Silence;
 
 /// The capacity of the queue of peers' failure reports. Dropping one is harmless, because peers repeat them.
-pub(crate) const MAX_UNHEARD: usize = 64;
+pub(crate) const MAX_QUEUED_REPORTS: usize = 64;
 
 /// The timeout for sending a failure report to a peer.
-const TELL_WITHIN: Duration = Duration::from_millis(100);
+const REPORT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The number of probes of a leader's address. One can be inconclusive while the process is exiting or starting.
 const PROBES: u32 = 5;
 
 /// The pause between two probes.
-const PROBE_AGAIN: Duration = Duration::from_millis(2);
+const PROBE_DELAY: Duration = Duration::from_millis(2);
 
 /// How long a successor waits for its log to be complete and durable, not counting measured latency.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -67,35 +67,46 @@ pub(crate) async fn take_over(
 }
 
 /// The task that detects a failed leader, exchanges failure reports and campaigns.
-pub(crate) struct Succession {
+pub(crate) struct Failover {
     context: Arc<Context>,
     peers: Arc<Peers>,
     raft: Raft<Types, StateMachine>,
     member: u64,
-    inquest: Inquest,
-    heard: mpsc::Receiver<(MemberId, StatementV1)>,
+    election: Election,
+    received_reports: mpsc::Receiver<(MemberId, FailureReportV1)>,
     campaigns: Campaigns,
     /// The vote and connection state at the last probe of the leader.
-    examined: Option<(Vote, Standing)>,
+    probed: Option<(Vote, LinkState)>,
     /// The vote whose leader was last reported to the peers, and when.
-    told: Option<(Vote, Duration)>,
+    last_report: Option<(Vote, Duration)>,
     /// The silence on which this member's report rests, if it has no proof.
     silence: Option<Silence>,
 }
 
-impl Succession {
+impl Failover {
     /// `spacing` is the minimum time between two fast-failover elections.
     pub(crate) fn new(
         context: Arc<Context>,
         peers: Arc<Peers>,
         raft: Raft<Types, StateMachine>,
-        heard: mpsc::Receiver<(MemberId, StatementV1)>,
+        received_reports: mpsc::Receiver<(MemberId, FailureReportV1)>,
         campaigns: Campaigns,
         spacing: Duration,
     ) -> Self {
         let member = context.identity.member.0;
-        let inquest = Inquest::new(member, spacing);
-        Self { context, peers, raft, member, inquest, heard, campaigns, examined: None, told: None, silence: None }
+        let election = Election::new(member, spacing);
+        Self {
+            context,
+            peers,
+            raft,
+            member,
+            election,
+            received_reports,
+            campaigns,
+            probed: None,
+            last_report: None,
+            silence: None,
+        }
     }
 
     /// Runs until the replica has stopped.
@@ -110,18 +121,18 @@ impl Succession {
             let mut silence = None;
             tokio::select! {
                 biased;
-                Some((member, statement)) = self.heard.recv() => {
-                    let last = statement.last.map(Into::into);
-                    self.inquest.hear(member.0, statement.vote.into(), last, self.context.env.monotonic());
+                Some((member, report)) = self.received_reports.recv() => {
+                    let last = report.last.map(Into::into);
+                    self.election.record_report(member.0, report.vote.into(), last, self.context.env.monotonic());
                 }
                 changed = links.changed() => if changed.is_err() { return },
                 Ok(()) = silences.changed() => silence = *silences.borrow_and_update(),
                 changed = votes.changed() => if changed.is_err() { return },
                 () = sleep(wake.unwrap_or_default()), if wake.is_some() => {}
             }
-            let Some((view, members)) = self.look().await else { return };
+            let Some((view, members)) = self.read_view().await else { return };
             self.follow_silence(&view, silence);
-            wake = self.turn(&view, &members).await;
+            wake = self.step(&view, &members).await;
         }
     }
 
@@ -129,20 +140,20 @@ impl Succession {
     fn follow_silence(&mut self, view: &View, found: Option<Silence>) {
         let holds = |silence: &Silence| view.leader() == Some(silence.leader.0) && silence.continues(&self.context);
         if self.silence.take_if(|silence| !holds(silence)).is_some() {
-            self.inquest.withdraw();
+            self.election.withdraw();
         }
         if let Some(silence) = found.filter(holds)
-            && !self.inquest.has_found(view.vote)
+            && !self.election.has_found(view.vote)
         {
             tracing::info!(leader = %silence.leader, term = view.vote.leader_id.term, "the leader is not responding");
             self.silence = Some(silence);
-            self.inquest.find_silent(view.vote);
+            self.election.find_silent(view.vote);
         }
     }
 
     /// Reads the Raft state and the members. Returns `None` if the replica has stopped.
-    async fn look(&self) -> Option<(View, BTreeMap<u64, Member>)> {
-        let looked = self.raft.with_raft_state(|state| {
+    async fn read_view(&self) -> Option<(View, BTreeMap<u64, Member>)> {
+        let reading = self.raft.with_raft_state(|state| {
             let membership = state.membership_state.effective().membership();
             let view = View {
                 vote: *state.vote_ref(),
@@ -151,81 +162,84 @@ impl Succession {
             };
             (view, membership.nodes().map(|(id, member)| (*id, member.clone())).collect())
         });
-        looked.await.ok()
+        reading.await.ok()
     }
 
     /// Probes, reports or campaigns as needed. Returns the time until the next call, or `None` to wait for an event.
-    async fn turn(&mut self, view: &View, members: &BTreeMap<u64, Member>) -> Option<Duration> {
+    async fn step(&mut self, view: &View, members: &BTreeMap<u64, Member>) -> Option<Duration> {
         if let Some(leader) = view.leader().filter(|leader| *leader != self.member) {
-            self.examine(view, leader, members.get(&leader)?).await;
+            self.probe_leader(view, leader, members.get(&leader)?).await;
         }
         let now = self.context.env.monotonic();
-        self.inquest.allow_for(self.context.timing.latency().commit());
-        let verdict = self.inquest.judge(view, now);
-        if let Verdict::Campaign(stating) = verdict {
-            self.campaign(view, stating).await;
+        self.election.set_latency(self.context.timing.latency().commit());
+        let decision = self.election.evaluate(view, now);
+        if let Decision::Campaign(reporters) = decision {
+            self.campaign(view, reporters).await;
             return None;
         }
-        let tell_again = self.inquest.states(view.vote).then(|| self.tell(view, members, now));
-        let look_again = if let Verdict::LookAgainAt(due) = verdict { Some(due) } else { None };
-        let next = tell_again.into_iter().chain(look_again).min()?;
+        let report_at = self.election.is_reporting(view.vote).then(|| self.report_if_due(view, members, now));
+        let recheck_at = if let Decision::RecheckAt(due) = decision { Some(due) } else { None };
+        let next = report_at.into_iter().chain(recheck_at).min()?;
         Some(next.saturating_sub(now))
     }
 
     /// Sends this member's report if it is due. Returns when the next one is due.
-    fn tell(&mut self, view: &View, members: &BTreeMap<u64, Member>, now: Duration) -> Duration {
-        let due = self.told.filter(|(of, _)| *of == view.vote).map_or(now, |(_, at)| at + STATE_AGAIN);
+    fn report_if_due(&mut self, view: &View, members: &BTreeMap<u64, Member>, now: Duration) -> Duration {
+        let due = self.last_report.filter(|(of, _)| *of == view.vote).map_or(now, |(_, at)| at + REPORT_INTERVAL);
         if now < due {
             return due;
         }
-        self.told = Some((view.vote, now));
-        self.tell_all(view, members);
-        now + STATE_AGAIN
+        self.last_report = Some((view.vote, now));
+        self.send_report(view, members);
+        now + REPORT_INTERVAL
     }
 
     /// Probes the leader's address after its connections broke, once for each change of the vote or connection state.
-    async fn examine(&mut self, view: &View, leader: u64, member: &Member) {
+    async fn probe_leader(&mut self, view: &View, leader: u64, member: &Member) {
         let leader = MemberId(leader);
-        let standing = self.context.links.standing(leader);
-        if standing.breaks == 0 || self.examined == Some((view.vote, standing)) {
+        let link_state = self.context.links.link_state(leader);
+        if link_state.breaks == 0 || self.probed == Some((view.vote, link_state)) {
             return;
         }
-        self.examined = Some((view.vote, standing));
+        self.probed = Some((view.vote, link_state));
         for attempt in 1..=PROBES {
             match probe(&self.context, leader, &member.raft, view.vote.leader_id.term, attempt).await {
                 // The leader is still connected, so the refusal came from a middlebox.
-                Finding::Refused if self.context.links.standing(leader).is_open => return self.inquest.withdraw(),
-                found @ (Finding::Refused | Finding::NewLife) => {
+                ProbeResult::Refused if self.context.links.link_state(leader).is_open => {
+                    return self.election.withdraw();
+                }
+                found @ (ProbeResult::Refused | ProbeResult::Restarted) => {
                     tracing::info!(%leader, term = view.vote.leader_id.term, ?found, "the leader appears to be down");
                     self.silence = None;
-                    return self.inquest.find(view.vote);
+                    return self.election.find_dead(view.vote);
                 }
-                Finding::Alive => return self.inquest.withdraw(),
-                Finding::Unclear => return,
-                Finding::Nothing => sleep(PROBE_AGAIN).await,
+                ProbeResult::Alive => return self.election.withdraw(),
+                ProbeResult::Unknown => return,
+                ProbeResult::Inconclusive => sleep(PROBE_DELAY).await,
             }
         }
     }
 
     /// Sends this member's report to all other members except the leader, without waiting for replies.
-    fn tell_all(&self, view: &View, members: &BTreeMap<u64, Member>) {
-        let statement = StatementV1 { vote: view.vote.into(), last: view.last.map(Into::into) };
+    fn send_report(&self, view: &View, members: &BTreeMap<u64, Member>) {
+        let report = FailureReportV1 { vote: view.vote.into(), last: view.last.map(Into::into) };
         let others = members.iter().filter(|(id, _)| **id != self.member && Some(**id) != view.leader());
         for (id, member) in others {
             let (peers, id, address) = (self.peers.clone(), MemberId(*id), member.raft.clone());
             self.context.tasks.spawn(async move {
                 // Errors are ignored: the report is repeated for as long as it holds.
-                let _ = peers.call(id, &address, Purpose::Control, &Request::Gone(statement), TELL_WITHIN).await;
+                let _ =
+                    peers.call(id, &address, Purpose::Control, &Request::LeaderFailed(report), REPORT_TIMEOUT).await;
             });
         }
     }
 
-    async fn campaign(&self, view: &View, stating: usize) {
+    async fn campaign(&self, view: &View, reporters: usize) {
         let former = view.vote.leader_id.voted_for;
         tracing::info!(
             term = view.vote.leader_id.term,
             former,
-            reports = stating,
+            reports = reporters,
             "campaigning: a quorum reports that the leader is {}",
             if self.silence.is_some() { "not responding" } else { "down" }
         );

@@ -7,23 +7,23 @@ use antfarm_env::Env;
 use antfarm_model::MemberId;
 
 /// The leader whose message this member last accepted, and when, on the monotonic clock.
-pub(crate) struct Heard {
+pub(crate) struct LeaderContact {
     env: Env,
     last: Mutex<Option<(MemberId, Duration)>>,
 }
 
-impl Heard {
+impl LeaderContact {
     pub(crate) fn new(env: Env) -> Self {
         Self { env, last: Mutex::default() }
     }
 
     /// Records an accepted message from `leader`.
-    pub(super) fn note(&self, leader: MemberId) {
+    pub(super) fn record(&self, leader: MemberId) {
         *self.lock() = Some((leader, self.env.monotonic()));
     }
 
     /// Part of a large request arrived. From the leader this counts as a heartbeat, which may be queued behind it.
-    pub(super) fn note_bytes(&self, sender: MemberId) {
+    pub(super) fn record_bytes(&self, sender: MemberId) {
         if let Some((_, at)) = self.lock().as_mut().filter(|(leader, _)| *leader == sender) {
             *at = self.env.monotonic();
         }

@@ -17,13 +17,13 @@ use crate::types::{LogId, Vote};
 pub(super) const STAGGER: Duration = Duration::from_millis(40);
 
 /// The interval at which a report is repeated, because a peer may not have known the leader the first time.
-pub(super) const STATE_AGAIN: Duration = Duration::from_millis(20);
+pub(super) const REPORT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Silence can end, so a member without proof ignores reports that have missed this many repetitions.
 const MISSED_REPETITIONS: u32 = 3;
 
 /// A report expires after this many maximum election timeouts. By then the election timer has fired anyway.
-const GOOD_FOR_TIMEOUTS: u32 = 2;
+const REPORT_LIFETIME_TIMEOUTS: u32 = 2;
 
 /// A member's Raft state at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,17 +36,17 @@ pub(super) struct View {
 
 /// What this member should do, given the failure reports so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum Decision {
     /// Nothing, until there is new information.
-    Open,
+    Wait,
     /// Evaluate again at this monotonic time.
-    LookAgainAt(Duration),
+    RecheckAt(Duration),
     /// Campaign now. Holds the number of members that report the leader as failed.
     Campaign(usize),
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Statement {
+struct Report {
     vote: Vote,
     last: Option<LogId>,
     at: Duration,
@@ -54,7 +54,7 @@ struct Statement {
 
 /// The failure reports that one member has collected, including its own.
 #[derive(Debug)]
-pub(super) struct Inquest {
+pub(super) struct Election {
     member: u64,
     /// The minimum time between two fast-failover elections: the maximum election timeout.
     spacing: Duration,
@@ -69,7 +69,7 @@ pub(super) struct Inquest {
     /// The current vote, and when this member first saw it.
     seen: Option<(Vote, Duration)>,
     /// The latest report of each member, including this one.
-    statements: BTreeMap<u64, Statement>,
+    reports: BTreeMap<u64, Report>,
     /// The vote whose leader a quorum reports as failed, and since when.
     quorum: Option<(Vote, Duration)>,
     /// The vote against whose leader this member has already campaigned.
@@ -91,28 +91,28 @@ impl View {
     }
 }
 
-impl Inquest {
+impl Election {
     pub(super) fn new(member: u64, spacing: Duration) -> Self {
-        let (found, own, seen, statements) = (None, None, None, BTreeMap::new());
+        let (found, own, seen, reports) = (None, None, None, BTreeMap::new());
         let (latency, is_silent) = (Duration::ZERO, false);
-        Self { member, spacing, latency, found, is_silent, own, seen, statements, quorum: None, campaigned: None }
+        Self { member, spacing, latency, found, is_silent, own, seen, reports, quorum: None, campaigned: None }
     }
 
     /// Sets the measured latency, which lengthens the delay between candidates.
-    pub(super) fn allow_for(&mut self, latency: Duration) {
+    pub(super) fn set_latency(&mut self, latency: Duration) {
         self.latency = latency;
     }
 
     /// Records another member's report that the leader of `vote` failed, unless it already reported a later term.
-    pub(super) fn hear(&mut self, member: u64, vote: Vote, last: Option<LogId>, now: Duration) {
-        let known = self.statements.get(&member);
+    pub(super) fn record_report(&mut self, member: u64, vote: Vote, last: Option<LogId>, now: Duration) {
+        let known = self.reports.get(&member);
         if member != self.member && known.is_none_or(|known| known.vote.leader_id.term <= vote.leader_id.term) {
-            self.statements.insert(member, Statement { vote, last, at: now });
+            self.reports.insert(member, Report { vote, last, at: now });
         }
     }
 
     /// Records that this member has proof that the leader of `vote` is dead.
-    pub(super) fn find(&mut self, vote: Vote) {
+    pub(super) fn find_dead(&mut self, vote: Vote) {
         (self.found, self.is_silent) = (Some(vote), false);
     }
 
@@ -123,63 +123,61 @@ impl Inquest {
 
     /// Whether this member reports the leader of `vote` as failed, or will once the rate limit allows.
     pub(super) fn has_found(&self, vote: Vote) -> bool {
-        self.found == Some(vote) || self.states(vote)
+        self.found == Some(vote) || self.is_reporting(vote)
     }
 
     /// Withdraws this member's finding and report, because the leader is alive.
     pub(super) fn withdraw(&mut self) {
         self.found = None;
-        self.statements.remove(&self.member);
+        self.reports.remove(&self.member);
     }
 
     /// Whether this member currently reports the leader of `vote` as failed.
-    pub(super) fn states(&self, vote: Vote) -> bool {
-        self.statements.get(&self.member).is_some_and(|own| own.vote == vote)
+    pub(super) fn is_reporting(&self, vote: Vote) -> bool {
+        self.reports.get(&self.member).is_some_and(|own| own.vote == vote)
     }
 
     /// Evaluates the findings and reports, and decides whether to campaign.
-    pub(super) fn judge(&mut self, view: &View, now: Duration) -> Verdict {
-        self.forget(view, now);
+    pub(super) fn evaluate(&mut self, view: &View, now: Duration) -> Decision {
+        self.expire(view, now);
         if view.leader().is_none_or(|leader| leader == self.member) || !view.is_voter(self.member) {
-            return Verdict::Open;
+            return Decision::Wait;
         }
-        if let Some(due) = self.state(view, now) {
-            return Verdict::LookAgainAt(due);
+        if let Some(due) = self.report_finding(view, now) {
+            return Decision::RecheckAt(due);
         }
-        let fresh_for = STATE_AGAIN * MISSED_REPETITIONS + self.latency;
-        let stated = self.statements.iter().filter(|(member, statement)| {
-            statement.vote == view.vote
-                && (!self.is_silent || **member == self.member || now < statement.at + fresh_for)
+        let fresh_for = REPORT_INTERVAL * MISSED_REPETITIONS + self.latency;
+        let current = self.reports.iter().filter(|(member, report)| {
+            report.vote == view.vote && (!self.is_silent || **member == self.member || now < report.at + fresh_for)
         });
-        let stated: BTreeMap<u64, Option<LogId>> =
-            stated.map(|(member, statement)| (*member, statement.last)).collect();
-        let members: BTreeSet<u64> = stated.keys().copied().filter(|member| view.is_voter(*member)).collect();
+        let current: BTreeMap<u64, Option<LogId>> = current.map(|(member, report)| (*member, report.last)).collect();
+        let members: BTreeSet<u64> = current.keys().copied().filter(|member| view.is_voter(*member)).collect();
         if !members.contains(&self.member) || !view.is_quorum(&members) || self.campaigned == Some(view.vote) {
             self.quorum = None;
-            return Verdict::Open;
+            return Decision::Wait;
         }
         let (_, since) = *self.quorum.get_or_insert((view.vote, now));
-        let before = members.iter().filter(|member| self.goes_before(**member, stated[*member], view.last)).count();
+        let before = members.iter().filter(|member| self.goes_before(**member, current[*member], view.last)).count();
         let due = since + (STAGGER + self.latency) * u32::try_from(before).unwrap_or(u32::MAX);
         if now < due {
-            return Verdict::LookAgainAt(due);
+            return Decision::RecheckAt(due);
         }
         self.campaigned = Some(view.vote);
-        Verdict::Campaign(members.len())
+        Decision::Campaign(members.len())
     }
 
     /// Turns this member's finding into a report. If the rate limit forbids that, returns the time when it allows it.
-    fn state(&mut self, view: &View, now: Duration) -> Option<Duration> {
+    fn report_finding(&mut self, view: &View, now: Duration) -> Option<Duration> {
         if self.found == Some(view.vote) {
-            let stated_another = self.own.is_some_and(|vote| vote != view.vote);
-            let due = self.seen.filter(|_| stated_another).map(|(_, since)| since + self.spacing);
+            let reported_another = self.own.is_some_and(|vote| vote != view.vote);
+            let due = self.seen.filter(|_| reported_another).map(|(_, since)| since + self.spacing);
             if due.is_some_and(|due| now < due) {
                 return due;
             }
             self.found = None;
-            self.statements.insert(self.member, Statement { vote: view.vote, last: view.last, at: now });
+            self.reports.insert(self.member, Report { vote: view.vote, last: view.last, at: now });
         }
-        if self.states(view.vote) {
+        if self.is_reporting(view.vote) {
             self.own = Some(view.vote);
         }
         None
@@ -191,10 +189,10 @@ impl Inquest {
     }
 
     /// Drops expired reports, and everything about terms before the current one.
-    fn forget(&mut self, view: &View, now: Duration) {
+    fn expire(&mut self, view: &View, now: Duration) {
         self.seen = self.seen.filter(|(vote, _)| *vote == view.vote).or(Some((view.vote, now)));
-        let (term, good_for) = (view.vote.leader_id.term, (self.spacing + self.latency) * GOOD_FOR_TIMEOUTS);
-        self.statements.retain(|_, statement| statement.vote.leader_id.term >= term && now < statement.at + good_for);
+        let (term, lifetime) = (view.vote.leader_id.term, (self.spacing + self.latency) * REPORT_LIFETIME_TIMEOUTS);
+        self.reports.retain(|_, report| report.vote.leader_id.term >= term && now < report.at + lifetime);
         self.found = self.found.filter(|vote| vote.leader_id.term >= term);
         self.quorum = self.quorum.filter(|(vote, _)| *vote == view.vote);
     }

@@ -16,8 +16,8 @@ async fn a_cluster_bootstraps_only_when_all_initial_members_are_running() {
     .await;
     assert!(cluster.replicas.values().all(|replica| !replica.status().initialised));
     cluster.start(3).await.expect("a member starts");
-    let (_, office) = cluster.leader().await;
-    cluster.agree(office.index).await;
+    let (_, leadership) = cluster.leader().await;
+    cluster.agree(leadership.index).await;
     assert!(cluster.replicas.values().all(|replica| replica.status().initialised));
     cluster.shutdown().await;
 }

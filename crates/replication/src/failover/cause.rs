@@ -57,12 +57,12 @@ impl Campaigns {
     /// Records a campaign against the dead leader of `vote`.
     pub(super) fn on_proof(&self, vote: &Vote) {
         let former = MemberId(vote.leader_id.voted_for);
-        self.note(vote, ElectionCause::Proof { former });
+        self.record(vote, ElectionCause::Proof { former });
     }
 
     /// Records that the leader of `vote` is transferring leadership to this member.
     pub(crate) fn handed_over(&self, vote: &Vote) {
-        self.note(vote, ElectionCause::HandOver);
+        self.record(vote, ElectionCause::HandOver);
     }
 
     /// Why this member was elected in a term.
@@ -72,7 +72,7 @@ impl Campaigns {
     }
 
     /// Stores the cause for the term after `vote`'s, which is the one that the campaign is for.
-    fn note(&self, vote: &Vote, cause: ElectionCause) {
+    fn record(&self, vote: &Vote, cause: ElectionCause) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((vote.leader_id.term + 1, cause));
     }
 }

@@ -168,6 +168,26 @@ fn the_rest_of_the_queen_does_not_import_its_api() {
 }
 
 #[test]
+fn the_foragers_keeper_and_executor_do_not_import_each_other() {
+    let both = ["keeper", "executor"];
+    let mut wrong = Vec::new();
+    for (module, forbidden) in [("keeper", &both[1..]), ("executor", &both[..1]), ("attempt", &both), ("config", &both)]
+    {
+        let root = file(&format!("crates/forager/src/{module}.rs"));
+        let dir = format!("crates/forager/src/{module}/");
+        let children = files().iter().filter(|file| file.path.starts_with(&dir) && !file.path.contains("tests"));
+        for file in children.chain([root]) {
+            let imports = |code: &str, name: &str| {
+                code.contains(&format!("{name}::")) || (code.contains("use crate::") && contains_word(code, name))
+            };
+            let lines = production_code(file).filter(|(_, code)| forbidden.iter().any(|name| imports(code, name)));
+            wrong.extend(lines.map(|(number, code)| format!("{}:{number}: {code}", file.path)));
+        }
+    }
+    nothing_is_wrong("shared types belong in `attempt`, and code that needs both in `runner`", wrong);
+}
+
+#[test]
 fn only_cli_has_a_binary_that_ships() {
     let with_binaries: Vec<String> = packages()
         .into_iter()

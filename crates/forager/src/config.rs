@@ -5,6 +5,7 @@ mod logs;
 mod options;
 mod program;
 mod queen_address;
+mod secret;
 mod template;
 mod tool;
 
@@ -21,9 +22,11 @@ pub use queen_address::{InvalidQueenAddress, QueenAddress};
 pub use template::{InvalidTemplate, Template};
 pub use tool::ToolProgram;
 
+pub(crate) use secret::{SecretError, read_secret};
 pub(crate) use template::{Field, Form, Part};
 
-use crate::executor::BUILT_IN;
+/// The names of all built-in tools.
+pub(crate) const BUILT_IN: [&str; 6] = ["append", "echo", "fail", "noop", "sleep", "spin"];
 
 /// The configuration of a forager, as `forager run --config FILE` reads it. Unknown keys are errors.
 ///

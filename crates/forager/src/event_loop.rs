@@ -34,15 +34,17 @@ use antfarm_protocol::{Accept, AttemptRef, Prefetch};
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{mpsc, watch};
 
+use crate::attempt::AttemptEvent;
 use crate::calls::Calls;
 use crate::config::ForagerConfig;
 use crate::epoch_file::EpochFile;
 use crate::error::StopError;
-use crate::executor::{self, AttemptEvent, AttemptEvents, Tools};
+use crate::executor::Tools;
 use crate::history::History;
 use crate::journal::{Journal, Record};
 use crate::keeper::{Deadlines, KeeperKind};
 use crate::logs::{LogStore, Stage};
+use crate::runner::Runner;
 use crate::session::Event;
 use crate::status::Status;
 
@@ -95,8 +97,7 @@ pub(crate) struct Parts {
     /// Whether the forager sizes its prefetch automatically.
     pub(crate) auto_prefetch: bool,
     pub(crate) tools: Tools,
-    pub(crate) context: Arc<executor::Context>,
-    pub(crate) attempt_events: AttemptEvents,
+    pub(crate) runner: Runner,
     pub(crate) folder: DataFolderLock,
     pub(crate) journal: Journal,
     pub(crate) history: History,
@@ -160,7 +161,7 @@ async fn next(inboxes: &mut Inboxes, due_in: Duration) -> Input {
 
 impl EventLoop {
     pub(crate) fn new(parts: Parts) -> Self {
-        let env = &parts.context.env;
+        let env = &parts.runner.context().env;
         Self {
             lease: Lease::inherited(parts.lease, env.boot_time(), env.monotonic()),
             pulse: Pulse::new(env.monotonic()),
@@ -199,7 +200,7 @@ impl EventLoop {
         self.parts.sessions.close(&mut inboxes.events).await;
         let settled = self.parts.logs.close().await;
         if ended.is_ok() && self.phase == Phase::HandingOver && !settled.is_empty() {
-            self.parts.context.keeper.forget(settled);
+            self.parts.runner.keeper().forget(settled);
         }
         drop(self.parts.folder);
         Ok(ended?)
@@ -209,7 +210,7 @@ impl EventLoop {
         while !self.is_finished() {
             let input = next(inboxes, self.until_something_is_due()).await;
             self.waited = inboxes.lengths();
-            self.now = self.parts.context.env.monotonic();
+            self.now = self.parts.runner.context().env.monotonic();
             self.take(input)?;
             for _ in 1..EVENTS_IN_A_TURN {
                 let Ok(event) = inboxes.events.try_recv() else { break };
@@ -290,7 +291,7 @@ impl EventLoop {
         self.launch();
         self.forgets.append(&mut self.parts.logs.take_settled());
         if !self.forgets.is_empty() {
-            self.parts.context.keeper.forget(std::mem::take(&mut self.forgets));
+            self.parts.runner.keeper().forget(std::mem::take(&mut self.forgets));
         }
         if !self.accepted.is_empty() {
             let attempts = std::mem::take(&mut self.accepted);
@@ -302,7 +303,7 @@ impl EventLoop {
     }
 
     fn until_something_is_due(&self) -> Duration {
-        let env = &self.parts.context.env;
+        let env = &self.parts.runner.context().env;
         let beat = self.pulse.due_in(env.monotonic());
         let lease = self.parts.holdings.runs_guarded().then(|| self.next_stop_in(env.boot_time()));
         let phase = self.phase.due_in(env.monotonic());

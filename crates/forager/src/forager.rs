@@ -11,17 +11,19 @@ use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
+use crate::attempt::{ResultLimit, StopCause};
 use crate::binding_file::BindingFile;
 use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
 use crate::event_loop::{Binding, EventLoop, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
-use crate::executor::{self, ResultLimit, Run, StopCause, Tools};
+use crate::executor::{self, Tools};
 use crate::history::History;
 use crate::host::Host;
 use crate::keeper::{self, Deadlines, KeeperClient};
 use crate::logs::LogStore;
 use crate::process::open_files;
 use crate::recovery::{recover, unjournaled};
+use crate::runner::Runner;
 use crate::session;
 use crate::status::Status;
 use crate::stored_state::StoredState;
@@ -136,7 +138,6 @@ impl Forager {
             disk,
             forager: config.name.clone(),
             append_dirs: options.append_confinement(),
-            keeper: keeper.clone(),
             result_bytes,
         };
         let lines = session::Context {
@@ -155,17 +156,17 @@ impl Forager {
             labels: session::announce(&config.labels),
             reachability: std::sync::Mutex::default(),
         };
+        let runner = Runner::new(context, keeper, attempt_events);
         let event_loop = EventLoop::new(Parts {
             tools: Tools::of(&config, &options, level),
-            context: Arc::new(context),
-            attempt_events,
             folder,
             journal,
             history,
             epoch,
             binding,
             identity,
-            holdings: Holdings::of(journaled, |attempt| Run::program(attempt, keeper.clone())),
+            holdings: Holdings::of(journaled, |attempt| runner.program(attempt)),
+            runner,
             sessions: Sessions::new(Lines::new(Arc::new(lines), config.queens.clone())),
             status: status_out,
             graces,

@@ -36,7 +36,6 @@ pub use simulated::{ProgramCall, ProgramEnd, ProgramSimulator, SimulatedKeeper};
 
 pub(crate) use client::{Connection, Context, KeeperClient, find, start};
 pub(crate) use deadlines::{Deadlines, Suspension};
-pub(crate) use protocol::{Exit, ExitReport, SIGKILL, Start, StartOptions};
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

@@ -11,6 +11,7 @@
 //! The event loop (`event_loop`) owns all state. Each iteration reads input, decides, writes the journal, and only then
 //! starts programs and sends messages. The forager uses no globals or signals, and reaches queens only through `Net`.
 
+mod attempt;
 mod binding_file;
 mod calls;
 mod cluster_identity;
@@ -32,6 +33,7 @@ mod process;
 mod recovery;
 mod remove_tree;
 mod report;
+mod runner;
 mod session;
 mod status;
 mod stored_state;

@@ -21,7 +21,7 @@ use antfarm_protocol::AttemptRef;
 use antfarm_storage::Disk;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::executor::{AttemptEvent, AttemptEvents};
+use crate::attempt::{AttemptEvent, AttemptEvents};
 use crate::session::SessionNo;
 pub(crate) use content::{Buffer, Slice, Snapshot};
 use files::Files;

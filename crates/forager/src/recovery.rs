@@ -1,7 +1,6 @@
 //! Recovery after a restart. Attempts that the keeper still has continue; the others have an unknown outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::path::Path;
 
 use antfarm_protocol::{AttemptRef, Outcome};
@@ -10,7 +9,6 @@ use crate::error::StartError;
 use crate::journal::{Journal, JournalState, OpenAttempt};
 use crate::keeper::{Connection, KeeperError, KeeperKind};
 use crate::process::Leftover;
-use crate::remove_tree::{make_writable, remove_tree};
 use crate::report::Report;
 
 /// Keeps in `journaled.open` the attempts that the keeper has, running or ended. Every other started attempt is
@@ -46,21 +44,6 @@ pub(crate) async fn recover(
 pub(crate) fn unjournaled(journaled: &JournalState, found: Option<&Connection>) -> Vec<AttemptRef> {
     let running = found.iter().flat_map(|found| &found.inventory.held).filter(|held| !held.has_ended);
     running.map(|held| held.attempt).filter(|attempt| !journaled.open.contains_key(attempt)).collect()
-}
-
-/// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
-pub(crate) async fn prepare_work_dir(folder: &Path, found: Option<&Connection>) -> io::Result<()> {
-    tokio::fs::create_dir_all(folder).await?;
-    // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.
-    let _ = make_writable(folder);
-    if found.is_some() {
-        return Ok(());
-    }
-    let mut entries = tokio::fs::read_dir(folder).await?;
-    while let Some(entry) = entries.next_entry().await? {
-        remove_tree(&entry.path()).await;
-    }
-    Ok(())
 }
 
 fn held(found: Option<&Connection>) -> BTreeSet<AttemptRef> {

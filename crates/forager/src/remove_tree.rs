@@ -101,12 +101,26 @@ impl Directory {
     }
 }
 
+/// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
+pub(crate) async fn prepare_work_dir(folder: &Path, has_keeper: bool) -> io::Result<()> {
+    tokio::fs::create_dir_all(folder).await?;
+    // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.
+    let _ = make_writable(folder);
+    if has_keeper {
+        return Ok(());
+    }
+    let mut entries = tokio::fs::read_dir(folder).await?;
+    while let Some(entry) = entries.next_entry().await? {
+        remove_tree(&entry.path()).await;
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::recovery::prepare_work_dir;
 
     #[tokio::test]
     async fn a_start_removes_read_only_leftovers_and_leaves_link_targets_alone() {
@@ -116,7 +130,7 @@ mod tests {
             chmod 500 outside/kept outside work/1 work; chmod 0 work/1/a/b work/1/a";
         assert!(Command::new("sh").args(["-ec", script]).current_dir(&root).status().expect("sh runs").success());
         let work = root.path().join("work");
-        prepare_work_dir(&work, None).await.expect("leftovers do not block a start");
+        prepare_work_dir(&work, false).await.expect("leftovers do not block a start");
         assert_eq!(fs::read_dir(work).expect("it stays").count(), 0);
         for kept in ["outside", "outside/kept"] {
             assert_eq!(fs::metadata(root.path().join(kept)).expect("it stays").mode() & 0o777, 0o500);

@@ -7,8 +7,7 @@ use antfarm_model::{MAX_ARGUMENT_BYTES, Name, OutputFormat, check_variable_name}
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::Template;
-use crate::executor::read_secret;
+use super::{Template, read_secret};
 
 /// How a tool's program is called, and how its exit is interpreted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

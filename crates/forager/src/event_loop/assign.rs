@@ -9,7 +9,7 @@ use antfarm_storage::StorageError;
 use crate::event_loop::EventLoop;
 use crate::event_loop::holdings::Known;
 use crate::event_loop::prefetch::Prefetcher;
-use crate::executor::{self, Job, Tool};
+use crate::executor::{Job, Tool};
 use crate::journal::Record;
 use crate::report::Report;
 
@@ -115,8 +115,7 @@ impl EventLoop {
             let parts = &mut self.parts;
             let grace = parts.graces.get(&attempt).copied().unwrap_or_default();
             let key = self.keys.take(&attempt);
-            let run =
-                executor::start(tool, Job { assign, mark, grace, key }, &parts.context, parts.attempt_events.clone());
+            let run = parts.runner.start(tool, Job { assign, mark, grace, key });
             parts.holdings.launched(&attempt, run);
             self.accepted.push(attempt);
         }
@@ -158,14 +157,14 @@ impl EventLoop {
     /// Whether the attempt must wait for a lease, as attempts that may not overlap do. Without a lease the forager may
     /// have been declared lost, and a delayed assignment may already have been resolved or reassigned.
     fn needs_lease(&self, assign: &Assign) -> bool {
-        !assign.work.effects.may_overlap() && !self.lease.holds(self.parts.context.env.boot_time())
+        !assign.work.effects.may_overlap() && !self.lease.holds(self.parts.runner.context().env.boot_time())
     }
 
     /// Returns the outcome of a pure built-in tool that finishes instantly. It needs no start record and no task.
     fn outcome_at_once(&self, assign: &Assign) -> Option<Outcome> {
         match self.parts.tools.find(&assign.work.tool) {
             Some(Tool::BuiltIn(tool)) if assign.work.effects == EffectClass::Pure => {
-                tool.instant_outcome(&assign.work.args, self.parts.context.result_bytes.bytes())
+                tool.instant_outcome(&assign.work.args, self.parts.runner.context().result_bytes.bytes())
             }
             Some(Tool::BuiltIn(_) | Tool::Program(_)) | None => None,
         }
@@ -176,8 +175,8 @@ impl EventLoop {
     fn begin(&mut self, assign: Assign) -> Result<(), StorageError> {
         let attempt = assign.attempt;
         let Work { class, effects, .. } = *assign.work;
-        let mark = self.parts.context.env.random();
-        self.parts.history.started(&assign, self.parts.context.env.wall_ms());
+        let mark = self.parts.runner.context().env.random();
+        self.parts.history.started(&assign, self.parts.runner.context().env.wall_ms());
         self.parts.holdings.begin(assign, mark, self.now);
         self.starts.push(attempt);
         let record = Record::Started { attempt, mark, class, effects };

@@ -56,7 +56,7 @@ impl EventLoop {
             binding.sessions.insert(session, cluster);
             return true;
         }
-        let now = self.parts.context.env.monotonic();
+        let now = self.parts.runner.context().env.monotonic();
         binding.logged.retain(|_, (_, logged_at)| now < *logged_at + LOG_INTERVAL);
         if binding.logged.get(address).is_some_and(|(logged, _)| *logged == cluster) {
             return false;

@@ -4,9 +4,9 @@ use antfarm_model::EffectClass;
 use antfarm_protocol::Cancel;
 use antfarm_storage::StorageError;
 
+use crate::attempt::{Stop, StopCause};
 use crate::event_loop::EventLoop;
 use crate::event_loop::holdings::Known;
-use crate::executor::{Stop, StopCause};
 use crate::report::Report;
 
 impl EventLoop {

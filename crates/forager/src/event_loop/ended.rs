@@ -6,9 +6,9 @@ use antfarm_model::EffectClass;
 use antfarm_protocol::{AttemptRef, Outcome};
 use antfarm_storage::StorageError;
 
+use crate::attempt::{End, Log, StopCause};
 use crate::event_loop::EventLoop;
 use crate::event_loop::holdings::Running;
-use crate::executor::{End, Log, StopCause};
 use crate::logs::Stage;
 use crate::report::Report;
 
@@ -62,7 +62,7 @@ impl EventLoop {
             self.parts.journal.append_report_synced(report.clone())?;
         }
         self.parts.sessions.report_to_leader(&report);
-        self.parts.history.ended(&report, self.parts.context.env.wall_ms());
+        self.parts.history.ended(&report, self.parts.runner.context().env.wall_ms());
         self.parts.graces.remove(&report.attempt());
         self.keys.take(&report.attempt());
         self.parts.holdings.end(report);

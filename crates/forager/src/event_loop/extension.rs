@@ -15,7 +15,7 @@ const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
 
 impl EventLoop {
     pub(super) fn on_extension(&mut self, session: SessionNo, extension: &Extension) {
-        let Parts { sessions, graces, holdings, context, epoch, history, .. } = &mut self.parts;
+        let Parts { sessions, graces, holdings, runner, epoch, history, .. } = &mut self.parts;
         if !sessions.is_open(session) {
             return;
         }
@@ -28,7 +28,7 @@ impl EventLoop {
         if let Extension::Limits(limits) = extension
             && limits.epoch >= epoch.seen()
         {
-            context.result_bytes.set(limits.result_bytes as usize);
+            runner.context().result_bytes.set(limits.result_bytes as usize);
         }
         // An attempt's key and grace are the same under every leader, so they need no fencing.
         if let Extension::Keys(sent) = extension {

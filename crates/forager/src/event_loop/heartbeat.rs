@@ -37,7 +37,7 @@ impl Pulse {
 impl EventLoop {
     /// Sends heartbeats if they are due.
     pub(super) fn beat(&mut self) {
-        let env = &self.parts.context.env;
+        let env = &self.parts.runner.context().env;
         let monotonic = env.monotonic();
         if !self.pulse.due_in(monotonic).is_zero() {
             return;
@@ -53,7 +53,7 @@ impl EventLoop {
         let running = u32::try_from(self.parts.holdings.running_count()).unwrap_or(u32::MAX);
         let heartbeat = Heartbeat {
             epoch_seen: self.parts.epoch.seen(),
-            sequence: self.parts.sessions.next_heartbeat(session, self.parts.context.env.boot_time()),
+            sequence: self.parts.sessions.next_heartbeat(session, self.parts.runner.context().env.boot_time()),
             load: Load { running, load_average_percent: self.parts.keeper_kind.load_average_percent() },
             running_digest: self.parts.holdings.digest(),
         };

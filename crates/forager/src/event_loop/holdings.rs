@@ -8,11 +8,12 @@ use antfarm_model::{CostClass, EffectClass};
 use antfarm_protocol::{Assign, AttemptRef, MAX_ATTEMPTS, RunningDigest, Work};
 use antfarm_storage::QueueLength;
 
+use crate::attempt::Stop;
 use crate::event_loop::queue::Queue;
-use crate::executor::{Run, Stop};
 use crate::journal::{JournalState, OpenAttempt, Record};
 use crate::process::ProcessMark;
 use crate::report::Report;
+use crate::runner::Run;
 
 /// The approximate memory limit for unconfirmed reports. At the limit, the forager accepts no new attempts.
 const UNCONFIRMED_BYTES: usize = 64 << 20;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use antfarm_model::EffectClass;
 use antfarm_protocol::{Extension, LongestLease};
 
+use crate::attempt::{Stop, StopCause};
 use crate::event_loop::EventLoop;
-use crate::executor::{Stop, StopCause};
 use crate::keeper::{Deadlines, Suspension};
 use crate::session::SessionNo;
 
@@ -93,7 +93,7 @@ impl EventLoop {
         }
         self.lease.note_grant(sent_at, LongestLease { epoch: self.parts.epoch.seen(), lease_ms });
         self.lease.renew(sent_at, Duration::from_millis(lease_ms), self.parts.config.kill_grace.to_std());
-        self.parts.context.keeper.set_lease(self.lease.due());
+        self.parts.runner.keeper().set_lease(self.lease.due());
         self.begin_held()
     }
 
@@ -114,10 +114,10 @@ impl EventLoop {
 
     /// Stops the guarded attempts whose lease and disconnect grace are over.
     pub(super) fn watch_lease(&mut self) {
-        let env = &self.parts.context.env;
+        let env = &self.parts.runner.context().env;
         let boot_time = env.boot_time();
         self.lease.check_suspension(boot_time, env.monotonic());
-        self.parts.context.keeper.set_lease(self.lease.due());
+        self.parts.runner.keeper().set_lease(self.lease.due());
         if self.lease.holds(boot_time) || !self.parts.holdings.runs_guarded() {
             return;
         }

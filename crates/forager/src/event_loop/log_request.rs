@@ -9,7 +9,7 @@ impl EventLoop {
     /// The keeper has the log of a running attempt, and the store all others.
     pub(super) fn read_log(&mut self, attempt: AttemptRef, request: Request) {
         if self.parts.holdings.is_program(&attempt) {
-            self.parts.context.keeper.read_log(attempt, request);
+            self.parts.runner.keeper().read_log(attempt, request);
         } else {
             self.read_stored_log(attempt, request);
         }

@@ -9,7 +9,7 @@ impl EventLoop {
     /// Sends a hello on a session.
     pub(super) fn greet(&mut self, session: SessionNo) {
         let hello = self.hello();
-        let now = self.parts.context.env.boot_time();
+        let now = self.parts.runner.context().env.boot_time();
         self.parts.sessions.said_hello(session, now);
         self.parts.sessions.tell(session, hello.into());
     }

@@ -6,9 +6,9 @@ use antfarm_model::EffectClass;
 use antfarm_protocol::AttemptRef;
 use antfarm_storage::StorageError;
 
+use crate::attempt::{AttemptEvent, Stop, StopCause};
 use crate::event_loop::holdings::Running;
 use crate::event_loop::{EventLoop, Inboxes, Order};
-use crate::executor::{AttemptEvent, Stop, StopCause};
 use crate::keeper::KeeperClient;
 use crate::report::Report;
 
@@ -80,7 +80,7 @@ impl EventLoop {
             Phase::Working | Phase::HandingOver => false,
             Phase::Stopping => true,
             Phase::Draining { give_up_at } => {
-                let now = self.parts.context.env.monotonic();
+                let now = self.parts.runner.context().env.monotonic();
                 let at = *give_up_at.get_or_insert(now + CONFIRMED_WITHIN);
                 self.parts.holdings.ended_count() == 0 || now >= at
             }
@@ -122,7 +122,7 @@ impl EventLoop {
 
     /// The keeper to shut down with this process, or `None` on a handover.
     pub(super) fn keeper_to_end(&self) -> Option<KeeperClient> {
-        (self.phase != Phase::HandingOver).then(|| self.parts.context.keeper.clone())
+        (self.phase != Phase::HandingOver).then(|| self.parts.runner.keeper().clone())
     }
 
     fn stop_all(&mut self, grace: Duration, which: impl Fn(&Running) -> bool) {

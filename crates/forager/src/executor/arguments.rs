@@ -17,7 +17,7 @@ const OVERHEAD_BYTES: usize = 9;
 
 /// Why `args` cannot be passed to a program. Another attempt would get the same `args`.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ArgumentError {
+pub(crate) enum ArgumentError {
     #[error("the tool's argv needs {{{{ {0:.200} }}}}, but the node's args have no such field")]
     Missing(String),
     #[error("the tool's argv needs {{{{ {0:.200} }}}}, but its value is null")]

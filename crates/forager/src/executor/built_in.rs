@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use antfarm_protocol::{FailureKind, JsonText, Outcome};
 use serde::Deserialize;
+use tokio::sync::oneshot;
 
-use crate::executor::{Context, End, Job, StopSignal};
-
-/// The names of all built-in tools.
-pub(crate) const BUILT_IN: [&str; 6] = ["append", "echo", "fail", "noop", "sleep", "spin"];
+use crate::attempt::{End, StopCause};
+use crate::executor::{Context, Job};
 
 /// A tool that runs inside the forager process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,8 +66,8 @@ impl BuiltIn {
     }
 }
 
-/// Runs a tool to its end, or until it is stopped.
-pub(super) async fn run(tool: BuiltIn, job: &Job, context: &Context, mut stop: StopSignal) -> End {
+/// Runs a tool to its end, or until it is stopped. Dropping the sender of `stop` counts as an interruption.
+pub(crate) async fn run(tool: BuiltIn, job: &Job, context: &Context, stop: oneshot::Receiver<StopCause>) -> End {
     let args = &job.assign.work.args;
     let work = async {
         match tool {
@@ -87,7 +86,7 @@ pub(super) async fn run(tool: BuiltIn, job: &Job, context: &Context, mut stop: S
     tokio::select! {
         biased;
         outcome = work => End::Finished(outcome),
-        cause = stop.wait() => End::Stopped { cause, own: None },
+        cause = stop => End::Stopped { cause: cause.unwrap_or(StopCause::Interrupted), own: None },
     }
 }
 

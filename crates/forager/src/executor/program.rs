@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use antfarm_model::{EffectClass, OutputFormat, PERMANENT_FAILURE};
 
+use crate::attempt::{ExitRules, Start, StartOptions};
+use crate::config::{SecretError, read_secret};
 use crate::executor::arguments::{ArgumentError, ShellCall, fill};
-use crate::executor::secret::{SecretError, read_secret};
-use crate::executor::{ExitRules, Job, Program};
-use crate::keeper::{Start, StartOptions};
+use crate::executor::{Job, Program};
 use crate::process::MARK_VARIABLE;
 
 /// `-e` fails a script of several lines at the first command that fails.
@@ -15,7 +15,7 @@ const SHELL: [&str; 4] = ["/bin/sh", "-e", "-c", "--"];
 
 /// Why a program cannot be started.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PrepareError {
+pub(crate) enum PrepareError {
     #[error("{PERMANENT_FAILURE}{0}")]
     Arguments(#[from] ArgumentError),
     /// Retried, because the file may appear, or exist on another forager.
@@ -24,7 +24,7 @@ pub(super) enum PrepareError {
 }
 
 /// Builds the keeper's start request. Secrets are read for each attempt, so that a changed file takes effect.
-pub(super) fn prepare(
+pub(crate) fn prepare(
     program: &Program,
     job: &Job,
     result_bytes: usize,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use antfarm_model::{FeatureLevel, Manifest, Name};
 
-use crate::config::{ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
-use crate::executor::built_in::{BUILT_IN, BuiltIn};
+use crate::config::{BUILT_IN, ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
+use crate::executor::built_in::BuiltIn;
 
 /// A tool that this forager can run.
 #[derive(Debug, Clone)]

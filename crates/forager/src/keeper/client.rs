@@ -14,9 +14,11 @@ use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
+use crate::attempt::{
+    AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, ResultLimit, Start, StartOptions, StopCause, end_of,
+};
 use crate::config::OnMasked;
-use crate::executor::{AttemptEvent, AttemptEvents, ExitRules, ResultLimit, StopCause, end_of};
-use crate::keeper::protocol::{Exit, ExitReport, KeeperEvent, KeeperRequest, Start, StartOptions};
+use crate::keeper::protocol::{KeeperEvent, KeeperRequest};
 use crate::keeper::{Deadlines, KeeperKind};
 use crate::logs::{Request, Slice, Snapshot};
 use crate::process::{Leftover, ProcessMark};

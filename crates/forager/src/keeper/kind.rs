@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::keeper::client::Connection;
 use crate::keeper::{KeeperCommand, KeeperError, SimulatedKeeper, reusable_sentry_mark};
 use crate::process::{Leftover, kill_leftovers, load_average_percent};
-use crate::recovery::prepare_work_dir;
+use crate::remove_tree::prepare_work_dir;
 
 /// The kind of keeper that runs a machine's programs.
 #[derive(Debug, Clone)]
@@ -35,7 +35,7 @@ impl KeeperKind {
     /// Creates the parent of the working directories, and empties it unless a running keeper was found.
     pub(crate) async fn prepare_work_dir(&self, folder: &Path, found: Option<&Connection>) -> io::Result<()> {
         match self {
-            Self::Process(_) => prepare_work_dir(folder, found).await,
+            Self::Process(_) => prepare_work_dir(folder, found.is_some()).await,
             Self::Simulated(_) => Ok(()),
         }
     }

@@ -17,9 +17,10 @@ use antfarm_env::SystemClocks;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, getpid, pidfd_open, set_child_subreaper, setsid};
 
+use crate::attempt::Exit;
 use crate::keeper::descriptors::Control;
 use crate::keeper::frame::{FrameBuffer, encode};
-use crate::keeper::protocol::{Exit, SentryEvent, SentryRequest};
+use crate::keeper::protocol::{SentryEvent, SentryRequest};
 use crate::keeper::{Deadlines, Suspension};
 use crate::process::{Backoff, Group, ProcessMark, kill_descendants, open_files};
 use oom::OomScore;

@@ -23,12 +23,10 @@ use futures_util::future::BoxFuture;
 use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::{mpsc, watch};
 
-use crate::executor::{ExitRules, Log, StopCause};
+use crate::attempt::{ExitReport, ExitRules, Log, Start, StartOptions, StopCause};
 use crate::keeper::channel::Channel;
 use crate::keeper::command::SentryMark;
-use crate::keeper::protocol::{
-    Environment, ExitReport, KeeperEvent, KeeperRequest, LEVEL_VARIABLE, Start, StartOptions,
-};
+use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::simulated::ProgramSimulator;
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperError, Suspension, WORK_DIR, reusable_sentry_mark};
 use crate::process::{PinnedProcess, ProcessMark, open_files};

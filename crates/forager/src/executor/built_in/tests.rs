@@ -6,8 +6,8 @@ use antfarm_protocol::{FailureKind, Outcome};
 use antfarm_storage::MemoryDisk;
 
 use super::*;
-use crate::executor::harness::{Harness, assign};
-use crate::executor::{StopCause, Tool};
+use crate::executor::Tool;
+use crate::runner::harness::{Harness, assign};
 
 fn tool(name: &str) -> Tool {
     Tool::BuiltIn(BuiltIn::named(name).expect("it is built in"))

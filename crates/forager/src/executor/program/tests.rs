@@ -15,10 +15,11 @@ use antfarm_protocol::{FailureKind, JsonText, Outcome};
 use tempfile::TempDir;
 
 use super::*;
+use crate::attempt::{End, StopCause};
 use crate::config::ProgramOptions;
-use crate::executor::harness::{Harness, RunningAttempt, assign};
-use crate::executor::{End, StopCause, Tool};
+use crate::executor::Tool;
 use crate::process::is_running;
+use crate::runner::harness::{Harness, RunningAttempt, assign};
 
 /// A shell script in a temporary directory, with an executor to run it.
 struct Script {

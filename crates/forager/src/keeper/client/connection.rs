@@ -15,7 +15,7 @@ use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::Context;
-use crate::executor::ExitRules;
+use crate::attempt::ExitRules;
 use crate::keeper::address::{Address, create_private_dir};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, HeldAttempt, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};

@@ -3,7 +3,7 @@
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitOptions, WaitStatus, wait};
 
-use crate::keeper::protocol::Exit;
+use crate::attempt::Exit;
 
 /// Reaps children, and keeps the program's exit status.
 pub(super) struct Children {

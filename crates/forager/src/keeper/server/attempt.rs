@@ -8,9 +8,9 @@ use antfarm_protocol::AttemptRef;
 use tokio::sync::watch;
 
 use super::logs::Checkpoint;
-use crate::executor::{ExitRules, Log, StopCause};
+use crate::attempt::{ExitReport, ExitRules, Log, Start, StopCause};
 use crate::keeper::Deadlines;
-use crate::keeper::protocol::{ExitReport, HeldAttempt, Start};
+use crate::keeper::protocol::HeldAttempt;
 use crate::process::ProcessMark;
 
 pub(super) struct Attempt {

@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::attempt::StopSchedule;
 use super::supervisor::Report;
-use crate::keeper::protocol::{Exit, ExitReport, Start};
+use crate::attempt::{Exit, ExitReport, Start};
 use crate::keeper::simulated::{ProgramCall, ProgramEnd, ProgramSimulator};
 use crate::process::ProcessMark;
 

@@ -26,13 +26,11 @@ use super::attempt::StopSchedule;
 use super::idle_sentries::IdleSentries;
 use super::orphans::Sentries;
 use super::work_dirs::WorkDirs;
-use crate::executor::Log;
+use crate::attempt::{Exit, ExitReport, Log, SIGKILL, Start, StartOptions};
 use crate::keeper::command::{SentryMark, sentry};
 use crate::keeper::descriptors::{DESCRIPTORS, send_with};
 use crate::keeper::frame::{encode, read};
-use crate::keeper::protocol::{
-    Environment, Exit, ExitReport, SIGKILL, SentryEvent, SentryRequest, Start, StartOptions,
-};
+use crate::keeper::protocol::{Environment, SentryEvent, SentryRequest};
 use crate::process::ProcessMark;
 use mask::{Secrets, StreamEnd};
 use pipes::{Captured, Output, Pipes};

@@ -8,7 +8,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 
 use super::mask::{Masker, Secrets, StreamEnd};
-use crate::executor::Log;
+use crate::attempt::Log;
 use crate::keeper::descriptors::DESCRIPTORS;
 
 /// The initial read size, which is enough for most programs.

@@ -4,12 +4,10 @@ use std::sync::Arc;
 
 use antfarm_model::{OutputFormat, PERMANENT_FAILURE};
 use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, SIGKILL, stack_trace};
 use crate::config::OnMasked;
-use crate::executor::{End, Log, stack_trace};
-use crate::keeper::{Exit, ExitReport, SIGKILL};
 
 /// `EX_TEMPFAIL`: failed, and worth a retry.
 const TEMPORARY: i32 = 75;
@@ -35,15 +33,6 @@ const EXCERPT_CHARACTERS: usize = 80;
 /// Separates standard error from standard output in the log of a failed program.
 const STDOUT_HEADING: &str = "--- standard output ---\n";
 
-/// How to interpret an exit. The keeper holds it, so that it also applies after the forager restarts. Frozen.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ExitRules {
-    pub(crate) output: OutputFormat,
-    pub(crate) no_retry_exit_codes: Vec<i32>,
-    /// Whether `output` is a field of the node instead of a key of the tool.
-    pub(crate) is_shell: bool,
-}
-
 /// Returns how an attempt ended, and its log: standard error, then standard output unless that became the result.
 pub(crate) fn end_of(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> (End, Arc<Log>) {
     let log = Arc::new(Log::default());
@@ -60,7 +49,7 @@ pub(crate) fn end_of(ended: &ExitReport, rules: &ExitRules, result_bytes: usize)
 }
 
 /// A failure whose message fits the protocol, with room for a note from the leader.
-pub(super) fn failure(kind: FailureKind, mut message: String) -> Outcome {
+pub(crate) fn failure(kind: FailureKind, mut message: String) -> Outcome {
     message.truncate(message.floor_char_boundary(2 * MESSAGE_BYTES - 256));
     Outcome::Failed { kind, message: message.into() }
 }

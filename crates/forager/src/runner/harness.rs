@@ -10,9 +10,11 @@ use antfarm_protocol::{Assign, AttemptRef, JsonText, Work};
 use antfarm_storage::{Disk, SystemDisk};
 use tokio::sync::{Mutex, mpsc};
 
-use crate::executor::{AttemptEvent, AttemptEvents, Context, End, Job, Run, Stop, StopCause, Tool, start};
+use crate::attempt::{AttemptEvent, End, ResultLimit, Stop, StopCause};
+use crate::executor::{Context, Job, Tool};
 use crate::keeper::{self, Deadlines, KeeperClient, KeeperCommand};
 use crate::process::ProcessMark;
+use crate::runner::{Run, Runner};
 
 /// The timeout for any wait in a test.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -20,12 +22,12 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// The polling interval when waiting for another process.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-pub(super) fn name(text: &str) -> Name {
+pub(crate) fn name(text: &str) -> Name {
     Name::new(text).expect("a name")
 }
 
 /// An assignment of the tool `t`.
-pub(super) fn assign(fence: u64, args: &str) -> Assign {
+pub(crate) fn assign(fence: u64, args: &str) -> Assign {
     let work = Work {
         graph_id: name("g"),
         node_id: name("n"),
@@ -47,26 +49,25 @@ pub(super) fn assign(fence: u64, args: &str) -> Assign {
 }
 
 /// An executor with its own data directory.
-pub(super) struct Harness {
-    context: Arc<Context>,
+pub(crate) struct Harness {
+    runner: Runner,
     data: PathBuf,
-    events: AttemptEvents,
     events_in: Mutex<mpsc::Receiver<(AttemptRef, AttemptEvent)>>,
 }
 
 /// A running attempt.
-pub(super) struct RunningAttempt<'a> {
+pub(crate) struct RunningAttempt<'a> {
     harness: &'a Harness,
     run: Run,
 }
 
 impl Harness {
     /// Uses real files under `folder`, and limits results to 1,000 bytes.
-    pub(super) fn new(folder: &Path) -> Self {
+    pub(crate) fn new(folder: &Path) -> Self {
         Self::on(Arc::new(SystemDisk), folder)
     }
 
-    pub(super) fn on(disk: Arc<dyn Disk>, folder: &Path) -> Self {
+    pub(crate) fn on(disk: Arc<dyn Disk>, folder: &Path) -> Self {
         let data = folder.join("data");
         std::fs::create_dir_all(data.join("work")).expect("a temporary folder takes everything");
         let env = Env::new(SystemEnvironment::current());
@@ -77,38 +78,36 @@ impl Harness {
             env: env.clone(),
             keeper_kind: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
             data: data.clone(),
-            result_bytes: super::ResultLimit::new(1_000),
+            result_bytes: ResultLimit::new(1_000),
             events: events.clone(),
         };
         let keeper = KeeperClient::open(line, None);
-        let context = Context {
-            env,
-            disk,
-            forager: name("f"),
-            append_dirs: None,
-            keeper,
-            result_bytes: super::ResultLimit::new(1_000),
+        let context =
+            Context { env, disk, forager: name("f"), append_dirs: None, result_bytes: ResultLimit::new(1_000) };
+        Self { runner: Runner::new(context, keeper, events), data, events_in: Mutex::new(events_in) }
+    }
+
+    pub(crate) fn start(&self, tool: Tool, assign: Assign) -> RunningAttempt<'_> {
+        self.runner.keeper.set_lease(Deadlines::NEVER);
+        let job = Job {
+            assign: Arc::new(assign),
+            grace: antfarm_model::Span(0),
+            key: None,
+            mark: self.runner.context.env.random(),
         };
-        Self { context: Arc::new(context), data, events, events_in: Mutex::new(events_in) }
+        RunningAttempt { run: self.runner.start(tool, job), harness: self }
     }
 
-    pub(super) fn start(&self, tool: Tool, assign: Assign) -> RunningAttempt<'_> {
-        self.context.keeper.set_lease(Deadlines::NEVER);
-        let job =
-            Job { assign: Arc::new(assign), grace: antfarm_model::Span(0), key: None, mark: self.context.env.random() };
-        RunningAttempt { run: start(tool, job, &self.context, self.events.clone()), harness: self }
-    }
-
-    pub(super) async fn end(&self, tool: Tool, assign: Assign) -> End {
+    pub(crate) async fn end(&self, tool: Tool, assign: Assign) -> End {
         let attempt = assign.attempt;
         let (end, _) = self.start(tool, assign).end().await;
-        self.context.keeper.forget(vec![attempt]);
+        self.runner.keeper.forget(vec![attempt]);
         end
     }
 
     /// Shuts the keeper down, and checks that it removes all working directories.
-    pub(super) async fn shut_down(self) {
-        self.context.keeper.shut_down().await;
+    pub(crate) async fn shut_down(self) {
+        self.runner.keeper.shut_down().await;
         let work = self.data.join("work");
         let left = || std::fs::read_dir(&work).expect("it is there").count();
         let all_gone = async {
@@ -127,7 +126,7 @@ impl Harness {
 
 impl RunningAttempt<'_> {
     /// Waits for the program to start, and returns its pid.
-    pub(super) async fn process(&mut self) -> u32 {
+    pub(crate) async fn process(&mut self) -> u32 {
         match self.harness.next().await {
             AttemptEvent::Process(process) => process.id,
             other @ (AttemptEvent::Ended { .. }
@@ -138,7 +137,7 @@ impl RunningAttempt<'_> {
     }
 
     /// Waits for the attempt to end, and returns its end and its log.
-    pub(super) async fn end(&mut self) -> (End, String) {
+    pub(crate) async fn end(&mut self) -> (End, String) {
         loop {
             if let AttemptEvent::Ended { end, log, .. } = self.harness.next().await {
                 return (end, log.map_or_else(String::new, |log| String::from_utf8_lossy(&log.bytes()).into_owned()));
@@ -147,7 +146,7 @@ impl RunningAttempt<'_> {
     }
 
     /// Cancels the attempt, and waits for its end.
-    pub(super) async fn stop(mut self, grace: Duration) -> End {
+    pub(crate) async fn stop(mut self, grace: Duration) -> End {
         self.run.stop(Stop { grace, cause: StopCause::Cancelled });
         self.end().await.0
     }

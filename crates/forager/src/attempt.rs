@@ -1,0 +1,96 @@
+//! The vocabulary of a running attempt, which the event loop, the executor and the keeper share.
+
+mod exit;
+mod log;
+mod program;
+mod stack_trace;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use antfarm_protocol::{AttemptRef, Outcome};
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+
+pub(crate) use exit::{end_of, failure};
+pub(crate) use log::Log;
+pub(crate) use program::{Exit, ExitReport, ExitRules, SIGKILL, Start, StartOptions};
+
+use crate::logs::{Request, Slice, Snapshot};
+use crate::process::ProcessMark;
+
+/// An event about an attempt, sent to the event loop.
+#[derive(Debug)]
+pub(crate) enum AttemptEvent {
+    /// The attempt's program has started.
+    Process(ProcessMark),
+    /// The attempt has ended, and none of its processes remains.
+    Ended {
+        end: End,
+        /// The program's log.
+        log: Option<Arc<Log>>,
+        /// Whether masking changed its standard output.
+        masked: bool,
+    },
+    /// The keeper's reply to a log request; `None` if it does not have the attempt.
+    Log { request: Request, slice: Option<Slice> },
+    /// The log store's reply to a log request.
+    StoredLog { request: Request, slice: Option<Slice> },
+    /// The log so far, to be stored in case the keeper dies.
+    Checkpoint(Snapshot),
+}
+
+/// How an attempt's execution ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum End {
+    /// It ended without being stopped.
+    Finished(Outcome),
+    /// It was stopped.
+    Stopped {
+        cause: StopCause,
+        /// The outcome, if the program still exited with a status instead of being killed by a signal.
+        own: Option<Outcome>,
+    },
+}
+
+/// The channel that carries attempt events to the event loop.
+pub(crate) type AttemptEvents = mpsc::Sender<(AttemptRef, AttemptEvent)>;
+
+/// A request to stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Stop {
+    /// How long a program has between SIGTERM and SIGKILL.
+    pub(crate) grace: Duration,
+    pub(crate) cause: StopCause,
+}
+
+/// Why an attempt is stopped. This is sent to the keeper, so variants may only be appended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum StopCause {
+    /// The leader cancelled it.
+    Cancelled,
+    /// The lease has expired, or the forager is shutting down.
+    Interrupted,
+}
+
+/// The maximum result size, which the leader can change. Clones share the value.
+#[derive(Debug, Clone)]
+pub(crate) struct ResultLimit(Arc<AtomicUsize>);
+
+impl ResultLimit {
+    /// No queen accepts a larger result.
+    const MAX_BYTES: usize = 1 << 20;
+
+    pub(crate) fn new(bytes: usize) -> Self {
+        Self(Arc::new(AtomicUsize::new(bytes)))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set(&self, bytes: usize) {
+        self.0.store(bytes.min(Self::MAX_BYTES), Ordering::Relaxed);
+    }
+}

@@ -11,7 +11,6 @@ mod ended;
 mod extension;
 mod hear;
 mod heartbeat;
-mod holdings;
 mod identity;
 mod keys;
 mod lease;
@@ -19,11 +18,11 @@ mod log_request;
 mod offer;
 mod prefetch;
 mod present;
-mod queue;
 mod recall;
 mod sessions;
+mod shutdown;
+mod table;
 mod welcome;
-mod wind_down;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,22 +49,22 @@ use crate::status::Status;
 
 pub(crate) use binding::Binding;
 use heartbeat::Pulse;
-pub(crate) use holdings::Holdings;
 pub(crate) use identity::Identity;
 use lease::Lease;
 use prefetch::Prefetcher;
-pub(crate) use sessions::{Lines, Sessions};
-use wind_down::Phase;
+pub(crate) use sessions::{Connectors, Sessions};
+use shutdown::Phase;
+pub(crate) use table::AttemptTable;
 
 /// The maximum number of events that one iteration reads from each channel.
-const EVENTS_IN_A_TURN: usize = 1_024;
+const EVENTS_PER_ITERATION: usize = 1_024;
 
 /// The longest sleep between iterations.
-const IDLE: Duration = Duration::from_secs(1);
+const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 /// A shutdown command from the forager's handle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum ShutdownRequest {
     /// Finish running attempts, return the others, then exit.
     Drain,
     /// Leave programs to the keeper, return unstarted attempts, then exit.
@@ -76,14 +75,14 @@ pub(crate) enum Order {
 
 /// The input channels of the event loop.
 pub(crate) struct Inboxes {
-    pub(crate) orders: mpsc::Receiver<Order>,
+    pub(crate) shutdown_requests: mpsc::Receiver<ShutdownRequest>,
     pub(crate) events: mpsc::Receiver<Event>,
     pub(crate) attempt_events: mpsc::Receiver<(AttemptRef, AttemptEvent)>,
 }
 
 impl Inboxes {
     fn lengths(&self) -> [QueueLength; 2] {
-        let Self { events, attempt_events, orders: _ } = self;
+        let Self { events, attempt_events, shutdown_requests: _ } = self;
         [
             QueueLength { name: "what queens said", length: events.len(), limit: events.max_capacity() },
             QueueLength { name: "what runs said", length: attempt_events.len(), limit: attempt_events.max_capacity() },
@@ -104,7 +103,7 @@ pub(crate) struct Parts {
     pub(crate) epoch: EpochFile,
     pub(crate) binding: Binding,
     pub(crate) identity: Identity,
-    pub(crate) holdings: Holdings,
+    pub(crate) table: AttemptTable,
     pub(crate) sessions: Sessions,
     pub(crate) status: watch::Sender<Status>,
     /// The lease that the keeper received from the previous forager process.
@@ -144,7 +143,7 @@ pub(crate) struct EventLoop {
 }
 
 enum Input {
-    Order(Order),
+    ShutdownRequest(ShutdownRequest),
     Event(Event),
     AttemptEvent(AttemptRef, AttemptEvent),
     Time,
@@ -152,7 +151,7 @@ enum Input {
 
 async fn next(inboxes: &mut Inboxes, due_in: Duration) -> Input {
     tokio::select! {
-        Some(order) = inboxes.orders.recv() => Input::Order(order),
+        Some(order) = inboxes.shutdown_requests.recv() => Input::ShutdownRequest(order),
         Some(event) = inboxes.events.recv() => Input::Event(event),
         Some((attempt, event)) = inboxes.attempt_events.recv() => Input::AttemptEvent(attempt, event),
         () = tokio::time::sleep(due_in) => Input::Time,
@@ -212,11 +211,11 @@ impl EventLoop {
             self.waited = inboxes.lengths();
             self.now = self.parts.runner.context().env.monotonic();
             self.take(input)?;
-            for _ in 1..EVENTS_IN_A_TURN {
+            for _ in 1..EVENTS_PER_ITERATION {
                 let Ok(event) = inboxes.events.try_recv() else { break };
                 self.take(Input::Event(event))?;
             }
-            for _ in 1..EVENTS_IN_A_TURN {
+            for _ in 1..EVENTS_PER_ITERATION {
                 let Ok((attempt, event)) = inboxes.attempt_events.try_recv() else { break };
                 self.take(Input::AttemptEvent(attempt, event))?;
             }
@@ -227,10 +226,10 @@ impl EventLoop {
 
     fn take(&mut self, input: Input) -> Result<(), StorageError> {
         match input {
-            Input::Order(order) => self.obey(order),
+            Input::ShutdownRequest(order) => self.obey(order),
             Input::Event(Event::Opened { session, address, cluster, outgoing }) => {
                 if self.admit(session, &address, cluster) {
-                    self.parts.sessions.opened(session, address, outgoing);
+                    self.parts.sessions.insert(session, address, outgoing);
                     self.report_longest_lease(session);
                     self.greet(session);
                 }
@@ -244,11 +243,11 @@ impl EventLoop {
                 Ok(())
             }
             Input::Event(Event::Closed { session }) => {
-                self.parts.sessions.closed(session);
+                self.parts.sessions.remove(session);
                 Ok(())
             }
             Input::AttemptEvent(attempt, AttemptEvent::Process(process)) => {
-                if self.parts.holdings.note_process(&attempt, process) {
+                if self.parts.table.set_process(&attempt, process) {
                     self.parts.journal.append(&Record::Process { attempt, process })?;
                 }
                 Ok(())
@@ -284,7 +283,7 @@ impl EventLoop {
         if self.parts.journal.wants_compaction() {
             self.parts.journal.commit()?;
             let registered = self.parts.identity.record();
-            self.parts.journal.compact(registered.into_iter().chain(self.parts.holdings.records()))?;
+            self.parts.journal.compact(registered.into_iter().chain(self.parts.table.records()))?;
         }
         self.parts.journal.commit()?;
         self.parts.history.commit()?;
@@ -295,7 +294,7 @@ impl EventLoop {
         }
         if !self.accepted.is_empty() {
             let attempts = std::mem::take(&mut self.accepted);
-            self.parts.sessions.tell_leader_first(Accept { attempts }.into());
+            self.parts.sessions.send_to_leader_first(Accept { attempts }.into());
         }
         self.parts.sessions.flush();
         self.publish();
@@ -305,23 +304,23 @@ impl EventLoop {
     fn until_something_is_due(&self) -> Duration {
         let env = &self.parts.runner.context().env;
         let beat = self.pulse.due_in(env.monotonic());
-        let lease = self.parts.holdings.runs_guarded().then(|| self.next_stop_in(env.boot_time()));
+        let lease = self.parts.table.has_guarded().then(|| self.next_stop_in(env.boot_time()));
         let phase = self.phase.due_in(env.monotonic());
         let prefetch = self.prefetch_due_at().map(|at| at.saturating_sub(env.monotonic()));
-        [Some(beat), lease.flatten(), phase, prefetch].into_iter().flatten().fold(IDLE, Duration::min)
+        [Some(beat), lease.flatten(), phase, prefetch].into_iter().flatten().fold(MAX_SLEEP, Duration::min)
     }
 
     fn publish(&self) {
-        let Parts { holdings, sessions, .. } = &self.parts;
-        let ([told_by_queens, told_by_runs], [held, unconfirmed]) = (self.waited, holdings.queues());
+        let Parts { table, sessions, .. } = &self.parts;
+        let ([told_by_queens, told_by_runs], [held, unconfirmed]) = (self.waited, table.queues());
         let status = Status {
             epoch_seen: self.parts.epoch.seen(),
             incarnation: self.parts.identity.incarnation(),
             leader: sessions.leader_address().cloned(),
             sessions: sessions.len(),
-            running: holdings.running_count(),
-            unstarted: holdings.unstarted_count(),
-            unconfirmed: holdings.ended_count(),
+            running: table.running_count(),
+            unstarted: table.unstarted_count(),
+            unconfirmed: table.ended_count(),
             stale_messages: self.stale_messages,
             calls: self.calls,
             draining: self.phase.is_draining(),

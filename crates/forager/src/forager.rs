@@ -15,7 +15,9 @@ use crate::attempt::{ResultLimit, StopCause};
 use crate::binding_file::BindingFile;
 use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
-use crate::event_loop::{Binding, EventLoop, Holdings, Identity, Inboxes, Lines, Order, Parts, Sessions};
+use crate::event_loop::{
+    AttemptTable, Binding, Connectors, EventLoop, Identity, Inboxes, Parts, Sessions, ShutdownRequest,
+};
 use crate::executor::{self, Tools};
 use crate::history::History;
 use crate::host::Host;
@@ -35,7 +37,7 @@ const EVENTS: usize = 1_024;
 const ATTEMPT_EVENTS: usize = 4_096;
 
 /// The capacity of the channel from the handle to the event loop.
-const ORDERS: usize = 4;
+const SHUTDOWN_REQUESTS: usize = 4;
 
 /// Starts foragers.
 #[derive(Debug, Clone, Copy)]
@@ -44,7 +46,7 @@ pub struct Forager;
 /// A handle to a running forager. Dropping it does not stop the forager.
 #[derive(Debug)]
 pub struct ForagerHandle {
-    orders: mpsc::Sender<Order>,
+    shutdown_requests: mpsc::Sender<ShutdownRequest>,
     status: watch::Receiver<Status>,
     ended: oneshot::Receiver<Result<(), StopError>>,
 }
@@ -103,14 +105,14 @@ impl Forager {
         let prepared = host.keeper.prepare_work_dir(&work, found.as_ref()).await;
         prepared.map_err(|source| system("cleaning up the working directories", source))?;
 
-        let (orders, orders_in) = mpsc::channel(ORDERS);
+        let (shutdown_requests, shutdown_requests_in) = mpsc::channel(SHUTDOWN_REQUESTS);
         let (events, events_in) = mpsc::channel(EVENTS);
         let (attempt_events, attempt_events_in) = mpsc::channel(ATTEMPT_EVENTS);
         let (status_out, status) = watch::channel(Status::default());
         let limits = Limits::default();
         let result_bytes = ResultLimit::new(limits.result_bytes as usize);
         let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), attempt_events.clone());
-        let line = keeper::Context {
+        let keeper_context = keeper::Context {
             env: env.clone(),
             keeper_kind: host.keeper.clone(),
             data,
@@ -119,7 +121,7 @@ impl Forager {
         };
         let found = match found {
             // Start the keeper early, so that a failure is reported at startup and not by each attempt.
-            None if !config.tools.is_empty() || options.allow_shell => Some(keeper::start(&line).await?),
+            None if !config.tools.is_empty() || options.allow_shell => Some(keeper::start(&keeper_context).await?),
             found => found,
         };
         if let Some(keeper) = found.as_ref().and_then(keeper::Connection::process) {
@@ -128,7 +130,7 @@ impl Forager {
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let level = found.as_ref().map_or(FeatureLevel::LATEST, |found| found.inventory.level);
         let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
-        let keeper = KeeperClient::open(line, found);
+        let keeper = KeeperClient::open(keeper_context, found);
         for attempt in unjournaled {
             tracing::warn!(%attempt, "the keeper has an attempt that is not in the journal; terminating it");
             keeper.stop(attempt, Duration::ZERO, StopCause::Interrupted);
@@ -140,7 +142,7 @@ impl Forager {
             append_dirs: options.append_confinement(),
             result_bytes,
         };
-        let lines = session::Context {
+        let session_context = session::Context {
             env: env.clone(),
             net,
             events,
@@ -165,9 +167,9 @@ impl Forager {
             epoch,
             binding,
             identity,
-            holdings: Holdings::of(journaled, |attempt| runner.program(attempt)),
+            table: AttemptTable::recovered(journaled, |attempt| runner.program(attempt)),
             runner,
-            sessions: Sessions::new(Lines::new(Arc::new(lines), config.queens.clone())),
+            sessions: Sessions::new(Connectors::new(Arc::new(session_context), config.queens.clone())),
             status: status_out,
             graces,
             lease,
@@ -178,29 +180,33 @@ impl Forager {
         });
         let (ending, ended) = oneshot::channel();
         env.spawn(async move {
-            let inboxes = Inboxes { orders: orders_in, events: events_in, attempt_events: attempt_events_in };
+            let inboxes = Inboxes {
+                shutdown_requests: shutdown_requests_in,
+                events: events_in,
+                attempt_events: attempt_events_in,
+            };
             // The handle may have been dropped.
             let _ = ending.send(event_loop.run(inboxes).await);
         });
-        Ok(ForagerHandle { orders, status, ended })
+        Ok(ForagerHandle { shutdown_requests, status, ended })
     }
 }
 
 impl ForagerHandle {
     /// Stops accepting work, returns unstarted attempts, and exits once the running ones have finished.
     pub fn drain(&self) {
-        self.order(Order::Drain);
+        self.request(ShutdownRequest::Drain);
     }
 
     /// Stops accepting work, returns unstarted attempts, stops built-in tools and exits. Running programs stay with
     /// the keeper, for the next forager process with this data directory.
     pub fn hand_over(&self) {
-        self.order(Order::HandOver);
+        self.request(ShutdownRequest::HandOver);
     }
 
     /// Stops running attempts with SIGTERM and then SIGKILL, reports them as interrupted, and exits.
     pub fn stop(&self) {
-        self.order(Order::Stop);
+        self.request(ShutdownRequest::Stop);
     }
 
     /// Waits for the forager to exit.
@@ -218,9 +224,9 @@ impl ForagerHandle {
         self.status.clone()
     }
 
-    fn order(&self, order: Order) {
-        // The command is dropped if the forager has exited, or already has a full queue of commands.
-        let _ = self.orders.try_send(order);
+    fn request(&self, request: ShutdownRequest) {
+        // The request is dropped if the forager has exited, or its queue is full.
+        let _ = self.shutdown_requests.try_send(request);
     }
 }
 

@@ -7,8 +7,8 @@ use antfarm_protocol::{Assign, AttemptRef, Outcome, RejectReason, Work};
 use antfarm_storage::StorageError;
 
 use crate::event_loop::EventLoop;
-use crate::event_loop::holdings::Known;
 use crate::event_loop::prefetch::Prefetcher;
+use crate::event_loop::table::AttemptState;
 use crate::executor::{Job, Tool};
 use crate::journal::Record;
 use crate::report::Report;
@@ -16,23 +16,23 @@ use crate::report::Report;
 impl EventLoop {
     pub(super) fn assign(&mut self, assign: Assign) -> Result<(), StorageError> {
         let attempt = assign.attempt;
-        match self.parts.holdings.know(&attempt) {
-            Known::Running(_) => {
+        match self.parts.table.state_of(&attempt) {
+            AttemptState::Running(_) => {
                 self.accepted.push(attempt);
                 return Ok(());
             }
-            Known::Ended(report) => {
+            AttemptState::Ended(report) => {
                 self.parts.sessions.report_to_leader(report);
                 return Ok(());
             }
-            Known::Confirmed => return Ok(()),
-            Known::Unstarted => {
-                self.parts.holdings.hold(assign, self.now);
+            AttemptState::Confirmed => return Ok(()),
+            AttemptState::Unstarted => {
+                self.parts.table.enqueue(assign, self.now);
                 return self.fill_slots();
             }
-            Known::New => {}
+            AttemptState::New => {}
         }
-        if !self.parts.holdings.has_memory() {
+        if !self.parts.table.has_capacity() {
             tracing::warn!(%attempt, "assignment deferred: too many unacknowledged results; the leader will resend it");
             return Ok(());
         }
@@ -40,7 +40,7 @@ impl EventLoop {
             return self.close(Report::rejected(attempt, reason), EffectClass::Pure);
         }
         if self.needs_lease(&assign) {
-            self.parts.holdings.hold(assign, self.now);
+            self.parts.table.enqueue(assign, self.now);
             return Ok(());
         }
         match self.outcome_at_once(&assign) {
@@ -51,7 +51,7 @@ impl EventLoop {
             }
             None if self.has_slot(assign.work.class) => self.begin(assign),
             None => {
-                self.parts.holdings.hold(assign, self.now);
+                self.parts.table.enqueue(assign, self.now);
                 Ok(())
             }
         }
@@ -66,13 +66,13 @@ impl EventLoop {
             is_of_today && self.has_slot(assign.work.class) && !self.needs_lease(assign)
         };
         // Without limits per class, the first ones fill the free slots.
-        let free = (self.parts.config.slots as usize).saturating_sub(self.parts.holdings.running_count());
+        let free = (self.parts.config.slots as usize).saturating_sub(self.parts.table.running_count());
         let most = if self.parts.config.class_slots.is_empty() { free } else { usize::MAX };
-        let ready = self.parts.holdings.unstarted().map(|(assign, _)| assign).filter(is_ready).take(most);
+        let ready = self.parts.table.unstarted().map(|(assign, _)| assign).filter(is_ready).take(most);
         let ready: Vec<_> = ready.map(|assign| (assign.attempt, assign.work.class)).collect();
         for (attempt, class) in ready {
             if self.has_slot(class)
-                && let Some(assign) = self.parts.holdings.release(&attempt)
+                && let Some(assign) = self.parts.table.dequeue(&attempt)
             {
                 self.begin(assign)?;
             }
@@ -82,13 +82,13 @@ impl EventLoop {
 
     /// Starts queued attempts in the slots that have become free.
     pub(super) fn fill_slots(&mut self) -> Result<(), StorageError> {
-        let holdings = &self.parts.holdings;
-        let has_free = holdings.running_count() < self.parts.config.slots as usize;
-        if has_free && holdings.unstarted_count() > 0 { self.begin_held() } else { Ok(()) }
+        let table = &self.parts.table;
+        let has_free = table.running_count() < self.parts.config.slots as usize;
+        if has_free && table.unstarted_count() > 0 { self.begin_held() } else { Ok(()) }
     }
 
     pub(super) fn has_slot(&self, class: CostClass) -> bool {
-        let (running, of_class) = self.parts.holdings.slots_taken(class);
+        let (running, of_class) = self.parts.table.slots_taken(class);
         let limit = self.parts.config.class_slots.get(&class);
         running < self.parts.config.slots && limit.is_none_or(|limit| of_class < *limit)
     }
@@ -98,11 +98,11 @@ impl EventLoop {
     pub(super) fn launch(&mut self) {
         let mut held_back = false;
         for attempt in std::mem::take(&mut self.starts) {
-            let Some(running) = self.parts.holdings.running_mut(&attempt) else { continue };
+            let Some(running) = self.parts.table.running_mut(&attempt) else { continue };
             let Some((assign, mark)) = running.assign.clone().map(|assign| (assign, running.mark)) else { continue };
             if self.needs_lease(&assign) {
-                self.parts.holdings.finish(&attempt);
-                self.parts.holdings.hold(Arc::unwrap_or_clone(assign), self.now);
+                self.parts.table.remove_running(&attempt);
+                self.parts.table.enqueue(Arc::unwrap_or_clone(assign), self.now);
                 self.accepted.retain(|accepted| *accepted != attempt);
                 held_back = true;
                 continue;
@@ -116,7 +116,7 @@ impl EventLoop {
             let grace = parts.graces.get(&attempt).copied().unwrap_or_default();
             let key = self.keys.take(&attempt);
             let run = parts.runner.start(tool, Job { assign, mark, grace, key });
-            parts.holdings.launched(&attempt, run);
+            parts.table.launched(&attempt, run);
             self.accepted.push(attempt);
         }
         if held_back && let Some(leader) = self.parts.sessions.leader() {
@@ -133,7 +133,7 @@ impl EventLoop {
 
     fn objection(&self, assign: &Assign) -> Option<RejectReason> {
         let config = &self.parts.config;
-        let (taken, taken_of_class) = self.parts.holdings.taken(assign.work.class);
+        let (taken, taken_of_class) = self.parts.table.taken(assign.work.class);
         // Irrevocable attempts are never prefetched.
         let prefetch = self.prefetcher.as_ref().map_or(config.prefetch, Prefetcher::accepted_depth);
         let beyond = if assign.work.effects == EffectClass::Irrevocable { 0 } else { prefetch };
@@ -177,7 +177,7 @@ impl EventLoop {
         let Work { class, effects, .. } = *assign.work;
         let mark = self.parts.runner.context().env.random();
         self.parts.history.started(&assign, self.parts.runner.context().env.wall_ms());
-        self.parts.holdings.begin(assign, mark, self.now);
+        self.parts.table.add_running(assign, mark, self.now);
         self.starts.push(attempt);
         let record = Record::Started { attempt, mark, class, effects };
         match effects {

@@ -94,7 +94,7 @@ impl EventLoop {
         file.store(merged)?;
         tracing::info!("bound to {}", file.cluster());
         for (foreign, _) in sessions.iter().filter(|(_, cluster)| !file.cluster().admits(cluster)) {
-            self.parts.sessions.drop_session(*foreign);
+            self.parts.sessions.remove(*foreign);
         }
         Ok(())
     }

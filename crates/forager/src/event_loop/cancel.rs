@@ -6,15 +6,15 @@ use antfarm_storage::StorageError;
 
 use crate::attempt::{Stop, StopCause};
 use crate::event_loop::EventLoop;
-use crate::event_loop::holdings::Known;
+use crate::event_loop::table::AttemptState;
 use crate::report::Report;
 
 impl EventLoop {
     pub(super) fn cancel(&mut self, cancel: Cancel) -> Result<(), StorageError> {
         let attempt = cancel.attempt;
-        let has_memory = self.parts.holdings.has_memory();
-        match self.parts.holdings.know(&attempt) {
-            Known::Running(running)
+        let has_capacity = self.parts.table.has_capacity();
+        match self.parts.table.state_of(&attempt) {
+            AttemptState::Running(running)
                 if running.is_launched()
                     && running.effects == EffectClass::Irrevocable
                     && self.parts.binding.precedes_restore(&attempt) =>
@@ -26,27 +26,27 @@ impl EventLoop {
                 }
                 Ok(())
             }
-            Known::Running(running) if running.is_launched() => {
+            AttemptState::Running(running) if running.is_launched() => {
                 let grace = self.parts.config.kill_grace.to_std();
                 running.stop(Stop { grace, cause: StopCause::Cancelled });
                 Ok(())
             }
-            Known::Running(_) => {
+            AttemptState::Running(_) => {
                 self.starts.retain(|start| *start != attempt);
-                self.parts.holdings.finish(&attempt);
+                self.parts.table.remove_running(&attempt);
                 self.close(Report::cancelled(attempt, false), EffectClass::Pure)
             }
-            Known::Unstarted => {
-                self.parts.holdings.release(&attempt);
+            AttemptState::Unstarted => {
+                self.parts.table.dequeue(&attempt);
                 self.close(Report::cancelled(attempt, false), EffectClass::Pure)
             }
-            Known::Ended(report) => {
+            AttemptState::Ended(report) => {
                 self.parts.sessions.report_to_leader(report);
                 Ok(())
             }
-            Known::Confirmed => Ok(()),
-            Known::New if has_memory => self.close(Report::cancelled(attempt, false), EffectClass::Pure),
-            Known::New => {
+            AttemptState::Confirmed => Ok(()),
+            AttemptState::New if has_capacity => self.close(Report::cancelled(attempt, false), EffectClass::Pure),
+            AttemptState::New => {
                 tracing::warn!(%attempt, "cancel deferred: too many unacknowledged results; the leader will resend it");
                 Ok(())
             }

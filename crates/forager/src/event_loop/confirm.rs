@@ -12,7 +12,7 @@ impl EventLoop {
         if let Some(prefetcher) = &mut self.prefetcher {
             prefetcher.confirmed(&confirmed.attempts, self.now);
         }
-        let attempts = confirmed.attempts.iter().filter(|attempt| self.parts.holdings.forget(attempt));
+        let attempts = confirmed.attempts.iter().filter(|attempt| self.parts.table.remove_report(attempt));
         let forgotten: Vec<_> = attempts.copied().collect();
         if forgotten.is_empty() {
             return Ok(());

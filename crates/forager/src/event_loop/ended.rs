@@ -8,7 +8,7 @@ use antfarm_storage::StorageError;
 
 use crate::attempt::{End, Log, StopCause};
 use crate::event_loop::EventLoop;
-use crate::event_loop::holdings::Running;
+use crate::event_loop::table::Running;
 use crate::logs::Stage;
 use crate::report::Report;
 
@@ -21,7 +21,7 @@ impl EventLoop {
         log: Option<Arc<Log>>,
         masked: bool,
     ) -> Result<(), StorageError> {
-        let running = self.parts.holdings.finish(&attempt);
+        let running = self.parts.table.remove_running(&attempt);
         let is_success = matches!(end, End::Finished(Outcome::Succeeded { .. }));
         let snapshot = log.map(|log| log.buffer().snapshot(0)).filter(|snapshot| !snapshot.is_empty());
         // The keeper holds a failure until its log is written, so that a crash of this process cannot lose it.
@@ -65,7 +65,7 @@ impl EventLoop {
         self.parts.history.ended(&report, self.parts.runner.context().env.wall_ms());
         self.parts.graces.remove(&report.attempt());
         self.keys.take(&report.attempt());
-        self.parts.holdings.end(report);
+        self.parts.table.add_report(report);
         Ok(())
     }
 }

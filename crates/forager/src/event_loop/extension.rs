@@ -3,8 +3,8 @@
 use antfarm_model::Span;
 use antfarm_protocol::{Extension, Goodbye, Grace, LogRead, MAX_ATTEMPTS};
 
-use crate::event_loop::holdings::Known;
-use crate::event_loop::wind_down::Phase;
+use crate::event_loop::shutdown::Phase;
+use crate::event_loop::table::AttemptState;
 use crate::event_loop::{EventLoop, Parts};
 use crate::logs::Request;
 use crate::report::Report;
@@ -15,7 +15,7 @@ const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
 
 impl EventLoop {
     pub(super) fn on_extension(&mut self, session: SessionNo, extension: &Extension) {
-        let Parts { sessions, graces, holdings, runner, epoch, history, .. } = &mut self.parts;
+        let Parts { sessions, graces, table, runner, epoch, history, .. } = &mut self.parts;
         if !sessions.is_open(session) {
             return;
         }
@@ -32,11 +32,15 @@ impl EventLoop {
         }
         // An attempt's key and grace are the same under every leader, so they need no fencing.
         if let Extension::Keys(sent) = extension {
-            self.keys.add(&sent.keys, |attempt| matches!(holdings.know(attempt), Known::Running(_) | Known::Unstarted));
+            self.keys.add(&sent.keys, |attempt| {
+                matches!(table.state_of(attempt), AttemptState::Running(_) | AttemptState::Unstarted)
+            });
         }
         if let Extension::Grace(Grace { attempt, grace_ms }) = *extension {
             if graces.len() >= MAX_GRACES {
-                graces.retain(|attempt, _| matches!(holdings.know(attempt), Known::Running(_) | Known::Unstarted));
+                graces.retain(|attempt, _| {
+                    matches!(table.state_of(attempt), AttemptState::Running(_) | AttemptState::Unstarted)
+                });
             }
             graces.insert(attempt, Span(grace_ms));
         }
@@ -44,11 +48,11 @@ impl EventLoop {
 
     /// Makes every session end with a goodbye, unless the forager is handing over. No iteration may follow.
     pub(super) fn prepare_goodbye(&self) {
-        let Parts { sessions, holdings, config, identity, .. } = &self.parts;
+        let Parts { sessions, table, config, identity, .. } = &self.parts;
         if self.phase != Phase::HandingOver {
-            assert_eq!(holdings.running_count(), 0, "a goodbye gives up the lease");
-            let ended = holdings.ended().map(Report::attempt).collect();
-            sessions.end_with(Goodbye { name: config.name.clone(), process: identity.process(), ended });
+            assert_eq!(table.running_count(), 0, "a goodbye gives up the lease");
+            let ended = table.ended().map(Report::attempt).collect();
+            sessions.set_goodbye(Goodbye { name: config.name.clone(), process: identity.process(), ended });
         }
     }
 }

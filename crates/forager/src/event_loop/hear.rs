@@ -51,7 +51,7 @@ impl EventLoop {
             }
             QueenMessage::Refused(refused) => {
                 tracing::warn!(queen = self.parts.sessions.address(session).map(tracing::field::display), reason = %refused.reason, "the queen refused the registration");
-                self.parts.sessions.drop_session(session);
+                self.parts.sessions.remove(session);
                 Ok(())
             }
         }
@@ -72,7 +72,7 @@ impl EventLoop {
         tracing::info!(%epoch, "new leader");
         self.parts.epoch.raise(epoch)?;
         tracing::debug!(%epoch, "epoch persisted");
-        self.parts.sessions.follow_nobody();
+        self.parts.sessions.clear_leader();
         Ok(())
     }
 }

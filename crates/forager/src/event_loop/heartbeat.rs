@@ -43,25 +43,25 @@ impl EventLoop {
             return;
         }
         self.pulse.last = monotonic;
-        for session in self.parts.sessions.welcoming() {
+        for session in self.parts.sessions.welcomed_sessions() {
             self.beat_on(session);
         }
     }
 
     /// Sends a heartbeat on a session.
     pub(super) fn beat_on(&mut self, session: SessionNo) {
-        let running = u32::try_from(self.parts.holdings.running_count()).unwrap_or(u32::MAX);
+        let running = u32::try_from(self.parts.table.running_count()).unwrap_or(u32::MAX);
         let heartbeat = Heartbeat {
             epoch_seen: self.parts.epoch.seen(),
             sequence: self.parts.sessions.next_heartbeat(session, self.parts.runner.context().env.boot_time()),
             load: Load { running, load_average_percent: self.parts.keeper_kind.load_average_percent() },
-            running_digest: self.parts.holdings.digest(),
+            running_digest: self.parts.table.digest(),
         };
-        self.parts.sessions.tell(session, heartbeat.into());
+        self.parts.sessions.send(session, heartbeat.into());
     }
 
     pub(super) fn heartbeat_ack(&mut self, session: SessionNo, ack: HeartbeatAck) -> Result<(), StorageError> {
-        let sent_at = self.parts.sessions.heard_of_heartbeat(session, ack.sequence);
+        let sent_at = self.parts.sessions.heartbeat_answered(session, ack.sequence);
         let leased = ack.epoch.and(ack.incarnation).and(ack.lease_ms);
         if let (Some(lease_ms), Some(sent_at)) = (leased, sent_at) {
             self.renew_lease(sent_at, lease_ms)?;

@@ -48,7 +48,7 @@ impl Lease {
     }
 
     /// A shorter grant of a later epoch replaces the longest one only when that has run out.
-    fn note_grant(&mut self, sent_at: Duration, grant: LongestLease) {
+    fn record_grant(&mut self, sent_at: Duration, grant: LongestLease) {
         let longest = match self.longest {
             Some((old, _)) if old.epoch == grant.epoch && old.lease_ms > grant.lease_ms => old,
             Some((old, until)) if old.lease_ms > grant.lease_ms && until > sent_at => return,
@@ -83,15 +83,15 @@ impl EventLoop {
         lease_ms: u64,
     ) -> Result<(), antfarm_storage::StorageError> {
         // A restored cluster assumes that its predecessor's guarded attempts end with their old lease.
-        let (binding, holdings) = (&self.parts.binding, &mut self.parts.holdings);
-        if holdings.runs_guarded()
-            && holdings
+        let (binding, table) = (&self.parts.binding, &mut self.parts.table);
+        if table.has_guarded()
+            && table
                 .all_running_mut()
                 .any(|(id, running)| running.effects == EffectClass::Guarded && binding.precedes_restore(id))
         {
             return Ok(());
         }
-        self.lease.note_grant(sent_at, LongestLease { epoch: self.parts.epoch.seen(), lease_ms });
+        self.lease.record_grant(sent_at, LongestLease { epoch: self.parts.epoch.seen(), lease_ms });
         self.lease.renew(sent_at, Duration::from_millis(lease_ms), self.parts.config.kill_grace.to_std());
         self.parts.runner.keeper().set_lease(self.lease.due());
         self.begin_held()
@@ -118,11 +118,11 @@ impl EventLoop {
         let boot_time = env.boot_time();
         self.lease.check_suspension(boot_time, env.monotonic());
         self.parts.runner.keeper().set_lease(self.lease.due());
-        if self.lease.holds(boot_time) || !self.parts.holdings.runs_guarded() {
+        if self.lease.holds(boot_time) || !self.parts.table.has_guarded() {
             return;
         }
         let stop = Stop { grace: self.lease.grace, cause: StopCause::Interrupted };
-        for (attempt, running) in self.parts.holdings.all_running_mut() {
+        for (attempt, running) in self.parts.table.all_running_mut() {
             let grace = self.parts.graces.get(attempt).copied().unwrap_or_default();
             let is_due = self.lease.due().extended(grace.to_std()).stop_at <= boot_time;
             if is_due && running.is_launched() && !running.is_stopping && running.effects == EffectClass::Guarded {
@@ -177,7 +177,7 @@ mod tests {
         let mut lease = Lease::inherited(Deadlines::PAST, ms(0), ms(0));
         let grants = [(0, 1, 900), (5_000, 1, 10), (5_500, 2, 100), (6_000, 2, 100), (6_010, 3, 200)];
         let longest = grants.map(|(at, epoch, lease_ms)| {
-            lease.note_grant(ms(at), LongestLease { epoch: antfarm_model::Epoch(epoch), lease_ms });
+            lease.record_grant(ms(at), LongestLease { epoch: antfarm_model::Epoch(epoch), lease_ms });
             lease.longest.map(|(longest, _)| longest.lease_ms)
         });
         assert_eq!(longest, [900, 900, 900, 100, 200].map(Some));

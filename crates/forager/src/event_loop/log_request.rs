@@ -8,7 +8,7 @@ use crate::logs::{Request, Slice};
 impl EventLoop {
     /// The keeper has the log of a running attempt, and the store all others.
     pub(super) fn read_log(&mut self, attempt: AttemptRef, request: Request) {
-        if self.parts.holdings.is_program(&attempt) {
+        if self.parts.table.is_program(&attempt) {
             self.parts.runner.keeper().read_log(attempt, request);
         } else {
             self.read_stored_log(attempt, request);
@@ -30,6 +30,6 @@ impl EventLoop {
         }
         let text = slice.as_ref().map(|slice| String::from_utf8_lossy(&slice.bytes));
         let reply = Log { request, found: text.is_some(), text: text.unwrap_or_default().into() };
-        self.parts.sessions.tell(session, reply.into());
+        self.parts.sessions.send(session, reply.into());
     }
 }

@@ -29,7 +29,7 @@ impl EventLoop {
         self.has_offered |= offer.depth > 0;
         if self.has_offered
             && self.offered.as_ref() != Some(offer)
-            && self.parts.sessions.offer_leader(Extension::Prefetch(offer.clone()))
+            && self.parts.sessions.try_send_to_leader(Extension::Prefetch(offer.clone()))
         {
             self.offered = Some(offer.clone());
         }
@@ -51,7 +51,7 @@ impl EventLoop {
     }
 
     fn waiting_for_slots(&self) -> impl Iterator<Item = (AttemptRef, Duration)> {
-        let waiting = self.parts.holdings.unstarted().filter(|(assign, _)| !self.has_slot(assign.work.class));
+        let waiting = self.parts.table.unstarted().filter(|(assign, _)| !self.has_slot(assign.work.class));
         waiting.map(|(assign, since)| (assign.attempt, since))
     }
 }

@@ -10,16 +10,16 @@ impl EventLoop {
     pub(super) fn greet(&mut self, session: SessionNo) {
         let hello = self.hello();
         let now = self.parts.runner.context().env.boot_time();
-        self.parts.sessions.said_hello(session, now);
-        self.parts.sessions.tell(session, hello.into());
+        self.parts.sessions.record_hello(session, now);
+        self.parts.sessions.send(session, hello.into());
     }
 
     /// Sends a leader a hello, followed by every unconfirmed report.
     pub(super) fn present(&mut self, session: SessionNo) {
         self.greet(session);
         self.offered = None;
-        self.parts.sessions.presented(session, self.parts.epoch.seen());
-        for report in self.parts.holdings.ended() {
+        self.parts.sessions.record_state_sent(session, self.parts.epoch.seen());
+        for report in self.parts.table.ended() {
             self.parts.sessions.report(session, report);
         }
     }
@@ -43,9 +43,9 @@ impl EventLoop {
             prefetch: config.prefetch,
             tools: self.parts.tools.names(),
             draining: self.phase.is_draining(),
-            running: self.parts.holdings.running().copied().collect(),
-            unstarted: self.parts.holdings.unstarted().map(|(assign, _)| assign.attempt).collect(),
-            ended: self.parts.holdings.ended().map(crate::report::Report::attempt).collect(),
+            running: self.parts.table.running().copied().collect(),
+            unstarted: self.parts.table.unstarted().map(|(assign, _)| assign.attempt).collect(),
+            ended: self.parts.table.ended().map(crate::report::Report::attempt).collect(),
         }
     }
 }

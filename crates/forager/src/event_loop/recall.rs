@@ -16,7 +16,7 @@ impl EventLoop {
     /// Returns to the leader those of the attempts that are still queued.
     pub(super) fn return_unstarted(&mut self, attempts: &[AttemptRef]) -> Result<(), StorageError> {
         for attempt in attempts {
-            if self.parts.holdings.release(attempt).is_some() {
+            if self.parts.table.dequeue(attempt).is_some() {
                 self.close(Report::returned(*attempt), EffectClass::Pure)?;
             }
         }

@@ -1,6 +1,6 @@
 //! Tracks the open sessions with queens, which of them is the leader's, and their outgoing messages.
 
-mod lines;
+mod connectors;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,17 +14,17 @@ use crate::config::QueenAddress;
 use crate::report::Report;
 use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
 
-pub(crate) use lines::Lines;
+pub(crate) use connectors::Connectors;
 
 /// How many unanswered heartbeats a session remembers. Acknowledgements of older ones are ignored.
-const HEARTBEATS_AWAITED: usize = 64;
+const MAX_PENDING_HEARTBEATS: usize = 64;
 
 /// How long sessions may take to send their queued messages at shutdown.
-const FAREWELL_WITHIN: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// All open sessions, and the tasks that reconnect them.
 pub(crate) struct Sessions {
-    lines: Lines,
+    connectors: Connectors,
     open: BTreeMap<SessionNo, Session>,
     leader: Option<SessionNo>,
 }
@@ -36,50 +36,46 @@ struct Session {
     /// The queen's id, known after its welcome.
     member: Option<MemberId>,
     /// When the oldest hello that no leader has answered was sent, on the boot-time clock.
-    greeted_at: Option<Duration>,
+    hello_sent_at: Option<Duration>,
     /// The epoch in which the forager last sent its hello and reports on this session.
-    presented: Option<Epoch>,
+    state_sent_in: Option<Epoch>,
     sequence: u64,
     /// When heartbeats were sent, on the boot-time clock.
-    beats: VecDeque<(u64, Duration)>,
+    pending_heartbeats: VecDeque<(u64, Duration)>,
 }
 
 impl Sessions {
-    pub(crate) fn new(lines: Lines) -> Self {
-        Self { lines, open: BTreeMap::new(), leader: None }
+    pub(crate) fn new(connectors: Connectors) -> Self {
+        Self { connectors, open: BTreeMap::new(), leader: None }
     }
 
-    pub(super) fn opened(&mut self, session: SessionNo, address: QueenAddress, outgoing: Outgoing) {
+    pub(super) fn insert(&mut self, session: SessionNo, address: QueenAddress, outgoing: Outgoing) {
         let new = Session {
             address,
             outgoing,
             outbox: Vec::new(),
             member: None,
-            greeted_at: None,
-            presented: None,
+            hello_sent_at: None,
+            state_sent_in: None,
             sequence: 0,
-            beats: VecDeque::new(),
+            pending_heartbeats: VecDeque::new(),
         };
         self.open.insert(session, new);
     }
 
-    pub(super) fn closed(&mut self, session: SessionNo) {
+    /// Drops a session. Its connection task reconnects later.
+    pub(super) fn remove(&mut self, session: SessionNo) {
         let member = self.open.remove(&session).and_then(|closed| closed.member);
         if let Some(member) = member
             && !self.open.values().any(|open| open.member == Some(member))
         {
-            self.lines.lost(member);
+            self.connectors.lost(member);
         }
         if self.leader == Some(session) {
             // Another queen will be elected, and it may have restarted since the last try to connect to it.
             self.leader = None;
-            self.lines.retry_now();
+            self.connectors.retry_now();
         }
-    }
-
-    /// Closes a session. Its connection task reconnects later.
-    pub(super) fn drop_session(&mut self, session: SessionNo) {
-        self.closed(session);
     }
 
     pub(super) fn is_open(&self, session: SessionNo) -> bool {
@@ -107,7 +103,7 @@ impl Sessions {
         self.leader = Some(session);
     }
 
-    pub(super) fn follow_nobody(&mut self) {
+    pub(super) fn clear_leader(&mut self) {
         self.leader = None;
     }
 
@@ -117,51 +113,51 @@ impl Sessions {
         }
     }
 
-    pub(super) fn said_hello(&mut self, session: SessionNo, boot_time: Duration) {
+    pub(super) fn record_hello(&mut self, session: SessionNo, boot_time: Duration) {
         if let Some(session) = self.open.get_mut(&session) {
-            session.greeted_at.get_or_insert(boot_time);
+            session.hello_sent_at.get_or_insert(boot_time);
         }
     }
 
-    pub(super) fn presented(&mut self, session: SessionNo, epoch: Epoch) {
+    pub(super) fn record_state_sent(&mut self, session: SessionNo, epoch: Epoch) {
         if let Some(session) = self.open.get_mut(&session) {
-            session.presented = Some(epoch);
+            session.state_sent_in = Some(epoch);
         }
     }
 
-    pub(super) fn was_presented(&self, session: SessionNo, epoch: Epoch) -> bool {
-        self.open.get(&session).is_none_or(|session| session.presented == Some(epoch))
+    pub(super) fn has_sent_state(&self, session: SessionNo, epoch: Epoch) -> bool {
+        self.open.get(&session).is_none_or(|session| session.state_sent_in == Some(epoch))
     }
 
     /// Records the queen's id. If two addresses reach the same queen, the older session is kept.
     pub(super) fn welcomed(&mut self, session: SessionNo, member: MemberId) {
-        let twin = self.open.iter().any(|(other, open)| *other < session && open.member == Some(member));
+        let is_duplicate = self.open.iter().any(|(other, open)| *other < session && open.member == Some(member));
         let Some(welcomed) = self.open.get_mut(&session) else { return };
         welcomed.member = Some(member);
-        if twin {
-            self.lines.is_alias(welcomed.address.clone(), member);
+        if is_duplicate {
+            self.connectors.add_alias(welcomed.address.clone(), member);
         }
     }
 
     /// Reconnects at once if there is no session with the announced leader. It may have restarted just before its
     /// election, while the forager is still backing off.
-    pub(super) fn seek(&self, leader: MemberId) {
+    pub(super) fn reconnect_to(&self, leader: MemberId) {
         if !self.open.values().any(|session| session.member == Some(leader)) {
-            self.lines.retry_now();
+            self.connectors.retry_now();
         }
     }
 
     /// Records that a leader answered a hello. Returns when the oldest hello that it may have answered was sent.
     pub(super) fn hello_answered(&mut self, session: SessionNo) -> Option<Duration> {
-        self.open.get_mut(&session)?.greeted_at.take()
+        self.open.get_mut(&session)?.hello_sent_at.take()
     }
 
     pub(super) fn learn_members(&mut self, members: &[MemberAddress], by_leader: bool) {
-        self.lines.learn(members, by_leader);
+        self.connectors.learn(members, by_leader);
     }
 
     /// The sessions whose queen has sent a welcome.
-    pub(super) fn welcoming(&self) -> Vec<SessionNo> {
+    pub(super) fn welcomed_sessions(&self) -> Vec<SessionNo> {
         self.open.iter().filter(|(_, session)| session.member.is_some()).map(|(no, _)| *no).collect()
     }
 
@@ -169,24 +165,24 @@ impl Sessions {
     pub(super) fn next_heartbeat(&mut self, session: SessionNo, boot_time: Duration) -> u64 {
         let Some(session) = self.open.get_mut(&session) else { return 0 };
         session.sequence += 1;
-        session.beats.push_back((session.sequence, boot_time));
-        if session.beats.len() > HEARTBEATS_AWAITED {
-            session.beats.pop_front();
+        session.pending_heartbeats.push_back((session.sequence, boot_time));
+        if session.pending_heartbeats.len() > MAX_PENDING_HEARTBEATS {
+            session.pending_heartbeats.pop_front();
         }
         session.sequence
     }
 
     /// Records an acknowledgement, and returns when its heartbeat was sent.
-    pub(super) fn heard_of_heartbeat(&mut self, session: SessionNo, sequence: u64) -> Option<Duration> {
-        let beats = &mut self.open.get_mut(&session)?.beats;
-        while beats.front().is_some_and(|(earlier, _)| *earlier < sequence) {
-            beats.pop_front();
+    pub(super) fn heartbeat_answered(&mut self, session: SessionNo, sequence: u64) -> Option<Duration> {
+        let pending_heartbeats = &mut self.open.get_mut(&session)?.pending_heartbeats;
+        while pending_heartbeats.front().is_some_and(|(earlier, _)| *earlier < sequence) {
+            pending_heartbeats.pop_front();
         }
-        beats.pop_front_if(|(sent, _)| *sent == sequence).map(|(_, at)| at)
+        pending_heartbeats.pop_front_if(|(sent, _)| *sent == sequence).map(|(_, at)| at)
     }
 
     /// Queues a message, to be sent at the end of the iteration.
-    pub(super) fn tell(&mut self, session: SessionNo, message: ForagerMessage) {
+    pub(super) fn send(&mut self, session: SessionNo, message: ForagerMessage) {
         if let Some(session) = self.open.get_mut(&session) {
             session.outbox.push(Queued { message, masked: false });
         }
@@ -207,7 +203,7 @@ impl Sessions {
     }
 
     /// Sends an extension to the leader at once. Returns false if there is none, or its session is too far behind.
-    pub(super) fn offer_leader(&self, extension: Extension) -> bool {
+    pub(super) fn try_send_to_leader(&self, extension: Extension) -> bool {
         let leader = self.leader.and_then(|leader| self.open.get(&leader));
         leader.is_some_and(|leader| leader.outgoing.extensions.try_send(extension).is_ok())
     }
@@ -220,7 +216,7 @@ impl Sessions {
     }
 
     /// Queues a message for the leader, ahead of the other messages of this iteration.
-    pub(super) fn tell_leader_first(&mut self, message: ForagerMessage) {
+    pub(super) fn send_to_leader_first(&mut self, message: ForagerMessage) {
         if let Some(leader) = self.leader.and_then(|leader| self.open.get_mut(&leader)) {
             leader.outbox.insert(0, Queued { message, masked: false });
         }
@@ -238,7 +234,7 @@ impl Sessions {
             }
         }
         for session in gone {
-            self.drop_session(session);
+            self.remove(session);
         }
     }
 
@@ -251,8 +247,8 @@ impl Sessions {
     }
 
     /// Sets the last message of every session.
-    pub(super) fn end_with(&self, goodbye: Goodbye) {
-        self.lines.context.goodbye.get_or_init(|| goodbye);
+    pub(super) fn set_goodbye(&self, goodbye: Goodbye) {
+        self.connectors.context.goodbye.get_or_init(|| goodbye);
     }
 
     /// Sends the queued messages, then closes all sessions.
@@ -269,6 +265,6 @@ impl Sessions {
             }
         };
         // An unresponsive queen does not delay the shutdown.
-        let _ = tokio::time::timeout(FAREWELL_WITHIN, all_closed).await;
+        let _ = tokio::time::timeout(CLOSE_TIMEOUT, all_closed).await;
     }
 }

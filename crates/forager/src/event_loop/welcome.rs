@@ -17,19 +17,19 @@ impl EventLoop {
         let Some(epoch) = welcome.epoch.filter(|_| welcome.leading) else {
             self.parts.sessions.unfollow(session);
             if let Some(leader) = welcome.leader {
-                self.parts.sessions.seek(leader);
+                self.parts.sessions.reconnect_to(leader);
             }
             return Ok(());
         };
         if let Some(incarnation) = welcome.incarnation {
             self.register(incarnation)?;
-            let greeted_at = self.parts.sessions.hello_answered(session);
-            if let (Some(lease_ms), Some(greeted_at)) = (welcome.lease_ms, greeted_at) {
-                self.renew_lease(greeted_at, lease_ms)?;
+            let hello_sent_at = self.parts.sessions.hello_answered(session);
+            if let (Some(lease_ms), Some(hello_sent_at)) = (welcome.lease_ms, hello_sent_at) {
+                self.renew_lease(hello_sent_at, lease_ms)?;
             }
         }
         // A leader that sends no incarnation has no record of this forager, even if it received an earlier hello.
-        if welcome.incarnation.is_none() || !self.parts.sessions.was_presented(session, epoch) {
+        if welcome.incarnation.is_none() || !self.parts.sessions.has_sent_state(session, epoch) {
             self.present(session);
         }
         if welcome.incarnation.is_some() {

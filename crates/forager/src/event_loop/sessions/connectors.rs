@@ -10,10 +10,10 @@ use crate::config::QueenAddress;
 use crate::session::{Connector, Context};
 
 /// The maximum number of addresses to connect to. Further ones are ignored.
-const MAX_LINES: usize = 64;
+const MAX_ADDRESSES: usize = 64;
 
 /// The connection tasks, one per queen address.
-pub(crate) struct Lines {
+pub(crate) struct Connectors {
     pub(super) context: Arc<Context>,
     configured: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
@@ -22,13 +22,13 @@ pub(crate) struct Lines {
     open: BTreeMap<QueenAddress, Connector>,
 }
 
-impl Lines {
+impl Connectors {
     /// Starts connecting to each configured queen.
     pub(crate) fn new(context: Arc<Context>, configured: Vec<QueenAddress>) -> Self {
         let (members, aliases, open) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-        let mut lines = Self { context, configured, members, aliases, open };
-        lines.keep();
-        lines
+        let mut connectors = Self { context, configured, members, aliases, open };
+        connectors.reconcile();
+        connectors
     }
 
     /// Updates the member addresses. The leader's list replaces them. A follower's list may be stale, so it only adds
@@ -44,14 +44,14 @@ impl Lines {
         }
         if members != self.members {
             self.members = members;
-            self.keep();
+            self.reconcile();
         }
     }
 
     /// Stops using `address`, because there is already a session with `member` at another address.
-    pub(super) fn is_alias(&mut self, address: QueenAddress, member: MemberId) {
+    pub(super) fn add_alias(&mut self, address: QueenAddress, member: MemberId) {
         self.aliases.insert(address, member);
-        self.keep();
+        self.reconcile();
     }
 
     /// Tries the other addresses of `member` again, after its last session has closed.
@@ -59,7 +59,7 @@ impl Lines {
         let aliases = self.aliases.len();
         self.aliases.retain(|_, alias| *alias != member);
         if self.aliases.len() != aliases {
-            self.keep();
+            self.reconcile();
         }
     }
 
@@ -69,10 +69,10 @@ impl Lines {
     }
 
     /// Starts tasks for new addresses, and stops those of addresses that are not needed.
-    fn keep(&mut self) {
+    fn reconcile(&mut self) {
         let wanted = self.configured.iter().chain(&self.members);
         let wanted = wanted.filter(|address| !self.aliases.contains_key(*address));
-        let wanted: BTreeSet<QueenAddress> = wanted.take(MAX_LINES).cloned().collect();
+        let wanted: BTreeSet<QueenAddress> = wanted.take(MAX_ADDRESSES).cloned().collect();
         self.open.retain(|address, _| wanted.contains(address));
         for address in wanted {
             let context = &self.context;

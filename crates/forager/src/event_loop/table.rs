@@ -1,5 +1,7 @@
 //! The attempts that a forager holds: running, unstarted, ended.
 
+mod queue;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,21 +11,21 @@ use antfarm_protocol::{Assign, AttemptRef, MAX_ATTEMPTS, RunningDigest, Work};
 use antfarm_storage::QueueLength;
 
 use crate::attempt::Stop;
-use crate::event_loop::queue::Queue;
 use crate::journal::{JournalState, OpenAttempt, Record};
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::runner::Run;
+use queue::Queue;
 
 /// The approximate memory limit for unconfirmed reports. At the limit, the forager accepts no new attempts.
-const UNCONFIRMED_BYTES: usize = 64 << 20;
+const MAX_UNCONFIRMED_BYTES: usize = 64 << 20;
 
 /// How many confirmed attempts are remembered, in case a message about one is still in flight.
-const RECENT: usize = 4_096;
+const MAX_RECENT: usize = 4_096;
 
 /// The running, queued and unconfirmed attempts. There are at most [`MAX_ATTEMPTS`], so that a hello can list them.
 #[derive(Default)]
-pub(crate) struct Holdings {
+pub(crate) struct AttemptTable {
     running: BTreeMap<AttemptRef, Running>,
     unstarted: Queue,
     ended: BTreeMap<AttemptRef, Report>,
@@ -32,7 +34,7 @@ pub(crate) struct Holdings {
     recent_order: VecDeque<AttemptRef>,
     taken: [u32; CostClass::ALL.len()],
     /// The part of `taken` that is queued and not started, per cost class.
-    kept: [u32; CostClass::ALL.len()],
+    queued: [u32; CostClass::ALL.len()],
     guarded: usize,
     digest: RunningDigest,
 }
@@ -54,7 +56,7 @@ pub(super) struct Running {
 }
 
 /// The local state of an attempt.
-pub(super) enum Known<'a> {
+pub(super) enum AttemptState<'a> {
     /// The forager has no record of it.
     New,
     /// It is queued and has not started.
@@ -87,15 +89,15 @@ impl Running {
     }
 }
 
-impl Holdings {
+impl AttemptTable {
     /// Restores the unconfirmed reports and running attempts of the previous forager process.
-    pub(crate) fn of(journaled: JournalState, run: impl Fn(AttemptRef) -> Run) -> Self {
-        let mut holdings = Self::default();
-        journaled.reports.into_values().for_each(|report| holdings.end(report));
+    pub(crate) fn recovered(journaled: JournalState, run: impl Fn(AttemptRef) -> Run) -> Self {
+        let mut table = Self::default();
+        journaled.reports.into_values().for_each(|report| table.add_report(report));
         for (attempt, OpenAttempt { mark, class, effects, process }) in journaled.open {
             let run = Some(run(attempt));
             let began = Duration::ZERO;
-            holdings.add(
+            table.add(
                 attempt,
                 Running {
                     assign: None,
@@ -110,25 +112,25 @@ impl Holdings {
                 },
             );
         }
-        holdings
+        table
     }
 
-    pub(super) fn know(&mut self, attempt: &AttemptRef) -> Known<'_> {
+    pub(super) fn state_of(&mut self, attempt: &AttemptRef) -> AttemptState<'_> {
         if let Some(running) = self.running.get_mut(attempt) {
-            Known::Running(running)
+            AttemptState::Running(running)
         } else if let Some(report) = self.ended.get(attempt) {
-            Known::Ended(report)
+            AttemptState::Ended(report)
         } else if self.unstarted.contains(attempt) {
-            Known::Unstarted
+            AttemptState::Unstarted
         } else if self.recent.contains(attempt) {
-            Known::Confirmed
+            AttemptState::Confirmed
         } else {
-            Known::New
+            AttemptState::New
         }
     }
 
     /// Whether there is room to track one more attempt until it is confirmed.
-    pub(super) fn has_memory(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.queues().iter().all(|queue| queue.length < queue.limit)
     }
 
@@ -140,28 +142,28 @@ impl Holdings {
     /// The number of running attempts: in total, and of `class`.
     pub(super) fn slots_taken(&self, class: CostClass) -> (u32, u32) {
         let (taken, of_class) = self.taken(class);
-        (taken - self.kept.iter().sum::<u32>(), of_class - self.kept[class.index()])
+        (taken - self.queued.iter().sum::<u32>(), of_class - self.queued[class.index()])
     }
 
     /// Queues an attempt.
-    pub(super) fn hold(&mut self, assign: Assign, now: Duration) {
+    pub(super) fn enqueue(&mut self, assign: Assign, now: Duration) {
         let class = assign.work.class.index();
         if self.unstarted.insert(assign, now) {
             self.taken[class] += 1;
-            self.kept[class] += 1;
+            self.queued[class] += 1;
         }
     }
 
     /// Removes an attempt from the queue.
-    pub(super) fn release(&mut self, attempt: &AttemptRef) -> Option<Assign> {
+    pub(super) fn dequeue(&mut self, attempt: &AttemptRef) -> Option<Assign> {
         let assign = self.unstarted.remove(attempt)?;
         self.taken[assign.work.class.index()] -= 1;
-        self.kept[assign.work.class.index()] -= 1;
+        self.queued[assign.work.class.index()] -= 1;
         Some(assign)
     }
 
     /// Takes a slot for an attempt that is about to be launched.
-    pub(super) fn begin(&mut self, assign: Assign, mark: u64, began: Duration) {
+    pub(super) fn add_running(&mut self, assign: Assign, mark: u64, began: Duration) {
         let attempt = assign.attempt;
         let Work { class, effects, .. } = *assign.work;
         let assign = Some(Arc::new(assign));
@@ -201,13 +203,13 @@ impl Holdings {
     }
 
     /// Records an attempt's process. Returns whether the attempt is running.
-    pub(super) fn note_process(&mut self, attempt: &AttemptRef, process: ProcessMark) -> bool {
+    pub(super) fn set_process(&mut self, attempt: &AttemptRef, process: ProcessMark) -> bool {
         let running = self.running.get_mut(attempt);
         running.map(|running| running.process = Some(process)).is_some()
     }
 
     /// Removes a running attempt and frees its slot.
-    pub(super) fn finish(&mut self, attempt: &AttemptRef) -> Option<Running> {
+    pub(super) fn remove_running(&mut self, attempt: &AttemptRef) -> Option<Running> {
         let running = self.running.remove(attempt)?;
         self.taken[running.class.index()] -= 1;
         self.guarded -= usize::from(running.effects == EffectClass::Guarded);
@@ -216,19 +218,19 @@ impl Holdings {
     }
 
     /// Keeps an attempt's final report until the leader confirms it.
-    pub(super) fn end(&mut self, report: Report) {
+    pub(super) fn add_report(&mut self, report: Report) {
         self.ended_bytes += report.size();
         let before = self.ended.insert(report.attempt(), report);
         assert!(before.is_none(), "an attempt ends once");
     }
 
     /// Drops a confirmed report. Returns whether it was held.
-    pub(super) fn forget(&mut self, attempt: &AttemptRef) -> bool {
+    pub(super) fn remove_report(&mut self, attempt: &AttemptRef) -> bool {
         let Some(report) = self.ended.remove(attempt) else { return false };
         self.ended_bytes -= report.size();
         self.recent.insert(*attempt);
         self.recent_order.push_back(*attempt);
-        if self.recent_order.len() > RECENT
+        if self.recent_order.len() > MAX_RECENT
             && let Some(oldest) = self.recent_order.pop_front()
         {
             self.recent.remove(&oldest);
@@ -262,7 +264,7 @@ impl Holdings {
     }
 
     /// The number of running attempts that would die with this process.
-    pub(super) fn unkept_count(&self) -> usize {
+    pub(super) fn built_in_count(&self) -> usize {
         self.running.values().filter(|running| !running.is_program()).count()
     }
 
@@ -283,11 +285,11 @@ impl Holdings {
         let held = self.running.len() + self.unstarted.len() + self.ended.len();
         [
             QueueLength { name: "attempts held", length: held, limit: MAX_ATTEMPTS },
-            QueueLength { name: "bytes not confirmed", length: self.ended_bytes, limit: UNCONFIRMED_BYTES },
+            QueueLength { name: "bytes not confirmed", length: self.ended_bytes, limit: MAX_UNCONFIRMED_BYTES },
         ]
     }
 
-    pub(super) fn runs_guarded(&self) -> bool {
+    pub(super) fn has_guarded(&self) -> bool {
         self.guarded > 0
     }
 

@@ -7,16 +7,16 @@ use antfarm_protocol::AttemptRef;
 use antfarm_storage::StorageError;
 
 use crate::attempt::{AttemptEvent, Stop, StopCause};
-use crate::event_loop::holdings::Running;
-use crate::event_loop::{EventLoop, Inboxes, Order};
+use crate::event_loop::table::Running;
+use crate::event_loop::{EventLoop, Inboxes, ShutdownRequest};
 use crate::keeper::KeeperClient;
 use crate::report::Report;
 
 /// How long a drained forager waits for its last reports to be confirmed. The journal keeps them in any case.
-const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the forager waits for killed attempts to exit after a write error.
-const KILLED_WITHIN: Duration = Duration::from_secs(2);
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The shutdown state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,21 +45,21 @@ impl Phase {
 }
 
 impl EventLoop {
-    pub(super) fn obey(&mut self, order: Order) -> Result<(), StorageError> {
+    pub(super) fn obey(&mut self, order: ShutdownRequest) -> Result<(), StorageError> {
         let grace = self.parts.config.kill_grace.to_std();
         match (order, self.phase) {
-            (Order::Drain, Phase::Working) => self.phase = Phase::Draining { give_up_at: None },
-            (Order::HandOver, Phase::Working | Phase::Draining { .. }) => {
+            (ShutdownRequest::Drain, Phase::Working) => self.phase = Phase::Draining { give_up_at: None },
+            (ShutdownRequest::HandOver, Phase::Working | Phase::Draining { .. }) => {
                 self.phase = Phase::HandingOver;
                 self.stop_all(grace, |running| !running.is_program());
             }
-            (Order::Stop, Phase::Working | Phase::Draining { .. } | Phase::HandingOver) => {
+            (ShutdownRequest::Stop, Phase::Working | Phase::Draining { .. } | Phase::HandingOver) => {
                 self.phase = Phase::Stopping;
                 self.stop_all(grace, |_| true);
             }
-            (Order::Drain | Order::HandOver, Phase::HandingOver | Phase::Stopping)
-            | (Order::Drain, Phase::Draining { .. })
-            | (Order::Stop, Phase::Stopping) => return Ok(()),
+            (ShutdownRequest::Drain | ShutdownRequest::HandOver, Phase::HandingOver | Phase::Stopping)
+            | (ShutdownRequest::Drain, Phase::Draining { .. })
+            | (ShutdownRequest::Stop, Phase::Stopping) => return Ok(()),
         }
         self.hand_back()?;
         if let Some(leader) = self.parts.sessions.leader() {
@@ -71,9 +71,9 @@ impl EventLoop {
     /// Whether the event loop may exit.
     pub(super) fn is_finished(&mut self) -> bool {
         if self.phase == Phase::HandingOver {
-            return self.parts.holdings.unkept_count() == 0;
+            return self.parts.table.built_in_count() == 0;
         }
-        if self.parts.holdings.running_count() > 0 {
+        if self.parts.table.running_count() > 0 {
             return false;
         }
         match &mut self.phase {
@@ -81,8 +81,8 @@ impl EventLoop {
             Phase::Stopping => true,
             Phase::Draining { give_up_at } => {
                 let now = self.parts.runner.context().env.monotonic();
-                let at = *give_up_at.get_or_insert(now + CONFIRMED_WITHIN);
-                self.parts.holdings.ended_count() == 0 || now >= at
+                let at = *give_up_at.get_or_insert(now + CONFIRMATION_TIMEOUT);
+                self.parts.table.ended_count() == 0 || now >= at
             }
         }
     }
@@ -90,31 +90,30 @@ impl EventLoop {
     /// Kills running attempts without journaling their outcomes. The next process reports them as interrupted.
     pub(super) async fn abandon(&mut self, inboxes: &mut Inboxes) {
         for attempt in std::mem::take(&mut self.starts) {
-            self.parts.holdings.finish(&attempt);
+            self.parts.table.remove_running(&attempt);
         }
         self.stop_all(Duration::ZERO, |_| true);
         let all_ended = async {
-            while self.parts.holdings.running_count() > 0 {
+            while self.parts.table.running_count() > 0 {
                 match inboxes.attempt_events.recv().await {
-                    Some((attempt, AttemptEvent::Ended { .. })) => drop(self.parts.holdings.finish(&attempt)),
+                    Some((attempt, AttemptEvent::Ended { .. })) => drop(self.parts.table.remove_running(&attempt)),
                     Some(_) => {}
                     None => break,
                 }
             }
         };
-        if tokio::time::timeout(KILLED_WITHIN, all_ended).await.is_err() {
+        if tokio::time::timeout(KILL_TIMEOUT, all_ended).await.is_err() {
             tracing::error!("some programs could not be killed in time");
         }
     }
 
     /// Returns all unstarted attempts to the leader, including those that this iteration was about to launch.
     fn hand_back(&mut self) -> Result<(), StorageError> {
-        let mut unstarted: Vec<AttemptRef> =
-            self.parts.holdings.unstarted().map(|(assign, _)| assign.attempt).collect();
+        let mut unstarted: Vec<AttemptRef> = self.parts.table.unstarted().map(|(assign, _)| assign.attempt).collect();
         unstarted.append(&mut self.starts);
         for attempt in unstarted {
-            self.parts.holdings.release(&attempt);
-            self.parts.holdings.finish(&attempt);
+            self.parts.table.dequeue(&attempt);
+            self.parts.table.remove_running(&attempt);
             self.close(Report::returned(attempt), EffectClass::Pure)?;
         }
         Ok(())
@@ -126,7 +125,7 @@ impl EventLoop {
     }
 
     fn stop_all(&mut self, grace: Duration, which: impl Fn(&Running) -> bool) {
-        for (_, running) in self.parts.holdings.all_running_mut().filter(|(_, running)| which(running)) {
+        for (_, running) in self.parts.table.all_running_mut().filter(|(_, running)| which(running)) {
             running.stop(Stop { grace, cause: StopCause::Interrupted });
         }
     }

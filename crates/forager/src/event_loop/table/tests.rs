@@ -1,0 +1,86 @@
+//! Tests of slot accounting, memory limits and the record of confirmed attempts.
+
+use antfarm_model::{Epoch, Fence, GraphNo, Incarnation, Name, NodeNo};
+use antfarm_protocol::{JsonText, Outcome, Work};
+
+use super::*;
+
+fn attempt(fence: u64) -> AttemptRef {
+    AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 0, fence: Fence(fence) }
+}
+
+fn assign(fence: u64, effects: EffectClass) -> Assign {
+    let work = Work {
+        graph_id: Name::new("g").expect("a name"),
+        node_id: Name::new("n").expect("a name"),
+        array: false,
+        tool: Name::new("t").expect("a name"),
+        effects,
+        class: CostClass::Model,
+        args: JsonText::null(),
+        timeout_ms: 1,
+    };
+    Assign {
+        epoch: Epoch(3),
+        incarnation: Incarnation(3),
+        attempt: attempt(fence),
+        attempt_number: 1,
+        deadline_ms: None,
+        work: Arc::new(work),
+    }
+}
+
+#[test]
+fn slot_counts_guarded_count_and_digest_track_running_attempts() {
+    let mut table = AttemptTable::default();
+    table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
+    table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
+    assert_eq!(table.taken(CostClass::Model), (1, 1), "held once, however often it came");
+    let held = table.dequeue(&attempt(1)).expect("it was held");
+    table.add_running(held, 0, Duration::ZERO);
+    table.add_running(assign(2, EffectClass::Pure), 0, Duration::ZERO);
+    assert_eq!((table.taken(CostClass::Model), table.taken(CostClass::Io)), ((2, 2), (2, 0)));
+    assert!(table.has_guarded());
+    table.remove_running(&attempt(1));
+    assert!(!table.has_guarded());
+    table.remove_running(&attempt(2));
+    assert_eq!((table.taken(CostClass::Model), table.digest()), ((0, 0), 0));
+}
+
+#[test]
+fn unstarted_attempts_keep_the_order_of_their_first_arrival() {
+    let mut table = AttemptTable::default();
+    for (second, fence) in (0..).zip([7, 3, 7, 5]) {
+        table.enqueue(assign(fence, EffectClass::Pure), Duration::from_secs(second));
+    }
+    let order: Vec<_> = table.unstarted().map(|(assign, since)| (assign.attempt.fence.0, since.as_secs())).collect();
+    assert_eq!(order, [(7, 0), (3, 1), (5, 3)]);
+}
+
+#[test]
+fn held_attempts_are_bounded_by_count_and_by_bytes() {
+    let mut table = AttemptTable::default();
+    for fence in 0..MAX_ATTEMPTS as u64 {
+        assert!(table.has_capacity());
+        table.add_report(Report::returned(attempt(fence)));
+    }
+    assert!(!table.has_capacity());
+    assert!(table.remove_report(&attempt(0)) && table.has_capacity());
+
+    let mut table = AttemptTable::default();
+    let large = JsonText::new(format!("\"{}\"", "x".repeat(MAX_UNCONFIRMED_BYTES))).expect("a string is JSON");
+    table.add_report(Report::result(attempt(0), Outcome::Succeeded { result: large }));
+    assert!(!table.has_capacity());
+    assert!(table.remove_report(&attempt(0)) && table.has_capacity());
+}
+
+#[test]
+fn only_recently_confirmed_attempts_are_remembered() {
+    let mut table = AttemptTable::default();
+    for fence in 0..=MAX_RECENT as u64 {
+        table.add_report(Report::returned(attempt(fence)));
+        assert!(table.remove_report(&attempt(fence)) && !table.remove_report(&attempt(fence)));
+    }
+    assert!(matches!(table.state_of(&attempt(0)), AttemptState::New));
+    assert!(matches!(table.state_of(&attempt(1)), AttemptState::Confirmed));
+}

@@ -1,60 +1,34 @@
-//! The event loop: the single task that owns all state of a forager.
+//! The event loop: the single task that owns all state of a forager, and routes each input to the part that handles it.
 //!
 //! Each iteration reads input, decides, writes the journal, and only then starts programs and sends messages. So a
 //! crash cannot invalidate anything that was started or sent, and one write covers all input of the iteration.
 
-mod assign;
-mod binding;
-mod cancel;
-mod confirm;
-mod ended;
-mod extension;
-mod hear;
-mod heartbeat;
-mod identity;
-mod keys;
-mod lease;
-mod log_request;
-mod offer;
-mod prefetch;
-mod present;
-mod recall;
+mod attempt_logs;
+mod attempts;
+mod cluster;
 mod sessions;
 mod shutdown;
 mod table;
-mod welcome;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, Span};
-use antfarm_protocol::{Accept, AttemptRef, Prefetch};
+use antfarm_env::Env;
+use antfarm_protocol::{AttemptRef, Extension, Grace, LogRead, Outcome, QueenMessage, Welcome};
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{mpsc, watch};
 
-use crate::attempt::AttemptEvent;
-use crate::calls::Calls;
-use crate::config::ForagerConfig;
-use crate::epoch_file::EpochFile;
+use crate::attempt::{AttemptEvent, End};
 use crate::error::StopError;
-use crate::executor::Tools;
-use crate::history::History;
-use crate::journal::{Journal, Record};
-use crate::keeper::{Deadlines, KeeperKind};
-use crate::logs::{LogStore, Stage};
-use crate::runner::Runner;
-use crate::session::Event;
+use crate::logs::Request;
+use crate::session::{Event, SessionNo};
 use crate::status::Status;
 
-pub(crate) use binding::Binding;
-use heartbeat::Pulse;
-pub(crate) use identity::Identity;
-use lease::Lease;
-use prefetch::Prefetcher;
-pub(crate) use sessions::{Connectors, Sessions};
-use shutdown::Phase;
-pub(crate) use table::AttemptTable;
+pub(crate) use attempt_logs::AttemptLogs;
+pub(crate) use attempts::{Attempts, Lease, Recorder};
+pub(crate) use cluster::{Cluster, Identity};
+use shutdown::Shutdown;
+pub(crate) use shutdown::ShutdownRequest;
+use table::Running;
 
 /// The maximum number of events that one iteration reads from each channel.
 const EVENTS_PER_ITERATION: usize = 1_024;
@@ -62,15 +36,14 @@ const EVENTS_PER_ITERATION: usize = 1_024;
 /// The longest sleep between iterations.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// A shutdown command from the forager's handle.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ShutdownRequest {
-    /// Finish running attempts, return the others, then exit.
-    Drain,
-    /// Leave programs to the keeper, return unstarted attempts, then exit.
-    HandOver,
-    /// Stop running attempts, then exit.
-    Stop,
+/// The parts of a forager. Each owns its state.
+pub(crate) struct EventLoop {
+    env: Env,
+    cluster: Cluster,
+    attempts: Attempts,
+    logs: AttemptLogs,
+    shutdown: Shutdown,
+    status: watch::Sender<Status>,
 }
 
 /// The input channels of the event loop.
@@ -80,256 +53,259 @@ pub(crate) struct Inboxes {
     pub(crate) attempt_events: mpsc::Receiver<(AttemptRef, AttemptEvent)>,
 }
 
-impl Inboxes {
-    fn lengths(&self) -> [QueueLength; 2] {
-        let Self { events, attempt_events, shutdown_requests: _ } = self;
-        [
-            QueueLength { name: "what queens said", length: events.len(), limit: events.max_capacity() },
-            QueueLength { name: "what runs said", length: attempt_events.len(), limit: attempt_events.max_capacity() },
-        ]
-    }
-}
-
-/// The components that the event loop is built from.
-pub(crate) struct Parts {
-    pub(crate) config: Arc<ForagerConfig>,
-    /// Whether the forager sizes its prefetch automatically.
-    pub(crate) auto_prefetch: bool,
-    pub(crate) tools: Tools,
-    pub(crate) runner: Runner,
-    pub(crate) folder: DataFolderLock,
-    pub(crate) journal: Journal,
-    pub(crate) history: History,
-    pub(crate) epoch: EpochFile,
-    pub(crate) binding: Binding,
-    pub(crate) identity: Identity,
-    pub(crate) table: AttemptTable,
-    pub(crate) sessions: Sessions,
-    pub(crate) status: watch::Sender<Status>,
-    /// The lease that the keeper received from the previous forager process.
-    pub(crate) lease: Deadlines,
-    /// The disconnect graces of attempts that have not ended.
-    pub(crate) graces: BTreeMap<AttemptRef, Span>,
-    /// The kind of keeper: a real process or a simulation.
-    pub(crate) keeper_kind: KeeperKind,
-    pub(crate) logs: LogStore,
-}
-
-/// The state of a forager.
-pub(crate) struct EventLoop {
-    parts: Parts,
-    lease: Lease,
-    pulse: Pulse,
-    phase: Phase,
-    stale_messages: u64,
-    calls: Calls,
-    keys: keys::Keys,
-    /// The highest epoch that an assignment came from.
-    assigned: Epoch,
-    /// Attempts that this iteration starts once the journal is written.
-    starts: Vec<AttemptRef>,
-    /// Attempts that the keeper may forget once the journal is written.
-    forgets: Vec<AttemptRef>,
-    /// Attempts that this iteration reports to the leader in `task.accept`.
-    accepted: Vec<AttemptRef>,
-    /// The lengths of the input channels when this iteration began.
-    waited: [QueueLength; 2],
-    /// The monotonic time at which this iteration began.
-    now: Duration,
-    prefetcher: Option<Prefetcher>,
-    /// The prefetch offer that the current leader was sent.
-    offered: Option<Prefetch>,
-    has_offered: bool,
-}
-
 enum Input {
-    ShutdownRequest(ShutdownRequest),
+    Shutdown(ShutdownRequest),
     Event(Event),
     AttemptEvent(AttemptRef, AttemptEvent),
-    Time,
-}
-
-async fn next(inboxes: &mut Inboxes, due_in: Duration) -> Input {
-    tokio::select! {
-        Some(order) = inboxes.shutdown_requests.recv() => Input::ShutdownRequest(order),
-        Some(event) = inboxes.events.recv() => Input::Event(event),
-        Some((attempt, event)) = inboxes.attempt_events.recv() => Input::AttemptEvent(attempt, event),
-        () = tokio::time::sleep(due_in) => Input::Time,
-    }
+    Timer,
 }
 
 impl EventLoop {
-    pub(crate) fn new(parts: Parts) -> Self {
-        let env = &parts.runner.context().env;
-        Self {
-            lease: Lease::inherited(parts.lease, env.boot_time(), env.monotonic()),
-            pulse: Pulse::new(env.monotonic()),
-            phase: Phase::Working,
-            stale_messages: 0,
-            calls: Calls::default(),
-            keys: keys::Keys::default(),
-            assigned: Epoch(0),
-            starts: Vec::new(),
-            forgets: Vec::new(),
-            accepted: Vec::new(),
-            waited: Default::default(),
-            now: env.monotonic(),
-            prefetcher: parts.auto_prefetch.then(|| Prefetcher::new(parts.config.slots, env.monotonic())),
-            offered: None,
-            has_offered: false,
-            parts,
-        }
+    pub(crate) fn new(
+        env: Env,
+        cluster: Cluster,
+        attempts: Attempts,
+        logs: AttemptLogs,
+        status: watch::Sender<Status>,
+    ) -> Self {
+        Self { env, cluster, attempts, logs, shutdown: Shutdown::default(), status }
     }
 
     /// Runs until the forager is drained, stopped or handed over, or a write fails. On return, only programs that were
     /// handed over are still running.
-    pub(crate) async fn run(mut self, mut inboxes: Inboxes) -> Result<(), StopError> {
-        self.publish();
-        let ended = self.work(&mut inboxes).await;
-        if let Err(error) = &ended {
+    pub(crate) async fn run(mut self, mut inboxes: Inboxes, data_lock: DataFolderLock) -> Result<(), StopError> {
+        self.publish_status(Default::default());
+        let result = self.iterate(&mut inboxes).await;
+        if let Err(error) = &result {
             tracing::error!(%error, "cannot write the journal or epoch file; stopping the forager");
-            self.abandon(&mut inboxes).await;
+            self.attempts.abandon(&mut inboxes.attempt_events).await;
         }
-        if let Some(keeper) = self.keeper_to_end() {
-            keeper.shut_down().await;
+        let is_handover = self.shutdown.is_handover();
+        if !is_handover {
+            self.attempts.keeper().shut_down().await;
+            if result.is_ok() {
+                self.cluster.prepare_goodbye(self.attempts.table());
+            }
         }
-        if ended.is_ok() {
-            self.prepare_goodbye();
+        self.cluster.close(&mut inboxes.events).await;
+        let settled = self.logs.close().await;
+        if result.is_ok() && is_handover && !settled.is_empty() {
+            self.attempts.keeper().forget(settled);
         }
-        self.parts.sessions.close(&mut inboxes.events).await;
-        let settled = self.parts.logs.close().await;
-        if ended.is_ok() && self.phase == Phase::HandingOver && !settled.is_empty() {
-            self.parts.runner.keeper().forget(settled);
-        }
-        drop(self.parts.folder);
-        Ok(ended?)
+        drop(data_lock);
+        Ok(result?)
     }
 
-    async fn work(&mut self, inboxes: &mut Inboxes) -> Result<(), StorageError> {
-        while !self.is_finished() {
-            let input = next(inboxes, self.until_something_is_due()).await;
-            self.waited = inboxes.lengths();
-            self.now = self.parts.runner.context().env.monotonic();
-            self.take(input)?;
+    async fn iterate(&mut self, inboxes: &mut Inboxes) -> Result<(), StorageError> {
+        while !self.shutdown.is_finished(self.attempts.table(), self.env.monotonic()) {
+            let input = inboxes.next(self.next_timer_in()).await;
+            let backlog = inboxes.lengths();
+            self.attempts.begin_iteration();
+            match input {
+                Input::Shutdown(request) => self.shutdown.begin(request, &mut self.attempts, &mut self.cluster)?,
+                Input::Event(event) => self.handle_session_event(event)?,
+                Input::AttemptEvent(attempt, event) => self.handle_attempt_event(attempt, event)?,
+                Input::Timer => {}
+            }
             for _ in 1..EVENTS_PER_ITERATION {
                 let Ok(event) = inboxes.events.try_recv() else { break };
-                self.take(Input::Event(event))?;
+                self.handle_session_event(event)?;
             }
             for _ in 1..EVENTS_PER_ITERATION {
                 let Ok((attempt, event)) = inboxes.attempt_events.try_recv() else { break };
-                self.take(Input::AttemptEvent(attempt, event))?;
+                self.handle_attempt_event(attempt, event)?;
             }
-            self.end_turn()?;
+            self.end_iteration()?;
+            self.publish_status(backlog);
         }
         Ok(())
     }
 
-    fn take(&mut self, input: Input) -> Result<(), StorageError> {
-        match input {
-            Input::ShutdownRequest(order) => self.obey(order),
-            Input::Event(Event::Opened { session, address, cluster, outgoing }) => {
-                if self.admit(session, &address, cluster) {
-                    self.parts.sessions.insert(session, address, outgoing);
-                    self.report_longest_lease(session);
-                    self.greet(session);
-                }
-                Ok(())
-            }
-            Input::Event(Event::Received { session, messages }) => {
-                messages.into_iter().try_for_each(|message| self.hear(session, message))
-            }
-            Input::Event(Event::Extension { session, extension }) => {
-                self.on_extension(session, &extension);
-                Ok(())
-            }
-            Input::Event(Event::Closed { session }) => {
-                self.parts.sessions.remove(session);
-                Ok(())
-            }
-            Input::AttemptEvent(attempt, AttemptEvent::Process(process)) => {
-                if self.parts.table.set_process(&attempt, process) {
-                    self.parts.journal.append(&Record::Process { attempt, process })?;
-                }
-                Ok(())
-            }
-            Input::AttemptEvent(attempt, AttemptEvent::Ended { end, log, masked }) => {
-                self.ended(attempt, end, log, masked)
-            }
-            Input::AttemptEvent(attempt, AttemptEvent::Log { request, slice }) => {
-                match slice {
-                    Some(slice) => self.send_log(request, Some(slice), true),
-                    None => self.read_stored_log(attempt, request),
-                }
-                Ok(())
-            }
-            Input::AttemptEvent(_, AttemptEvent::StoredLog { request, slice }) => {
-                self.send_log(request, slice, false);
-                Ok(())
-            }
-            Input::AttemptEvent(attempt, AttemptEvent::Checkpoint(snapshot)) => {
-                self.parts.logs.save(attempt, snapshot, Stage::Running);
-                Ok(())
-            }
-            Input::Time => Ok(()),
+    /// Handles timers, commits the journal, and then starts attempts and sends messages.
+    fn end_iteration(&mut self) -> Result<(), StorageError> {
+        let Self { cluster, attempts, logs, shutdown, .. } = self;
+        attempts.enforce_lease();
+        attempts.fill_slots(cluster)?;
+        attempts.adjust_prefetch(cluster)?;
+        cluster.send_due_heartbeats(attempts.table());
+        attempts.commit(cluster.identity())?;
+        // This iteration may have reported a requeued attempt as running. A new hello corrects that.
+        if attempts.launch() {
+            cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
         }
-    }
-
-    /// Ends an iteration: handles timers, commits the journal, and then starts attempts and sends messages.
-    fn end_turn(&mut self) -> Result<(), StorageError> {
-        self.watch_lease();
-        self.fill_slots()?;
-        self.adjust_prefetch()?;
-        self.beat();
-        if self.parts.journal.wants_compaction() {
-            self.parts.journal.commit()?;
-            let registered = self.parts.identity.record();
-            self.parts.journal.compact(registered.into_iter().chain(self.parts.table.records()))?;
-        }
-        self.parts.journal.commit()?;
-        self.parts.history.commit()?;
-        self.launch();
-        self.forgets.append(&mut self.parts.logs.take_settled());
-        if !self.forgets.is_empty() {
-            self.parts.runner.keeper().forget(std::mem::take(&mut self.forgets));
-        }
-        if !self.accepted.is_empty() {
-            let attempts = std::mem::take(&mut self.accepted);
-            self.parts.sessions.send_to_leader_first(Accept { attempts }.into());
-        }
-        self.parts.sessions.flush();
-        self.publish();
+        logs.release_settled();
+        attempts.send_accepted(cluster);
+        cluster.sessions().flush();
         Ok(())
     }
 
-    fn until_something_is_due(&self) -> Duration {
-        let env = &self.parts.runner.context().env;
-        let beat = self.pulse.due_in(env.monotonic());
-        let lease = self.parts.table.has_guarded().then(|| self.next_stop_in(env.boot_time()));
-        let phase = self.phase.due_in(env.monotonic());
-        let prefetch = self.prefetch_due_at().map(|at| at.saturating_sub(env.monotonic()));
-        [Some(beat), lease.flatten(), phase, prefetch].into_iter().flatten().fold(MAX_SLEEP, Duration::min)
+    fn handle_session_event(&mut self, event: Event) -> Result<(), StorageError> {
+        match event {
+            Event::Opened { session, address, cluster, outgoing } => {
+                if self.cluster.admit(session, address, cluster, outgoing) {
+                    // A restored cluster learns from this how long its predecessor's leases were.
+                    if let Some(longest) = self.attempts.longest_lease() {
+                        self.cluster.sessions().reply(session, Extension::LongestLease(longest));
+                    }
+                    self.cluster.send_hello(session, self.attempts.table(), self.shutdown.is_draining());
+                }
+            }
+            Event::Received { session, messages } => {
+                for message in messages {
+                    if self.cluster.fence(session, &message)? {
+                        self.handle_message(session, message)?;
+                    }
+                }
+            }
+            Event::Extension { session, extension } => {
+                if self.cluster.sessions().is_open(session) {
+                    self.handle_extension(session, &extension);
+                }
+            }
+            Event::Closed { session } => self.cluster.sessions().remove(session),
+        }
+        Ok(())
     }
 
-    fn publish(&self) {
-        let Parts { table, sessions, .. } = &self.parts;
-        let ([told_by_queens, told_by_runs], [held, unconfirmed]) = (self.waited, table.queues());
+    fn handle_message(&mut self, session: SessionNo, message: QueenMessage) -> Result<(), StorageError> {
+        let Self { cluster, attempts, logs, shutdown, .. } = self;
+        match message {
+            QueenMessage::Welcome(welcome) => self.handle_welcome(session, &welcome)?,
+            QueenMessage::HeartbeatAck(ack) => {
+                let sent_at = cluster.sessions().heartbeat_answered(session, ack.sequence);
+                if let (Some(lease_ms), Some(sent_at)) = (ack.epoch.and(ack.incarnation).and(ack.lease_ms), sent_at) {
+                    attempts.renew_lease(sent_at, lease_ms, cluster)?;
+                }
+            }
+            QueenMessage::Assign(assign) => {
+                cluster.log_assignment(assign.epoch);
+                attempts.assign(assign, shutdown.is_draining(), cluster)?;
+            }
+            QueenMessage::Cancel(cancel) => attempts.cancel(cancel.attempt, cluster)?,
+            QueenMessage::Recall(recall) => attempts.return_queued(&recall.attempts, cluster)?,
+            QueenMessage::Confirmed(confirmed) => attempts.confirm(&confirmed.attempts)?,
+            QueenMessage::LogRequest(read) => {
+                let request = Request { session, number: read.request, offset: None };
+                logs.read(read.attempt, request, attempts.table(), cluster.sessions());
+            }
+            QueenMessage::Refused(refused) => {
+                let queen = cluster.sessions().address(session).map(tracing::field::display);
+                tracing::warn!(queen, reason = %refused.reason, "the queen refused the registration");
+                cluster.sessions().remove(session);
+            }
+        }
+        Ok(())
+    }
+
+    fn handle_welcome(&mut self, session: SessionNo, welcome: &Welcome) -> Result<(), StorageError> {
+        let Self { cluster, attempts, shutdown, .. } = self;
+        let Some(epoch) = cluster.learn_from_welcome(session, welcome) else { return Ok(()) };
+        if let Some(incarnation) = welcome.incarnation {
+            if let Some(registration) = cluster.register(incarnation) {
+                attempts.recorder().registered(registration)?;
+            }
+            if let (Some(lease_ms), Some(sent_at)) = (welcome.lease_ms, cluster.sessions().hello_answered(session)) {
+                attempts.renew_lease(sent_at, lease_ms, cluster)?;
+            }
+        }
+        // A leader that sends no incarnation has no record of this forager, even if it received an earlier hello.
+        if welcome.incarnation.is_none() || !cluster.sessions().has_sent_state(session, epoch) {
+            cluster.send_state(session, attempts.table(), shutdown.is_draining());
+            attempts.resend_prefetch_offer();
+        }
+        if welcome.incarnation.is_some() {
+            // The lease counts from the hello, which may predate this leader's election, so it may have expired
+            // already. An immediate heartbeat gets a new one within a round trip.
+            cluster.send_heartbeat(session, attempts.table());
+        }
+        Ok(())
+    }
+
+    /// Handles a message above protocol level 1. An attempt's key and grace are the same under every leader, so they
+    /// need no fencing.
+    fn handle_extension(&mut self, session: SessionNo, extension: &Extension) {
+        let Self { cluster, attempts, logs, .. } = self;
+        if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {
+            let request = Request { session, number: request, offset: Some(offset) };
+            logs.read(attempt, request, attempts.table(), cluster.sessions());
+        } else if let Extension::HistoryRead(read) = *extension {
+            cluster.sessions().reply(session, Extension::HistoryChunk(attempts.recorder().history().read(read)));
+        } else if let Extension::Limits(limits) = extension
+            && limits.epoch >= cluster.epoch()
+        {
+            attempts.set_result_limit(limits.result_bytes as usize);
+        } else if let Extension::Keys(sent) = extension {
+            attempts.add_keys(&sent.keys);
+        } else if let Extension::Grace(Grace { attempt, grace_ms }) = *extension {
+            attempts.add_grace(attempt, grace_ms);
+        }
+    }
+
+    fn handle_attempt_event(&mut self, attempt: AttemptRef, event: AttemptEvent) -> Result<(), StorageError> {
+        let Self { cluster, attempts, logs, .. } = self;
+        match event {
+            AttemptEvent::Process(process) => attempts.process_started(attempt, process)?,
+            AttemptEvent::Ended { end, log, masked } => {
+                let is_success = matches!(end, End::Finished(Outcome::Succeeded { .. }));
+                logs.ended(attempt, log, is_success, attempts.table().find(&attempt).is_none_or(Running::is_program));
+                attempts.ended(attempt, end, masked, cluster)?;
+            }
+            AttemptEvent::Log { request, slice: None } => logs.read_stored(attempt, request, cluster.sessions()),
+            AttemptEvent::Log { request, slice } => attempt_logs::reply(request, slice, true, cluster.sessions()),
+            AttemptEvent::StoredLog { request, slice } => {
+                attempt_logs::reply(request, slice, false, cluster.sessions())
+            }
+            AttemptEvent::Checkpoint(log) => logs.checkpoint(attempt, log),
+        }
+        Ok(())
+    }
+
+    fn next_timer_in(&self) -> Duration {
+        let now = self.env.monotonic();
+        let timers = [self.attempts.next_timer_in(now), self.shutdown.due_in(now)];
+        timers.into_iter().flatten().fold(self.cluster.heartbeat_due_in(now).min(MAX_SLEEP), Duration::min)
+    }
+
+    /// Takes the lengths that the input channels had when this iteration began.
+    fn publish_status(&mut self, [events, attempt_events]: [QueueLength; 2]) {
+        let table = self.attempts.table();
+        let [held, unconfirmed] = table.queues();
         let status = Status {
-            epoch_seen: self.parts.epoch.seen(),
-            incarnation: self.parts.identity.incarnation(),
-            leader: sessions.leader_address().cloned(),
-            sessions: sessions.len(),
+            epoch_seen: self.cluster.epoch(),
+            incarnation: self.cluster.identity().incarnation(),
+            leader: self.cluster.sessions().leader_address().cloned(),
+            sessions: self.cluster.sessions().len(),
             running: table.running_count(),
             unstarted: table.unstarted_count(),
             unconfirmed: table.ended_count(),
-            stale_messages: self.stale_messages,
-            calls: self.calls,
-            draining: self.phase.is_draining(),
-            queues: [told_by_queens, told_by_runs, sessions.longest_queue(), held, unconfirmed],
+            stale_messages: self.cluster.stale_messages(),
+            calls: self.attempts.calls(),
+            draining: self.shutdown.is_draining(),
+            queues: [events, attempt_events, self.cluster.sessions().longest_queue(), held, unconfirmed],
         };
-        self.parts.status.send_if_modified(|published| {
+        self.status.send_if_modified(|published| {
             let changed = *published != status;
             *published = status;
             changed
         });
+    }
+}
+
+impl Inboxes {
+    async fn next(&mut self, timeout: Duration) -> Input {
+        tokio::select! {
+            Some(request) = self.shutdown_requests.recv() => Input::Shutdown(request),
+            Some(event) = self.events.recv() => Input::Event(event),
+            Some((attempt, event)) = self.attempt_events.recv() => Input::AttemptEvent(attempt, event),
+            () = tokio::time::sleep(timeout) => Input::Timer,
+        }
+    }
+
+    fn lengths(&self) -> [QueueLength; 2] {
+        let Self { events, attempt_events, .. } = self;
+        [
+            QueueLength { name: "session events", length: events.len(), limit: events.max_capacity() },
+            QueueLength { name: "attempt events", length: attempt_events.len(), limit: attempt_events.max_capacity() },
+        ]
     }
 }

@@ -16,12 +16,12 @@ use crate::binding_file::BindingFile;
 use crate::config::{ForagerConfig, ForagerOptions};
 use crate::error::{StartError, StopError};
 use crate::event_loop::{
-    AttemptTable, Binding, Connectors, EventLoop, Identity, Inboxes, Parts, Sessions, ShutdownRequest,
+    AttemptLogs, Attempts, Cluster, EventLoop, Identity, Inboxes, Lease, Recorder, ShutdownRequest,
 };
 use crate::executor::{self, Tools};
 use crate::history::History;
 use crate::host::Host;
-use crate::keeper::{self, Deadlines, KeeperClient};
+use crate::keeper::{self, Deadlines, KeeperClient, Suspension};
 use crate::logs::LogStore;
 use crate::process::open_files;
 use crate::recovery::{recover, unjournaled};
@@ -92,9 +92,9 @@ impl Forager {
         let net = net.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
-        let folder = DataFolderLock::acquire(disk.as_ref(), &data)?;
+        let data_lock = DataFolderLock::acquire(disk.as_ref(), &data)?;
         let StoredState { epoch, mut journal, mut journaled } = StoredState::open(&disk, &data)?;
-        let binding = Binding::new(BindingFile::open(Arc::clone(&disk), data.join("cluster"))?);
+        let binding = BindingFile::open(Arc::clone(&disk), data.join("cluster"))?;
         let former = journaled.registered.as_ref().map(|registered| registered.incarnation);
         let identity = Identity::new(journaled.registered.take(), env.random(), Arc::clone(&host.boot_id));
         let found = keeper::find(&env, &host.keeper, &data).await?;
@@ -158,26 +158,21 @@ impl Forager {
             labels: session::announce(&config.labels),
             reachability: std::sync::Mutex::default(),
         };
-        let runner = Runner::new(context, keeper, attempt_events);
-        let event_loop = EventLoop::new(Parts {
-            tools: Tools::of(&config, &options, level),
-            folder,
-            journal,
-            history,
-            epoch,
+        let (tools, config) = (Tools::of(&config, &options, level), Arc::new(config));
+        let cluster = Cluster::connect(
+            session_context,
+            Arc::clone(&config),
+            tools.names(),
+            host.keeper,
             binding,
+            epoch,
             identity,
-            table: AttemptTable::recovered(journaled, |attempt| runner.program(attempt)),
-            runner,
-            sessions: Sessions::new(Connectors::new(Arc::new(session_context), config.queens.clone())),
-            status: status_out,
-            graces,
-            lease,
-            keeper_kind: host.keeper,
-            logs,
-            auto_prefetch: options.auto_prefetch && config.prefetch == 0,
-            config: Arc::new(config),
-        });
+        );
+        let logs = AttemptLogs::new(logs, keeper.clone());
+        let (runner, recorder) = (Runner::new(context, keeper, attempt_events), Recorder::new(journal, history));
+        let lease = Lease::inherited(lease, graces, Suspension::since(env.boot_time(), env.monotonic()));
+        let attempts = Attempts::new(config, options.auto_prefetch, tools, runner, recorder, lease, journaled);
+        let event_loop = EventLoop::new(env.clone(), cluster, attempts, logs, status_out);
         let (ending, ended) = oneshot::channel();
         env.spawn(async move {
             let inboxes = Inboxes {
@@ -186,7 +181,7 @@ impl Forager {
                 attempt_events: attempt_events_in,
             };
             // The handle may have been dropped.
-            let _ = ending.send(event_loop.run(inboxes).await);
+            let _ = ending.send(event_loop.run(inboxes, data_lock).await);
         });
         Ok(ForagerHandle { shutdown_requests, status, ended })
     }

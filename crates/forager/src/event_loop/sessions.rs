@@ -3,6 +3,7 @@
 mod connectors;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, MemberId};
@@ -10,11 +11,12 @@ use antfarm_protocol::{Extension, ForagerMessage, Goodbye, MemberAddress};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
 
+use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 use crate::report::Report;
-use crate::session::{Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
+use crate::session::{Context, Event, OUTGOING_MESSAGES, Outgoing, Queued, SessionNo};
 
-pub(crate) use connectors::Connectors;
+use connectors::Connectors;
 
 /// How many unanswered heartbeats a session remembers. Acknowledgements of older ones are ignored.
 const MAX_PENDING_HEARTBEATS: usize = 64;
@@ -23,7 +25,7 @@ const MAX_PENDING_HEARTBEATS: usize = 64;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// All open sessions, and the tasks that reconnect them.
-pub(crate) struct Sessions {
+pub(super) struct Sessions {
     connectors: Connectors,
     open: BTreeMap<SessionNo, Session>,
     leader: Option<SessionNo>,
@@ -31,6 +33,7 @@ pub(crate) struct Sessions {
 
 struct Session {
     address: QueenAddress,
+    cluster: ClusterIdentity,
     outgoing: Outgoing,
     outbox: Vec<Queued>,
     /// The queen's id, known after its welcome.
@@ -45,13 +48,21 @@ struct Session {
 }
 
 impl Sessions {
-    pub(crate) fn new(connectors: Connectors) -> Self {
-        Self { connectors, open: BTreeMap::new(), leader: None }
+    /// Starts connecting to each configured queen.
+    pub(super) fn connect(context: Context, queens: Vec<QueenAddress>) -> Self {
+        Self { connectors: Connectors::new(Arc::new(context), queens), open: BTreeMap::new(), leader: None }
     }
 
-    pub(super) fn insert(&mut self, session: SessionNo, address: QueenAddress, outgoing: Outgoing) {
+    pub(super) fn insert(
+        &mut self,
+        session: SessionNo,
+        address: QueenAddress,
+        cluster: ClusterIdentity,
+        outgoing: Outgoing,
+    ) {
         let new = Session {
             address,
+            cluster,
             outgoing,
             outbox: Vec::new(),
             member: None,
@@ -90,6 +101,18 @@ impl Sessions {
         self.open.get(&session).map(|session| &session.address)
     }
 
+    pub(super) fn cluster(&self, session: SessionNo) -> Option<&ClusterIdentity> {
+        self.open.get(&session).map(|session| &session.cluster)
+    }
+
+    /// Drops the sessions with queens of the clusters that `bound` does not admit.
+    pub(super) fn remove_foreign(&mut self, bound: &ClusterIdentity) {
+        let foreign = self.open.iter().filter(|(_, session)| !bound.admits(&session.cluster));
+        for session in foreign.map(|(no, _)| *no).collect::<Vec<_>>() {
+            self.remove(session);
+        }
+    }
+
     /// The leader's session: the one that most recently delivered a message of the highest epoch.
     pub(super) fn leader(&self) -> Option<SessionNo> {
         self.leader
@@ -101,10 +124,6 @@ impl Sessions {
 
     pub(super) fn follow(&mut self, session: SessionNo) {
         self.leader = Some(session);
-    }
-
-    pub(super) fn clear_leader(&mut self) {
-        self.leader = None;
     }
 
     pub(super) fn unfollow(&mut self, session: SessionNo) {
@@ -248,7 +267,7 @@ impl Sessions {
 
     /// Sets the last message of every session.
     pub(super) fn set_goodbye(&self, goodbye: Goodbye) {
-        self.connectors.context.goodbye.get_or_init(|| goodbye);
+        self.connectors.context().goodbye.get_or_init(|| goodbye);
     }
 
     /// Sends the queued messages, then closes all sessions.

@@ -50,7 +50,7 @@ pub(super) struct Running {
     class: CostClass,
     process: Option<ProcessMark>,
     run: Option<Run>,
-    pub(super) is_stopping: bool,
+    is_stopping: bool,
     /// A restored cluster cancelled it, and it was left to finish.
     pub(super) is_spared: bool,
 }
@@ -70,6 +70,19 @@ pub(super) enum AttemptState<'a> {
 }
 
 impl Running {
+    fn new(open: OpenAttempt, assign: Option<Arc<Assign>>, began: Duration, run: Option<Run>) -> Self {
+        let OpenAttempt { mark, class, effects, process } = open;
+        Self { assign, effects, mark, began, class, process, run, is_stopping: false, is_spared: false }
+    }
+
+    pub(super) fn is_guarded(&self) -> bool {
+        self.effects == EffectClass::Guarded
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.is_stopping
+    }
+
     /// Whether its tool was called.
     pub(super) fn is_launched(&self) -> bool {
         self.run.is_some()
@@ -91,26 +104,11 @@ impl Running {
 
 impl AttemptTable {
     /// Restores the unconfirmed reports and running attempts of the previous forager process.
-    pub(crate) fn recovered(journaled: JournalState, run: impl Fn(AttemptRef) -> Run) -> Self {
+    pub(super) fn recovered(journaled: JournalState, run: impl Fn(AttemptRef) -> Run) -> Self {
         let mut table = Self::default();
         journaled.reports.into_values().for_each(|report| table.add_report(report));
-        for (attempt, OpenAttempt { mark, class, effects, process }) in journaled.open {
-            let run = Some(run(attempt));
-            let began = Duration::ZERO;
-            table.add(
-                attempt,
-                Running {
-                    assign: None,
-                    effects,
-                    mark,
-                    began,
-                    class,
-                    process,
-                    run,
-                    is_stopping: false,
-                    is_spared: false,
-                },
-            );
+        for (attempt, open) in journaled.open {
+            table.add(attempt, Running::new(open, None, Duration::ZERO, Some(run(attempt))));
         }
         table
     }
@@ -127,6 +125,11 @@ impl AttemptTable {
         } else {
             AttemptState::New
         }
+    }
+
+    /// Whether the attempt is running or queued.
+    pub(super) fn is_open(&self, attempt: &AttemptRef) -> bool {
+        self.running.contains_key(attempt) || self.unstarted.contains(attempt)
     }
 
     /// Whether there is room to track one more attempt until it is confirmed.
@@ -164,35 +167,22 @@ impl AttemptTable {
 
     /// Takes a slot for an attempt that is about to be launched.
     pub(super) fn add_running(&mut self, assign: Assign, mark: u64, began: Duration) {
-        let attempt = assign.attempt;
         let Work { class, effects, .. } = *assign.work;
-        let assign = Some(Arc::new(assign));
-        self.add(
-            attempt,
-            Running {
-                assign,
-                effects,
-                mark,
-                began,
-                class,
-                process: None,
-                run: None,
-                is_stopping: false,
-                is_spared: false,
-            },
-        );
+        let open = OpenAttempt { mark, class, effects, process: None };
+        self.add(assign.attempt, Running::new(open, Some(Arc::new(assign)), began, None));
     }
 
     fn add(&mut self, attempt: AttemptRef, running: Running) {
         self.taken[running.class.index()] += 1;
-        self.guarded += usize::from(running.effects == EffectClass::Guarded);
+        self.guarded += usize::from(running.is_guarded());
         self.digest.toggle(&attempt);
         let before = self.running.insert(attempt, running);
         assert!(before.is_none(), "an attempt is started once");
     }
 
-    pub(super) fn running_mut(&mut self, attempt: &AttemptRef) -> Option<&mut Running> {
-        self.running.get_mut(attempt)
+    /// The attempt, if it is running.
+    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Running> {
+        self.running.get(attempt)
     }
 
     /// Stores the handle of a launched attempt.
@@ -212,7 +202,7 @@ impl AttemptTable {
     pub(super) fn remove_running(&mut self, attempt: &AttemptRef) -> Option<Running> {
         let running = self.running.remove(attempt)?;
         self.taken[running.class.index()] -= 1;
-        self.guarded -= usize::from(running.effects == EffectClass::Guarded);
+        self.guarded -= usize::from(running.is_guarded());
         self.digest.toggle(attempt);
         Some(running)
     }
@@ -238,12 +228,15 @@ impl AttemptTable {
         true
     }
 
-    pub(super) fn running(&self) -> impl Iterator<Item = &AttemptRef> {
-        self.running.keys()
+    pub(super) fn running(&self) -> impl Iterator<Item = (&AttemptRef, &Running)> {
+        self.running.iter()
     }
 
-    pub(super) fn all_running_mut(&mut self) -> impl Iterator<Item = (&AttemptRef, &mut Running)> {
-        self.running.iter_mut()
+    /// Stops the selected running attempts.
+    pub(super) fn stop_each(&mut self, stop: Stop, is_selected: impl Fn(&AttemptRef, &Running) -> bool) {
+        for (_, running) in self.running.iter_mut().filter(|(attempt, running)| is_selected(attempt, running)) {
+            running.stop(stop);
+        }
     }
 
     /// The queued attempts in order of arrival, each with its arrival time.
@@ -261,15 +254,6 @@ impl AttemptTable {
 
     pub(super) fn running_count(&self) -> usize {
         self.running.len()
-    }
-
-    /// The number of running attempts that would die with this process.
-    pub(super) fn built_in_count(&self) -> usize {
-        self.running.values().filter(|running| !running.is_program()).count()
-    }
-
-    pub(super) fn is_program(&self, attempt: &AttemptRef) -> bool {
-        self.running.get(attempt).is_some_and(Running::is_program)
     }
 
     pub(super) fn unstarted_count(&self) -> usize {

@@ -13,8 +13,8 @@ use crate::session::{Connector, Context};
 const MAX_ADDRESSES: usize = 64;
 
 /// The connection tasks, one per queen address.
-pub(crate) struct Connectors {
-    pub(super) context: Arc<Context>,
+pub(super) struct Connectors {
+    context: Arc<Context>,
     configured: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
     /// Addresses of queens with which there is a session at another address.
@@ -24,11 +24,15 @@ pub(crate) struct Connectors {
 
 impl Connectors {
     /// Starts connecting to each configured queen.
-    pub(crate) fn new(context: Arc<Context>, configured: Vec<QueenAddress>) -> Self {
+    pub(super) fn new(context: Arc<Context>, configured: Vec<QueenAddress>) -> Self {
         let (members, aliases, open) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
         let mut connectors = Self { context, configured, members, aliases, open };
         connectors.reconcile();
         connectors
+    }
+
+    pub(super) fn context(&self) -> &Context {
+        &self.context
     }
 
     /// Updates the member addresses. The leader's list replaces them. A follower's list may be stale, so it only adds

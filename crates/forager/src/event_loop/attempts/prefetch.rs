@@ -26,6 +26,9 @@ const PAUSE: Duration = Duration::from_secs(5);
 pub(super) struct Prefetcher {
     slots: u32,
     offer: Prefetch,
+    /// The offer that the current leader was sent.
+    sent: Option<Prefetch>,
+    has_offered: bool,
     /// The depth before the last window ended. Assignments for it may still be on their way.
     previous_depth: u32,
     window: Duration,
@@ -46,6 +49,8 @@ impl Prefetcher {
         Self {
             slots,
             offer: Prefetch::default(),
+            sent: None,
+            has_offered: false,
             previous_depth: 0,
             window: MIN_WINDOW,
             window_start: now,
@@ -57,8 +62,18 @@ impl Prefetcher {
         }
     }
 
-    pub(super) fn offer(&self) -> &Prefetch {
-        &self.offer
+    /// Passes the offer to `send` unless the leader has it. `send` returns whether it succeeded.
+    pub(super) fn send_offer(&mut self, send: impl FnOnce(Prefetch) -> bool) {
+        // An offer of nothing needs no repetition, unless the cluster may still have an earlier one.
+        self.has_offered |= self.offer.depth > 0;
+        if self.has_offered && self.sent.as_ref() != Some(&self.offer) && send(self.offer.clone()) {
+            self.sent = Some(self.offer.clone());
+        }
+    }
+
+    /// Makes the next [`send_offer`](Self::send_offer) repeat the offer, for a new leader.
+    pub(super) fn resend_offer(&mut self) {
+        self.sent = None;
     }
 
     /// How many attempts to accept beyond the slots.
@@ -150,8 +165,8 @@ mod tests {
         let tool = Name::new(tool).expect("it is a name");
         (0..count).for_each(|_| prefetcher.ended(ATTEMPT, &tool, ms(took), ms(now)));
         prefetcher.update(ms(now));
-        let tools: Vec<&str> = prefetcher.offer().tools.iter().map(Name::as_str).collect();
-        format!("{} {tools:?}", prefetcher.offer().depth)
+        let tools: Vec<&str> = prefetcher.offer.tools.iter().map(Name::as_str).collect();
+        format!("{} {tools:?}", prefetcher.offer.depth)
     }
 
     #[test]

@@ -6,23 +6,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::Name;
-use antfarm_protocol::AttemptRef;
+use antfarm_model::{Epoch, Name};
 use antfarm_storage::StorageError;
 
 use crate::binding_file::BindingFile;
 use crate::cluster_identity::ClusterIdentity;
-use crate::config::QueenAddress;
-use crate::event_loop::EventLoop;
+use crate::config::{ForagerConfig, QueenAddress};
+use crate::event_loop::sessions::Sessions;
 use crate::session::SessionNo;
 
 /// A refused queen is dialed again every few seconds, but logged only this often.
 const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
-pub(crate) struct Binding {
+pub(super) struct Binding {
     file: BindingFile,
-    /// The cluster of each admitted session.
-    sessions: BTreeMap<SessionNo, ClusterIdentity>,
     /// When each refused address was last logged, in monotonic time.
     logged: BTreeMap<QueenAddress, (ClusterIdentity, Duration)>,
     /// The restore base of the cluster whose leader was followed last.
@@ -30,40 +27,42 @@ pub(crate) struct Binding {
 }
 
 impl Binding {
-    pub(crate) fn new(file: BindingFile) -> Self {
-        Self { file, sessions: BTreeMap::new(), logged: BTreeMap::new(), restore_base: 0 }
+    pub(super) fn new(file: BindingFile) -> Self {
+        Self { file, logged: BTreeMap::new(), restore_base: 0 }
     }
 
-    /// Whether the bound cluster's predecessor assigned an attempt.
-    pub(super) fn precedes_restore(&self, attempt: &AttemptRef) -> bool {
-        attempt.fence.0 < self.restore_base
+    pub(super) fn restore_base(&self) -> u64 {
+        self.restore_base
     }
 
     pub(super) fn cluster_name(&self) -> Option<Name> {
         self.file.cluster().name.clone()
     }
-}
 
-impl EventLoop {
-    /// Whether a new session may be used. If not, the caller drops it unread.
-    pub(super) fn admit(&mut self, session: SessionNo, address: &QueenAddress, cluster: ClusterIdentity) -> bool {
-        let (binding, configured) = (&mut self.parts.binding, self.parts.config.cluster_id.as_ref());
-        let bound = binding.file.cluster();
-        let (seen, restore_base) = (self.parts.epoch.seen(), bound.restored_as(&cluster));
-        let is_successor = restore_base.is_some_and(|base| base > seen.0);
-        if cluster.may_be_named(configured) && (bound.admits(&cluster) || is_successor) {
-            binding.sessions.retain(|session, _| self.parts.sessions.is_open(*session));
-            binding.sessions.insert(session, cluster);
-            return true;
-        }
-        let now = self.parts.runner.context().env.monotonic();
-        binding.logged.retain(|_, (_, logged_at)| now < *logged_at + LOG_INTERVAL);
-        if binding.logged.get(address).is_some_and(|(logged, _)| *logged == cluster) {
-            return false;
+    /// Whether a session with a queen of `cluster` may be used, given the highest epoch seen.
+    pub(super) fn admits(&self, cluster: &ClusterIdentity, config: &ForagerConfig, seen: Epoch) -> bool {
+        let bound = self.file.cluster();
+        let is_successor = bound.restored_as(cluster).is_some_and(|base| base > seen.0);
+        cluster.may_be_named(config.cluster_id.as_ref()) && (bound.admits(cluster) || is_successor)
+    }
+
+    /// Logs why a queen was not admitted, unless that was logged recently.
+    pub(super) fn log_refusal(
+        &mut self,
+        address: QueenAddress,
+        cluster: ClusterIdentity,
+        config: &ForagerConfig,
+        seen: Epoch,
+        now: Duration,
+    ) {
+        let (bound, configured) = (self.file.cluster(), config.cluster_id.as_ref());
+        self.logged.retain(|_, (_, logged_at)| now < *logged_at + LOG_INTERVAL);
+        if self.logged.get(&address).is_some_and(|(logged, _)| *logged == cluster) {
+            return;
         }
         if let Some(name) = configured.filter(|_| !cluster.may_be_named(configured)) {
             tracing::error!(queen = %address, "refused a queen of another cluster: it belongs to {cluster}, but `cluster_id` is {name}; check `cluster_id` and the queen addresses");
-        } else if let Some(base) = restore_base {
+        } else if let Some(base) = bound.restored_as(&cluster) {
             tracing::error!(
                 queen = %address,
                 "refused a queen of {cluster}: its epochs start at {base}, but this forager has seen epoch {seen}; if a \
@@ -78,23 +77,21 @@ impl EventLoop {
                 "refused a queen of another cluster: it reports {cluster}, but this forager is bound to {bound}; check \
                  the queen addresses. If the queens lost their data, restore a backup on them. Otherwise, to rebind the \
                  forager, stop it and start it with an empty data directory in place of {}",
-                self.parts.config.data_dir.display()
+                config.data_dir.display()
             );
         }
-        binding.logged.insert(address.clone(), (cluster, now));
-        false
+        self.logged.insert(address, (cluster, now));
     }
 
     /// Stores a session's cluster durably, and closes other clusters' sessions. Call before its epoch has any effect.
-    pub(super) fn bind(&mut self, session: SessionNo) -> Result<(), StorageError> {
-        let Binding { file, sessions, restore_base, .. } = &mut self.parts.binding;
-        *restore_base = sessions.get(&session).and_then(|cluster| cluster.restore_base).unwrap_or(0).max(*restore_base);
-        let merged = sessions.get(&session).map(|cluster| file.cluster().merged(cluster));
-        let Some(merged) = merged.filter(|merged| merged != file.cluster()) else { return Ok(()) };
-        file.store(merged)?;
-        tracing::info!("bound to {}", file.cluster());
-        for (foreign, _) in sessions.iter().filter(|(_, cluster)| !file.cluster().admits(cluster)) {
-            self.parts.sessions.remove(*foreign);
+    pub(super) fn bind(&mut self, session: SessionNo, sessions: &mut Sessions) -> Result<(), StorageError> {
+        let Some(cluster) = sessions.cluster(session) else { return Ok(()) };
+        self.restore_base = cluster.restore_base.unwrap_or(0).max(self.restore_base);
+        let merged = self.file.cluster().merged(cluster);
+        if merged != *self.file.cluster() {
+            self.file.store(merged)?;
+            tracing::info!("bound to {}", self.file.cluster());
+            sessions.remove_foreign(self.file.cluster());
         }
         Ok(())
     }

@@ -1,0 +1,82 @@
+//! Stores the logs of attempts, serves them to queens, and decides when the keeper may discard an ended attempt.
+
+use std::sync::Arc;
+
+use antfarm_protocol::{AttemptRef, Extension, LogChunk};
+
+use super::sessions::Sessions;
+use super::table::{AttemptTable, Running};
+use crate::attempt::Log;
+use crate::keeper::KeeperClient;
+use crate::logs::{LogStore, Request, Slice, Snapshot, Stage};
+
+/// The keeper has the log of a running attempt, and the store all others.
+pub(crate) struct AttemptLogs {
+    store: LogStore,
+    keeper: KeeperClient,
+    /// Attempts that the keeper may discard once the journal is written.
+    settled: Vec<AttemptRef>,
+}
+
+impl AttemptLogs {
+    pub(crate) fn new(store: LogStore, keeper: KeeperClient) -> Self {
+        Self { store, keeper, settled: Vec::new() }
+    }
+
+    pub(super) fn checkpoint(&self, attempt: AttemptRef, log: Snapshot) {
+        self.store.save(attempt, log, Stage::Running);
+    }
+
+    /// Stores the final log of an attempt.
+    pub(super) fn ended(&mut self, attempt: AttemptRef, log: Option<Arc<Log>>, is_success: bool, is_program: bool) {
+        let log = log.map(|log| log.buffer().snapshot(0)).filter(|log| !log.is_empty());
+        // The keeper holds a failure until its log is written, so that a crash of this process cannot lose it.
+        if is_program && (is_success || log.is_none()) {
+            self.settled.push(attempt);
+        }
+        if let Some(log) = log {
+            self.store.save(attempt, log, if is_success { Stage::Succeeded } else { Stage::Failed });
+        }
+    }
+
+    /// Lets the keeper discard the attempts whose logs it need not hold. Their outcomes must be in the journal.
+    pub(super) fn release_settled(&mut self) {
+        self.settled.append(&mut self.store.take_settled());
+        if !self.settled.is_empty() {
+            self.keeper.forget(std::mem::take(&mut self.settled));
+        }
+    }
+
+    /// Handles `task.log_request` and `task.log_read`, which any queen may send.
+    pub(super) fn read(&self, attempt: AttemptRef, request: Request, table: &AttemptTable, sessions: &mut Sessions) {
+        if table.find(&attempt).is_some_and(Running::is_program) {
+            self.keeper.read_log(attempt, request);
+        } else {
+            self.read_stored(attempt, request, sessions);
+        }
+    }
+
+    pub(super) fn read_stored(&self, attempt: AttemptRef, request: Request, sessions: &mut Sessions) {
+        if let Some(slice) = self.store.read(attempt, request) {
+            reply(request, Some(slice), false, sessions);
+        }
+    }
+
+    /// Writes the remaining logs, and returns the attempts that this settled.
+    pub(super) async fn close(self) -> Vec<AttemptRef> {
+        self.store.close().await
+    }
+}
+
+/// Answers a log request in the form of its protocol level.
+pub(super) fn reply(request: Request, slice: Option<Slice>, running: bool, sessions: &mut Sessions) {
+    let Request { session, number: request, offset } = request;
+    if let Some(offset) = offset {
+        let missing = || LogChunk { request, next: offset, ..LogChunk::default() };
+        let chunk = slice.map_or_else(missing, |slice| slice.into_chunk(request, offset, running));
+        return sessions.reply(session, Extension::LogChunk(chunk));
+    }
+    let text = slice.as_ref().map(|slice| String::from_utf8_lossy(&slice.bytes));
+    let reply = antfarm_protocol::Log { request, found: text.is_some(), text: text.unwrap_or_default().into() };
+    sessions.send(session, reply.into());
+}

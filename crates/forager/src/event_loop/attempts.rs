@@ -1,0 +1,480 @@
+//! The life of an attempt on a forager: assignment, queueing, start, cancellation, report and confirmation.
+
+mod keys;
+mod lease;
+mod prefetch;
+mod recorder;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::{CostClass, EffectClass, Span};
+use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Extension, LongestLease, Outcome, RejectReason};
+use antfarm_storage::StorageError;
+use tokio::sync::mpsc;
+
+use super::cluster::{Cluster, Identity};
+use super::table::{AttemptState, AttemptTable, Running};
+use crate::attempt::{AttemptEvent, End, Stop, StopCause};
+use crate::calls::Calls;
+use crate::config::ForagerConfig;
+use crate::executor::{Job, Tool, Tools};
+use crate::journal::{JournalState, Record};
+use crate::keeper::KeeperClient;
+use crate::process::ProcessMark;
+use crate::report::Report;
+use crate::runner::Runner;
+use keys::Keys;
+pub(crate) use lease::Lease;
+use prefetch::Prefetcher;
+pub(crate) use recorder::Recorder;
+
+/// How long the forager waits for killed attempts to exit after a write error.
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The attempts of a forager, with everything that decides when they start and stop.
+pub(crate) struct Attempts {
+    env: Env,
+    config: Arc<ForagerConfig>,
+    tools: Tools,
+    table: AttemptTable,
+    runner: Runner,
+    recorder: Recorder,
+    lease: Lease,
+    keys: Keys,
+    /// `None` if the prefetch is configured instead of automatic.
+    prefetcher: Option<Prefetcher>,
+    calls: Calls,
+    /// Attempts that this iteration launches once the journal is written.
+    starts: Vec<AttemptRef>,
+    /// Attempts that this iteration reports to the leader in `task.accept`.
+    accepted: Vec<AttemptRef>,
+    /// The monotonic time at which this iteration began.
+    now: Duration,
+}
+
+impl Attempts {
+    /// Continues with the attempts that the previous forager process left in `journaled`.
+    pub(crate) fn new(
+        config: Arc<ForagerConfig>,
+        auto_prefetch: bool,
+        tools: Tools,
+        runner: Runner,
+        recorder: Recorder,
+        lease: Lease,
+        journaled: JournalState,
+    ) -> Self {
+        let env = runner.context().env.clone();
+        Self {
+            table: AttemptTable::recovered(journaled, |attempt| runner.program(attempt)),
+            prefetcher: (auto_prefetch && config.prefetch == 0).then(|| Prefetcher::new(config.slots, env.monotonic())),
+            now: env.monotonic(),
+            env,
+            config,
+            tools,
+            runner,
+            recorder,
+            lease,
+            keys: Keys::default(),
+            calls: Calls::default(),
+            starts: Vec::new(),
+            accepted: Vec::new(),
+        }
+    }
+
+    pub(super) fn table(&self) -> &AttemptTable {
+        &self.table
+    }
+
+    pub(super) fn recorder(&mut self) -> &mut Recorder {
+        &mut self.recorder
+    }
+
+    pub(super) fn keeper(&self) -> &KeeperClient {
+        self.runner.keeper()
+    }
+
+    pub(super) fn calls(&self) -> Calls {
+        self.calls
+    }
+
+    pub(super) fn longest_lease(&self) -> Option<LongestLease> {
+        self.lease.longest_grant()
+    }
+
+    pub(super) fn set_result_limit(&self, bytes: usize) {
+        self.runner.context().result_bytes.set(bytes);
+    }
+
+    pub(super) fn add_keys(&mut self, keys: &[AttemptKey]) {
+        self.keys.add(keys, |attempt| self.table.is_open(attempt));
+    }
+
+    pub(super) fn add_grace(&mut self, attempt: AttemptRef, grace_ms: u64) {
+        self.lease.add_grace(attempt, Span(grace_ms), &self.table);
+    }
+
+    pub(super) fn begin_iteration(&mut self) {
+        self.now = self.env.monotonic();
+    }
+
+    /// The time until the lease or the prefetch needs an iteration.
+    pub(super) fn next_timer_in(&self, monotonic: Duration) -> Option<Duration> {
+        let lease = self.table.has_guarded().then(|| self.lease.next_stop_in(self.env.boot_time())).flatten();
+        let prefetch = [self.prefetcher.as_ref().and_then(Prefetcher::due_at), self.return_due_at()];
+        prefetch.into_iter().flatten().map(|at| at.saturating_sub(monotonic)).chain(lease).min()
+    }
+
+    /// Handles `task.assign`. A repeated assignment never starts the attempt twice.
+    pub(super) fn assign(&mut self, assign: Assign, draining: bool, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let attempt = assign.attempt;
+        let has_capacity = self.table.has_capacity();
+        match self.table.state_of(&attempt) {
+            AttemptState::Running(_) => self.accepted.push(attempt),
+            AttemptState::Ended(report) => cluster.sessions().report_to_leader(report),
+            AttemptState::Confirmed => {}
+            AttemptState::Unstarted => {
+                self.table.enqueue(assign, self.now);
+                self.fill_slots(cluster)?;
+            }
+            AttemptState::New if has_capacity => self.admit(assign, draining, cluster)?,
+            AttemptState::New => {
+                tracing::warn!(%attempt, "assignment deferred: too many unacknowledged results; the leader will resend it");
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects, completes, starts or queues a new attempt.
+    fn admit(&mut self, assign: Assign, draining: bool, cluster: &mut Cluster) -> Result<(), StorageError> {
+        if let Some(reason) = self.reject_reason(&assign, draining) {
+            return self.close(Report::rejected(assign.attempt, reason), EffectClass::Pure, cluster);
+        }
+        if !self.needs_lease(&assign) {
+            if let Some(outcome) = self.instant_outcome(&assign) {
+                self.count_call(assign.attempt);
+                self.record_run_time(&assign, self.now);
+                return self.close(Report::result(assign.attempt, outcome), assign.work.effects, cluster);
+            }
+            if self.has_slot(assign.work.class) {
+                return self.start(assign);
+            }
+        }
+        self.table.enqueue(assign, self.now);
+        Ok(())
+    }
+
+    fn reject_reason(&self, assign: &Assign, draining: bool) -> Option<RejectReason> {
+        let (taken, taken_of_class) = self.table.taken(assign.work.class);
+        // Irrevocable attempts are never prefetched.
+        let prefetch = self.prefetcher.as_ref().map_or(self.config.prefetch, Prefetcher::accepted_depth);
+        let beyond = if assign.work.effects == EffectClass::Irrevocable { 0 } else { prefetch };
+        let class_limit = self.config.class_slots.get(&assign.work.class);
+        let class_is_full = class_limit.is_some_and(|limit| taken_of_class >= limit.saturating_add(beyond));
+        if draining {
+            Some(RejectReason::Draining)
+        } else if self.tools.find(&assign.work.tool).is_none() {
+            Some(RejectReason::UnknownTool)
+        } else if assign.deadline_ms == Some(0) {
+            Some(RejectReason::DeadlinePassed)
+        } else if taken >= self.config.slots + beyond || class_is_full {
+            Some(RejectReason::NoSlot)
+        } else {
+            None
+        }
+    }
+
+    /// Whether the attempt must wait for a lease, as attempts that may not overlap do. Without a lease the forager may
+    /// have been declared lost, and a delayed assignment may already have been resolved or reassigned.
+    fn needs_lease(&self, assign: &Assign) -> bool {
+        !assign.work.effects.may_overlap() && !self.lease.holds(self.env.boot_time())
+    }
+
+    fn has_slot(&self, class: CostClass) -> bool {
+        let (running, of_class) = self.table.slots_taken(class);
+        running < self.config.slots && self.config.class_slots.get(&class).is_none_or(|limit| of_class < *limit)
+    }
+
+    /// Returns the outcome of a pure built-in tool that finishes instantly. It needs no start record and no task.
+    fn instant_outcome(&self, assign: &Assign) -> Option<Outcome> {
+        match self.tools.find(&assign.work.tool) {
+            Some(Tool::BuiltIn(tool)) if assign.work.effects == EffectClass::Pure => {
+                tool.instant_outcome(&assign.work.args, self.runner.context().result_bytes.bytes())
+            }
+            Some(Tool::BuiltIn(_) | Tool::Program(_)) | None => None,
+        }
+    }
+
+    /// Starts queued attempts that were waiting for a lease or a slot, if they were assigned in the current epoch to
+    /// the current incarnation. The others wait until the new leader assigns them again: those of a lost incarnation
+    /// were closed, and may have been reassigned.
+    pub(super) fn fill_slots(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
+        let current = (cluster.epoch(), cluster.identity().incarnation());
+        let is_ready = |assign: &&Assign| {
+            let is_current = (assign.epoch, Some(assign.incarnation)) == current;
+            is_current && self.has_slot(assign.work.class) && !self.needs_lease(assign)
+        };
+        // Without limits per class, the first ones fill the free slots.
+        let free = (self.config.slots as usize).saturating_sub(self.table.running_count());
+        let most = if free == 0 || self.config.class_slots.is_empty() { free } else { usize::MAX };
+        let ready = self.table.unstarted().map(|(assign, _)| assign).filter(is_ready).take(most);
+        let ready: Vec<_> = ready.map(|assign| (assign.attempt, assign.work.class)).collect();
+        for (attempt, class) in ready {
+            if self.has_slot(class)
+                && let Some(assign) = self.table.dequeue(&attempt)
+            {
+                self.start(assign)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes a slot and journals the start. The launch follows at the end of the iteration.
+    fn start(&mut self, assign: Assign) -> Result<(), StorageError> {
+        let mark = self.env.random();
+        self.recorder.started(&assign, mark, self.env.wall_ms())?;
+        self.starts.push(assign.attempt);
+        self.table.add_running(assign, mark, self.now);
+        Ok(())
+    }
+
+    /// Writes the journal records of this iteration.
+    pub(super) fn commit(&mut self, identity: &Identity) -> Result<(), StorageError> {
+        self.recorder.commit(identity, &self.table)
+    }
+
+    /// Launches the attempts whose start has been journaled. If the lease expired during the write, those that need it
+    /// are queued again. Returns whether any was.
+    pub(super) fn launch(&mut self) -> bool {
+        let mut has_requeued = false;
+        for attempt in std::mem::take(&mut self.starts) {
+            let Some(&Running { assign: Some(ref assign), mark, .. }) = self.table.find(&attempt) else { continue };
+            let assign = Arc::clone(assign);
+            if self.needs_lease(&assign) {
+                self.table.remove_running(&attempt);
+                self.table.enqueue(Arc::unwrap_or_clone(assign), self.now);
+                self.accepted.retain(|accepted| *accepted != attempt);
+                has_requeued = true;
+                continue;
+            }
+            let tool = self.tools.find(&assign.work.tool).expect("checked when the attempt was admitted").clone();
+            let may_overlap = assign.work.effects.may_overlap();
+            tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
+            self.count_call(attempt);
+            let job = Job { assign, mark, grace: self.lease.grace_of(&attempt), key: self.keys.take(&attempt) };
+            self.table.launched(&attempt, self.runner.start(tool, job));
+            self.accepted.push(attempt);
+        }
+        has_requeued
+    }
+
+    fn count_call(&mut self, AttemptRef { graph, node, index, .. }: AttemptRef) {
+        tracing::trace!(target: "antfarm_timing", "called {graph} {node} {index}");
+        self.calls.note(graph, node, index);
+    }
+
+    pub(super) fn send_accepted(&mut self, cluster: &mut Cluster) {
+        if !self.accepted.is_empty() {
+            cluster.sessions().send_to_leader_first(Accept { attempts: std::mem::take(&mut self.accepted) }.into());
+        }
+    }
+
+    pub(super) fn process_started(&mut self, attempt: AttemptRef, process: ProcessMark) -> Result<(), StorageError> {
+        if self.table.set_process(&attempt, process) {
+            self.recorder.append(&Record::Process { attempt, process })?;
+        }
+        Ok(())
+    }
+
+    /// Handles `task.cancel`. An attempt that is cancelled before its assignment arrives is never started.
+    pub(super) fn cancel(&mut self, attempt: AttemptRef, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let has_capacity = self.table.has_capacity();
+        match self.table.state_of(&attempt) {
+            AttemptState::Running(running) if running.is_launched() => {
+                if running.effects != EffectClass::Irrevocable || !cluster.precedes_restore(&attempt) {
+                    running.stop(Stop { grace: self.config.kill_grace.to_std(), cause: StopCause::Cancelled });
+                } else if !std::mem::replace(&mut running.is_spared, true) {
+                    let work = running.assign.as_ref().map(|assign| &assign.work);
+                    let node = work.map(|work| format!("{}/{}", work.graph_id, work.node_id));
+                    tracing::warn!(%attempt, node, "the restored cluster does not know this irrevocable attempt; letting it finish");
+                }
+            }
+            AttemptState::Ended(report) => cluster.sessions().report_to_leader(report),
+            AttemptState::Confirmed => {}
+            AttemptState::New if !has_capacity => {
+                tracing::warn!(%attempt, "cancel deferred: too many unacknowledged results; the leader will resend it");
+            }
+            AttemptState::New | AttemptState::Unstarted | AttemptState::Running(_) => {
+                self.starts.retain(|start| *start != attempt);
+                self.close_unstarted(Report::cancelled(attempt, false), cluster)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns to the leader those of the attempts that are still queued, as `task.recall` requests. Unknown ones are
+    /// ignored; only `task.cancel` prevents their later start.
+    pub(super) fn return_queued(&mut self, attempts: &[AttemptRef], cluster: &mut Cluster) -> Result<(), StorageError> {
+        for attempt in attempts {
+            if self.table.dequeue(attempt).is_some() {
+                self.close(Report::returned(*attempt), EffectClass::Pure, cluster)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns all unstarted attempts to the leader, including those that this iteration was about to launch.
+    pub(super) fn return_all_unstarted(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let mut unstarted: Vec<_> = self.table.unstarted().map(|(assign, _)| assign.attempt).collect();
+        unstarted.append(&mut self.starts);
+        unstarted.into_iter().try_for_each(|attempt| self.close_unstarted(Report::returned(attempt), cluster))
+    }
+
+    /// Handles an attempt whose processes have all exited.
+    pub(super) fn ended(
+        &mut self,
+        attempt: AttemptRef,
+        end: End,
+        masked: bool,
+        cluster: &mut Cluster,
+    ) -> Result<(), StorageError> {
+        // If the attempt is not running, a previous forager process has already journaled its outcome.
+        let Some(running) = self.table.remove_running(&attempt) else { return Ok(()) };
+        if let Some(assign) = &running.assign {
+            self.record_run_time(assign, running.began);
+        }
+        let report = match end {
+            End::Finished(outcome) => Report::result(attempt, outcome),
+            // For an irrevocable attempt, whether the effect took place matters more than why it was stopped.
+            End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => {
+                Report::result(attempt, outcome)
+            }
+            End::Stopped { cause: StopCause::Cancelled, .. } => Report::cancelled(attempt, true),
+            End::Stopped { cause: StopCause::Interrupted, .. } => Report::result(attempt, Outcome::Interrupted),
+        };
+        let report = report.with_masked(masked);
+        if report.is_masked() {
+            tracing::warn!(%attempt, "masking replaced a secret in a result");
+        }
+        self.close(report, running.effects, cluster)
+    }
+
+    /// Closes an attempt that was never launched, whether it is queued, has a slot, or is unknown.
+    fn close_unstarted(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
+        self.table.dequeue(&report.attempt());
+        self.table.remove_running(&report.attempt());
+        self.close(report, EffectClass::Pure, cluster)
+    }
+
+    /// Journals and reports an outcome, and keeps it until the leader confirms it.
+    fn close(&mut self, report: Report, effects: EffectClass, cluster: &mut Cluster) -> Result<(), StorageError> {
+        tracing::debug!(attempt = %report.attempt(), "attempt ended");
+        self.recorder.ended(&report, effects, self.env.wall_ms())?;
+        cluster.sessions().report_to_leader(&report);
+        self.lease.remove_grace(&report.attempt());
+        self.keys.take(&report.attempt());
+        self.table.add_report(report);
+        Ok(())
+    }
+
+    /// Handles `task.confirmed`. The record need not be synced, because the leader confirms a repeated report again.
+    pub(super) fn confirm(&mut self, attempts: &[AttemptRef]) -> Result<(), StorageError> {
+        if let Some(prefetcher) = &mut self.prefetcher {
+            prefetcher.confirmed(attempts, self.now);
+        }
+        let removed: Vec<_> = attempts.iter().copied().filter(|attempt| self.table.remove_report(attempt)).collect();
+        for attempt in &removed {
+            tracing::debug!(%attempt, "result acknowledged");
+        }
+        if removed.is_empty() { Ok(()) } else { self.recorder.append(&Record::Confirmed(removed)) }
+    }
+
+    /// Applies a lease grant that counts from `sent_at`, and starts the attempts that were waiting for one.
+    pub(super) fn renew_lease(
+        &mut self,
+        sent_at: Duration,
+        lease_ms: u64,
+        cluster: &Cluster,
+    ) -> Result<(), StorageError> {
+        // A restored cluster assumes that its predecessor's guarded attempts end with their old lease.
+        let is_old = |(attempt, running): (_, &Running)| running.is_guarded() && cluster.precedes_restore(attempt);
+        if self.table.has_guarded() && self.table.running().any(is_old) {
+            return Ok(());
+        }
+        self.lease.record_grant(sent_at, LongestLease { epoch: cluster.epoch(), lease_ms });
+        self.lease.renew(sent_at, Duration::from_millis(lease_ms), self.config.kill_grace.to_std());
+        self.keeper().set_lease(self.lease.deadlines());
+        self.fill_slots(cluster)
+    }
+
+    /// Passes the lease to the keeper, and stops the guarded attempts whose lease and disconnect grace are over.
+    pub(super) fn enforce_lease(&mut self) {
+        let boot_time = self.env.boot_time();
+        self.lease.check_suspension(boot_time, self.env.monotonic());
+        self.keeper().set_lease(self.lease.deadlines());
+        self.lease.stop_expired(&mut self.table, boot_time);
+    }
+
+    /// Updates the automatic prefetch, and returns attempts that waited too long. Free slots must be filled first.
+    pub(super) fn adjust_prefetch(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let is_overdue = self.return_due_at().is_some_and(|due| due <= self.now);
+        let Some(prefetcher) = &mut self.prefetcher else { return Ok(()) };
+        if is_overdue {
+            prefetcher.pause(self.now);
+        }
+        prefetcher.update(self.now);
+        prefetcher.send_offer(|offer| cluster.sessions().try_send_to_leader(Extension::Prefetch(offer)));
+        if is_overdue {
+            let overdue: Vec<AttemptRef> = self.waiting_for_slots().map(|(assign, _)| assign.attempt).collect();
+            tracing::info!(attempts = overdue.len(), "returning prefetched attempts that found no free slot in time");
+            self.return_queued(&overdue, cluster)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn resend_prefetch_offer(&mut self) {
+        self.prefetcher.iter_mut().for_each(Prefetcher::resend_offer);
+    }
+
+    fn record_run_time(&mut self, assign: &Assign, began: Duration) {
+        if let Some(prefetcher) = &mut self.prefetcher {
+            prefetcher.ended(assign.attempt, &assign.work.tool, self.now.saturating_sub(began), self.now);
+        }
+    }
+
+    /// When the oldest prefetched attempt has waited too long, on the monotonic clock.
+    fn return_due_at(&self) -> Option<Duration> {
+        Some(self.prefetcher.as_ref()?.longest_wait() + self.waiting_for_slots().next()?.1)
+    }
+
+    fn waiting_for_slots(&self) -> impl Iterator<Item = (&Assign, Duration)> {
+        self.table.unstarted().filter(|(assign, _)| !self.has_slot(assign.work.class))
+    }
+
+    /// Stops the selected running attempts, which are then reported as interrupted.
+    pub(super) fn interrupt(&mut self, is_selected: impl Fn(&Running) -> bool) {
+        let stop = Stop { grace: self.config.kill_grace.to_std(), cause: StopCause::Interrupted };
+        self.table.stop_each(stop, |_, running| is_selected(running));
+    }
+
+    /// Kills running attempts without journaling their outcomes. The next process reports them as interrupted.
+    pub(super) async fn abandon(&mut self, events: &mut mpsc::Receiver<(AttemptRef, AttemptEvent)>) {
+        for attempt in std::mem::take(&mut self.starts) {
+            self.table.remove_running(&attempt);
+        }
+        self.table.stop_each(Stop { grace: Duration::ZERO, cause: StopCause::Interrupted }, |_, _| true);
+        let all_ended = async {
+            while self.table.running_count() > 0 {
+                match events.recv().await {
+                    Some((attempt, AttemptEvent::Ended { .. })) => drop(self.table.remove_running(&attempt)),
+                    Some(_) => {}
+                    None => break,
+                }
+            }
+        };
+        if tokio::time::timeout(KILL_TIMEOUT, all_ended).await.is_err() {
+            tracing::error!("some programs could not be killed in time");
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Writes what happens to attempts to the journal and the history, and decides which records must be synced.
+
+use antfarm_model::EffectClass;
+use antfarm_protocol::{Assign, Work};
+use antfarm_storage::StorageError;
+
+use crate::event_loop::cluster::Identity;
+use crate::event_loop::table::AttemptTable;
+use crate::history::History;
+use crate::journal::{Journal, Record, Registration};
+use crate::report::Report;
+
+pub(crate) struct Recorder {
+    journal: Journal,
+    history: History,
+}
+
+impl Recorder {
+    pub(crate) fn new(journal: Journal, history: History) -> Self {
+        Self { journal, history }
+    }
+
+    pub(crate) fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// A registration is durable before any work of its incarnation starts.
+    pub(crate) fn registered(
+        &mut self,
+        Registration { incarnation, boot_id }: Registration,
+    ) -> Result<(), StorageError> {
+        self.history.registered(incarnation);
+        self.journal.append_synced(&Record::Registered { incarnation, boot_id })
+    }
+
+    /// Synced for guarded and irrevocable attempts, which must not run twice unnoticed even after a power cut.
+    pub(super) fn started(&mut self, assign: &Assign, mark: u64, wall_ms: u64) -> Result<(), StorageError> {
+        let Work { class, effects, .. } = *assign.work;
+        self.history.started(assign, wall_ms);
+        let record = Record::Started { attempt: assign.attempt, mark, class, effects };
+        match effects {
+            EffectClass::Guarded | EffectClass::Irrevocable => self.journal.append_synced(&record),
+            EffectClass::Pure | EffectClass::Idempotent => self.journal.append(&record),
+        }
+    }
+
+    /// Not synced for a pure attempt, whose outcome can be recomputed after a power cut.
+    pub(super) fn ended(&mut self, report: &Report, effects: EffectClass, wall_ms: u64) -> Result<(), StorageError> {
+        if effects == EffectClass::Pure {
+            self.journal.append_report(report.clone())?;
+        } else {
+            self.journal.append_report_synced(report.clone())?;
+        }
+        self.history.ended(report, wall_ms);
+        Ok(())
+    }
+
+    /// Journals a record that a power cut may lose.
+    pub(super) fn append(&mut self, record: &Record) -> Result<(), StorageError> {
+        self.journal.append(record)
+    }
+
+    /// Writes the records of this iteration. Compacts the journal to the given state if it has grown enough.
+    pub(super) fn commit(&mut self, identity: &Identity, table: &AttemptTable) -> Result<(), StorageError> {
+        if self.journal.wants_compaction() {
+            self.journal.commit()?;
+            let record = |Registration { incarnation, boot_id }| Record::Registered { incarnation, boot_id };
+            self.journal.compact(identity.registration().map(record).into_iter().chain(table.records()))?;
+        }
+        self.journal.commit()?;
+        self.history.commit()
+    }
+}

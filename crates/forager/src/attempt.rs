@@ -14,10 +14,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 pub(crate) use exit::{end_of, failure};
-pub(crate) use log::Log;
+pub(crate) use log::{Log, LogRequest, Slice};
 pub(crate) use program::{Exit, ExitReport, ExitRules, SIGKILL, Start, StartOptions};
 
-use crate::logs::{Request, Slice, Snapshot};
 use crate::process::ProcessMark;
 
 /// An event about an attempt, sent to the event loop.
@@ -28,17 +27,17 @@ pub(crate) enum AttemptEvent {
     /// The attempt has ended, and none of its processes remains.
     Ended {
         end: End,
-        /// The program's log.
-        log: Option<Arc<Log>>,
+        /// The program's log. Empty for a built-in tool.
+        log: Log,
         /// Whether masking changed its standard output.
         masked: bool,
     },
     /// The keeper's reply to a log request; `None` if it does not have the attempt.
-    Log { request: Request, slice: Option<Slice> },
+    LiveLog { request: LogRequest, slice: Option<Slice> },
     /// The log store's reply to a log request.
-    StoredLog { request: Request, slice: Option<Slice> },
+    StoredLog { request: LogRequest, slice: Option<Slice> },
     /// The log so far, to be stored in case the keeper dies.
-    Checkpoint(Snapshot),
+    Checkpoint(Log),
 }
 
 /// How an attempt's execution ended.

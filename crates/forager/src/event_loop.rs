@@ -17,9 +17,8 @@ use antfarm_protocol::{AttemptRef, Extension, Grace, LogRead, Outcome, QueenMess
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{mpsc, watch};
 
-use crate::attempt::{AttemptEvent, End};
+use crate::attempt::{AttemptEvent, End, LogRequest};
 use crate::error::StopError;
-use crate::logs::Request;
 use crate::session::{Event, SessionNo};
 use crate::status::Status;
 
@@ -185,7 +184,7 @@ impl EventLoop {
             QueenMessage::Recall(recall) => attempts.return_queued(&recall.attempts, cluster)?,
             QueenMessage::Confirmed(confirmed) => attempts.confirm(&confirmed.attempts)?,
             QueenMessage::LogRequest(read) => {
-                let request = Request { session, number: read.request, offset: None };
+                let request = LogRequest { session, number: read.request, offset: None };
                 logs.read(read.attempt, request, attempts.table(), cluster.sessions());
             }
             QueenMessage::Refused(refused) => {
@@ -226,7 +225,7 @@ impl EventLoop {
     fn handle_extension(&mut self, session: SessionNo, extension: &Extension) {
         let Self { cluster, attempts, logs, .. } = self;
         if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {
-            let request = Request { session, number: request, offset: Some(offset) };
+            let request = LogRequest { session, number: request, offset: Some(offset) };
             logs.read(attempt, request, attempts.table(), cluster.sessions());
         } else if let Extension::HistoryRead(read) = *extension {
             cluster.sessions().reply(session, Extension::HistoryChunk(attempts.recorder().history().read(read)));
@@ -250,10 +249,10 @@ impl EventLoop {
                 logs.ended(attempt, log, is_success, attempts.table().find(&attempt).is_none_or(Running::is_program));
                 attempts.ended(attempt, end, masked, cluster)?;
             }
-            AttemptEvent::Log { request, slice: None } => logs.read_stored(attempt, request, cluster.sessions()),
-            AttemptEvent::Log { request, slice } => attempt_logs::reply(request, slice, true, cluster.sessions()),
+            AttemptEvent::LiveLog { request, slice: None } => logs.read_stored(attempt, request, cluster.sessions()),
+            AttemptEvent::LiveLog { request, slice } => attempt_logs::reply(request, slice, true, cluster.sessions()),
             AttemptEvent::StoredLog { request, slice } => {
-                attempt_logs::reply(request, slice, false, cluster.sessions())
+                attempt_logs::reply(request, slice, false, cluster.sessions());
             }
             AttemptEvent::Checkpoint(log) => logs.checkpoint(attempt, log),
         }

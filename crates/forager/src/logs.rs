@@ -1,12 +1,11 @@
 //! The log store: keeps the logs of attempts on disk, without ever making the event loop wait for it.
 //!
 //! ```text
-//!  keeper ── snapshots ──▶ event loop ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
+//!  keeper ── logs ──▶ event loop ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
 //! ```
 //!
 //! A log stays in memory until it is written. If that fails it stays longer, within the same bound.
 
-mod content;
 mod files;
 #[cfg(test)]
 mod tests;
@@ -21,9 +20,7 @@ use antfarm_protocol::AttemptRef;
 use antfarm_storage::Disk;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::attempt::{AttemptEvent, AttemptEvents};
-use crate::session::SessionNo;
-pub(crate) use content::{Buffer, Slice, Snapshot};
+use crate::attempt::{AttemptEvent, AttemptEvents, Log, LogRequest, Slice};
 use files::Files;
 use unsaved::{Entry, Unsaved};
 
@@ -46,30 +43,21 @@ pub(crate) struct Retention {
     pub(crate) max_age: Duration,
 }
 
-/// The state of the attempt that a snapshot was taken from.
+/// The state of the attempt that a log belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Stored like a failure, because the snapshot is needed only if the attempt is interrupted.
+    /// Stored like a failure, because a checkpoint is needed only if the attempt is interrupted.
     Running,
     Succeeded,
     /// Any other end. The keeper holds the attempt until [`LogStore::take_settled`] has returned it.
     Failed,
 }
 
-/// A queen's request for a log.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Request {
-    pub(crate) session: SessionNo,
-    pub(crate) number: u64,
-    /// `None` asks for the end of the log, in a reply of protocol level 1.
-    pub(crate) offset: Option<u64>,
-}
-
 /// The handle to the store. Only [`close`](Self::close) waits.
 pub(crate) struct LogStore {
     env: Env,
     shared: Arc<Shared>,
-    reads: mpsc::Sender<(AttemptRef, Request)>,
+    reads: mpsc::Sender<(AttemptRef, LogRequest)>,
     closed: oneshot::Receiver<()>,
 }
 
@@ -106,16 +94,17 @@ impl LogStore {
         Self { env: env.clone(), shared, reads, closed }
     }
 
-    /// Stores a log in place of an earlier snapshot of the same attempt.
-    pub(crate) fn save(&self, attempt: AttemptRef, snapshot: Snapshot, stage: Stage) {
-        let entry = Entry { attempt, snapshot: Arc::new(snapshot), stage, saved_ms: self.env.wall_ms() };
+    /// Stores a log in place of an earlier one of the same attempt.
+    pub(crate) fn save(&self, attempt: AttemptRef, mut log: Log, stage: Stage) {
+        log.shrink_to_fit(); // the memory limit counts only kept bytes
+        let entry = Entry { attempt, log: Arc::new(log), stage, saved_ms: self.env.wall_ms() };
         self.shared.unsaved().push(entry);
         self.shared.has_work.notify_one();
     }
 
     /// Returns a slice that is in memory. Otherwise the reply follows as [`AttemptEvent::StoredLog`].
-    pub(crate) fn read(&self, attempt: AttemptRef, request: Request) -> Option<Slice> {
-        let slice = self.shared.unsaved().find(&attempt).map(|snapshot| snapshot.slice(request.offset));
+    pub(crate) fn read(&self, attempt: AttemptRef, request: LogRequest) -> Option<Slice> {
+        let slice = self.shared.unsaved().find(&attempt).map(|log| log.slice(request.offset));
         if slice.is_none() {
             let _ = self.reads.try_send((attempt, request)); // the queen's request then times out
         }
@@ -148,7 +137,7 @@ struct Worker {
 }
 
 impl Worker {
-    async fn run(mut self, mut reads: mpsc::Receiver<(AttemptRef, Request)>) {
+    async fn run(mut self, mut reads: mpsc::Receiver<(AttemptRef, LogRequest)>) {
         if let Err(error) = self.with_files(|files, _| files.load()).await {
             tracing::warn!(%error, "cannot list the stored attempt logs");
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use antfarm_protocol::{AttemptRef, FailureKind};
 use tokio::sync::oneshot;
 
-use crate::attempt::{AttemptEvent, AttemptEvents, End, Stop, StopCause, failure};
+use crate::attempt::{AttemptEvent, AttemptEvents, End, Log, Stop, StopCause, failure};
 use crate::executor::{self, Context, Job, Tool};
 use crate::keeper::KeeperClient;
 
@@ -64,7 +64,7 @@ impl Runner {
     fn spawn(&self, attempt: AttemptRef, end: impl Future<Output = End> + Send + 'static) {
         let events = self.events.clone();
         self.context.env.spawn(async move {
-            let ended = AttemptEvent::Ended { end: end.await, log: None, masked: false };
+            let ended = AttemptEvent::Ended { end: end.await, log: Log::default(), masked: false };
             let _ = events.send((attempt, ended)).await; // the event loop may have exited
         });
     }

@@ -1,7 +1,5 @@
 //! Turns a program's exit status and output into the outcome of its attempt.
 
-use std::sync::Arc;
-
 use antfarm_model::{OutputFormat, PERMANENT_FAILURE};
 use antfarm_protocol::{FailureKind, JsonText, LARGEST_LOG_BYTES, Outcome};
 use serde_json::Value;
@@ -33,19 +31,18 @@ const EXCERPT_CHARACTERS: usize = 80;
 /// Separates standard error from standard output in the log of a failed program.
 const STDOUT_HEADING: &str = "--- standard output ---\n";
 
-/// Returns how an attempt ended, and its log: standard error, then standard output unless that became the result.
-pub(crate) fn end_of(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> (End, Arc<Log>) {
-    let log = Arc::new(Log::default());
+/// Returns how an attempt ended. Completes its log with the end of standard error, and with standard output unless that
+/// became the result.
+pub(crate) fn end_of(ended: &ExitReport, rules: &ExitRules, result_bytes: usize, log: &mut Log) -> End {
     log.push(&ended.log);
     let own = outcome(ended, rules, result_bytes);
     if !matches!(own, Outcome::Succeeded { .. }) {
-        append_output(&log, ended);
+        append_output(log, ended);
     }
-    let end = match ended.stopped {
+    match ended.stopped {
         Some(cause) => End::Stopped { cause, own: matches!(ended.exit, Exit::Code(_)).then_some(own) },
         None => End::Finished(own),
-    };
-    (end, log)
+    }
 }
 
 /// A failure whose message fits the protocol, with room for a note from the leader.
@@ -135,7 +132,7 @@ fn with_tail(what: String, printed: &[u8]) -> String {
 }
 
 /// Standard output may displace at most half of the last 64 KiB, which is all that a 0.1.0 queen shows.
-fn append_output(log: &Log, ended: &ExitReport) {
+fn append_output(log: &mut Log, ended: &ExitReport) {
     if ended.output.is_empty() {
         return;
     }

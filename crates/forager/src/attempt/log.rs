@@ -1,26 +1,154 @@
-//! The log of a running program, shared between the task that reads its pipe and the keeper.
+//! What is kept of one log: its beginning, its end, and the number of bytes between them.
+//!
+//! An offset is a position in everything that the program wrote, so it stays valid when bytes are dropped.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::collections::VecDeque;
+use std::ops::Range;
 
-use crate::logs::Buffer;
+use antfarm_protocol::{LARGEST_LOG_BYTES, LogChunk};
+use serde::{Deserialize, Serialize};
 
-/// The captured output of a program.
-#[derive(Debug, Default)]
-pub(crate) struct Log(Mutex<Buffer>);
+use crate::session::SessionNo;
+
+const HEAD_BYTES: usize = 256 << 10;
+const TAIL_BYTES: usize = 768 << 10;
+
+/// The output of one attempt. The keeper appends to it, sends it to the forager, and the log store writes it to a file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Parts", into = "Parts")]
+pub(crate) struct Log {
+    head: Vec<u8>,
+    omitted: u64,
+    tail: VecDeque<u8>,
+}
+
+/// A log in the keeper protocol and in a file: its kept bytes, the length of their head, and the number of bytes
+/// omitted after the head. Frozen.
+type Parts = (Vec<u8>, usize, u64);
+
+/// A queen's request for a log.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogRequest {
+    pub(crate) session: SessionNo,
+    pub(crate) number: u64,
+    /// `None` asks for the end of the log, in a reply of protocol level 1.
+    pub(crate) offset: Option<u64>,
+}
+
+/// Up to [`LARGEST_LOG_BYTES`] consecutive bytes of a log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Slice {
+    pub(crate) start: u64,
+    pub(crate) bytes: Vec<u8>,
+    /// The offset of the end of the log.
+    pub(crate) total: u64,
+}
 
 impl Log {
     /// Appends output. The middle of a long log is dropped.
-    pub(crate) fn push(&self, bytes: &[u8]) {
-        self.buffer().push(bytes);
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
+        let room = if self.omitted == 0 { HEAD_BYTES.saturating_sub(self.head.len()) } else { 0 };
+        let (first, rest) = bytes.split_at(room.min(bytes.len()));
+        self.head.extend_from_slice(first);
+        let (skipped, rest) = rest.split_at(rest.len().saturating_sub(TAIL_BYTES));
+        let excess = (self.tail.len() + rest.len()).saturating_sub(TAIL_BYTES);
+        self.tail.drain(..excess);
+        self.tail.extend(rest);
+        self.omitted = self.omitted.saturating_add((skipped.len() + excess) as u64);
     }
 
-    /// The last 64 KiB.
-    pub(crate) fn bytes(&self) -> Vec<u8> {
-        self.buffer().slice(None).bytes
+    /// Frees the spare capacity of a log that will not grow.
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.head.shrink_to_fit();
+        self.tail.shrink_to_fit();
     }
 
-    /// Locks the buffer with all retained output.
-    pub(crate) fn buffer(&self) -> MutexGuard<'_, Buffer> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// The number of bytes that were pushed.
+    pub(crate) fn total(&self) -> u64 {
+        self.omitted.saturating_add(self.kept_bytes() as u64)
+    }
+
+    pub(crate) fn kept_bytes(&self) -> usize {
+        self.head.len() + self.tail.len()
+    }
+
+    /// The slice at `offset`, or the last one.
+    pub(crate) fn slice(&self, offset: Option<u64>) -> Slice {
+        let (start, range) = locate(self.head.len(), self.omitted, self.kept_bytes(), offset);
+        Slice { start, bytes: self.copy(range), total: self.total() }
+    }
+
+    /// The last [`LARGEST_LOG_BYTES`].
+    pub(crate) fn end(&self) -> Vec<u8> {
+        self.slice(None).bytes
+    }
+
+    /// The log before its [`end`](Self::end), if it is longer than that.
+    pub(crate) fn before_end(&self) -> Option<Self> {
+        let len = self.kept_bytes().checked_sub(LARGEST_LOG_BYTES).filter(|len| *len > 0)?;
+        Some((self.copy(0..len), self.head.len(), self.omitted).into())
+    }
+
+    pub(crate) fn to_parts(&self) -> Parts {
+        (self.copy(0..self.kept_bytes()), self.head.len(), self.omitted)
+    }
+
+    fn copy(&self, mut range: Range<usize>) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(range.len());
+        let (front, back) = self.tail.as_slices();
+        for part in [&self.head[..], front, back] {
+            bytes.extend_from_slice(&part[range.start.min(part.len())..range.end.min(part.len())]);
+            range = range.start.saturating_sub(part.len())..range.end.saturating_sub(part.len());
+        }
+        bytes
     }
 }
+
+impl From<Parts> for Log {
+    fn from((mut head, head_len, omitted): Parts) -> Self {
+        let tail = head.split_off(head_len.min(head.len())).into();
+        Self { head, omitted, tail }
+    }
+}
+
+impl From<Log> for Parts {
+    fn from(log: Log) -> Self {
+        log.to_parts()
+    }
+}
+
+/// Returns the offset of the first kept byte from `offset` on, and the slice's position among the `kept` bytes.
+fn locate(head: usize, omitted: u64, kept: usize, offset: Option<u64>) -> (u64, Range<usize>) {
+    let gap = if omitted == 0 { 0 } else { head };
+    let last = || omitted.saturating_add(kept.saturating_sub(LARGEST_LOG_BYTES).max(gap) as u64);
+    let offset = offset.unwrap_or_else(last);
+    let clamp = |position: u64| usize::try_from(position).map_or(kept, |position| position.min(kept));
+    if offset < gap as u64 {
+        return (offset, clamp(offset)..gap.min(clamp(offset) + LARGEST_LOG_BYTES));
+    }
+    let first = clamp(offset.saturating_sub(omitted)).max(gap);
+    (omitted.saturating_add(first as u64), first..kept.min(first + LARGEST_LOG_BYTES))
+}
+
+impl Slice {
+    /// The reply to a read at `offset`. A character or a CRLF that the next chunk may complete is left to that chunk.
+    pub(crate) fn into_chunk(mut self, request: u64, offset: u64, running: bool) -> LogChunk {
+        let more = self.start.saturating_add(self.bytes.len() as u64) < self.total;
+        if if more { self.bytes.len() == LARGEST_LOG_BYTES } else { running } {
+            let invalid = self.bytes.utf8_chunks().last().map_or(0, |chunk| chunk.invalid().len());
+            self.bytes.truncate(self.bytes.len() - invalid.max(usize::from(self.bytes.ends_with(b"\r"))));
+        }
+        LogChunk {
+            request,
+            found: true,
+            running,
+            omitted: self.start.saturating_sub(offset),
+            next: offset.max(self.start.saturating_add(self.bytes.len() as u64)),
+            text: String::from_utf8_lossy(&self.bytes).into_owned(),
+            more,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

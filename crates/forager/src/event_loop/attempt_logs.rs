@@ -1,14 +1,12 @@
 //! Stores the logs of attempts, serves them to queens, and decides when the keeper may discard an ended attempt.
 
-use std::sync::Arc;
-
 use antfarm_protocol::{AttemptRef, Extension, LogChunk};
 
 use super::sessions::Sessions;
 use super::table::{AttemptTable, Running};
-use crate::attempt::Log;
+use crate::attempt::{Log, LogRequest, Slice};
 use crate::keeper::KeeperClient;
-use crate::logs::{LogStore, Request, Slice, Snapshot, Stage};
+use crate::logs::{LogStore, Stage};
 
 /// The keeper has the log of a running attempt, and the store all others.
 pub(crate) struct AttemptLogs {
@@ -23,18 +21,18 @@ impl AttemptLogs {
         Self { store, keeper, settled: Vec::new() }
     }
 
-    pub(super) fn checkpoint(&self, attempt: AttemptRef, log: Snapshot) {
+    pub(super) fn checkpoint(&self, attempt: AttemptRef, log: Log) {
         self.store.save(attempt, log, Stage::Running);
     }
 
     /// Stores the final log of an attempt.
-    pub(super) fn ended(&mut self, attempt: AttemptRef, log: Option<Arc<Log>>, is_success: bool, is_program: bool) {
-        let log = log.map(|log| log.buffer().snapshot(0)).filter(|log| !log.is_empty());
+    pub(super) fn ended(&mut self, attempt: AttemptRef, log: Log, is_success: bool, is_program: bool) {
+        let is_empty = log.kept_bytes() == 0;
         // The keeper holds a failure until its log is written, so that a crash of this process cannot lose it.
-        if is_program && (is_success || log.is_none()) {
+        if is_program && (is_success || is_empty) {
             self.settled.push(attempt);
         }
-        if let Some(log) = log {
+        if !is_empty {
             self.store.save(attempt, log, if is_success { Stage::Succeeded } else { Stage::Failed });
         }
     }
@@ -48,7 +46,7 @@ impl AttemptLogs {
     }
 
     /// Handles `task.log_request` and `task.log_read`, which any queen may send.
-    pub(super) fn read(&self, attempt: AttemptRef, request: Request, table: &AttemptTable, sessions: &mut Sessions) {
+    pub(super) fn read(&self, attempt: AttemptRef, request: LogRequest, table: &AttemptTable, sessions: &mut Sessions) {
         if table.find(&attempt).is_some_and(Running::is_program) {
             self.keeper.read_log(attempt, request);
         } else {
@@ -56,7 +54,7 @@ impl AttemptLogs {
         }
     }
 
-    pub(super) fn read_stored(&self, attempt: AttemptRef, request: Request, sessions: &mut Sessions) {
+    pub(super) fn read_stored(&self, attempt: AttemptRef, request: LogRequest, sessions: &mut Sessions) {
         if let Some(slice) = self.store.read(attempt, request) {
             reply(request, Some(slice), false, sessions);
         }
@@ -69,8 +67,8 @@ impl AttemptLogs {
 }
 
 /// Answers a log request in the form of its protocol level.
-pub(super) fn reply(request: Request, slice: Option<Slice>, running: bool, sessions: &mut Sessions) {
-    let Request { session, number: request, offset } = request;
+pub(super) fn reply(request: LogRequest, slice: Option<Slice>, running: bool, sessions: &mut Sessions) {
+    let LogRequest { session, number: request, offset } = request;
     if let Some(offset) = offset {
         let missing = || LogChunk { request, next: offset, ..LogChunk::default() };
         let chunk = slice.map_or_else(missing, |slice| slice.into_chunk(request, offset, running));

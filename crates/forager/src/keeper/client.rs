@@ -15,12 +15,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::attempt::{
-    AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, ResultLimit, Start, StartOptions, StopCause, end_of,
+    AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, Log, LogRequest, ResultLimit, Slice, Start, StartOptions,
+    StopCause, end_of,
 };
 use crate::config::OnMasked;
 use crate::keeper::protocol::{KeeperEvent, KeeperRequest};
 use crate::keeper::{Deadlines, KeeperKind};
-use crate::logs::{Request, Slice, Snapshot};
 use crate::process::{Leftover, ProcessMark};
 
 pub(crate) use connection::{Connection, find, start};
@@ -65,7 +65,7 @@ enum Command {
     Start(Box<(Start, StartOptions)>, Span),
     Stop { attempt: AttemptRef, grace: Duration, cause: StopCause },
     Forget(Vec<AttemptRef>),
-    Log { attempt: AttemptRef, request: Request },
+    Log { attempt: AttemptRef, request: LogRequest },
     Shutdown(oneshot::Sender<()>),
 }
 
@@ -96,9 +96,9 @@ impl KeeperClient {
             commands: receiver,
             lease: deadlines,
             sent_lease: None,
-            logs: BTreeMap::new(),
-            next_log: 0,
-            log_start: None,
+            log_reads: BTreeMap::new(),
+            next_log_read: 0,
+            log_start: Log::default(),
             pings,
             unanswered_pings: 0,
             context,
@@ -122,8 +122,8 @@ impl KeeperClient {
         self.submit(Command::Forget(attempts));
     }
 
-    /// Requests a program's log. The reply arrives as an `AttemptEvent::Log`.
-    pub(crate) fn read_log(&self, attempt: AttemptRef, request: Request) {
+    /// Requests a program's log. The reply arrives as an `AttemptEvent::LiveLog`.
+    pub(crate) fn read_log(&self, attempt: AttemptRef, request: LogRequest) {
         self.submit(Command::Log { attempt, request });
     }
 
@@ -159,12 +159,6 @@ struct Program {
     rules: ExitRules,
 }
 
-/// A log that a queen asked for.
-struct Asked {
-    attempt: AttemptRef,
-    request: Request,
-}
-
 struct Client {
     context: Context,
     commands: mpsc::Receiver<Command>,
@@ -173,10 +167,11 @@ struct Client {
     sent_lease: Option<Deadlines>,
     connection: Option<Connection>,
     programs: BTreeMap<AttemptRef, Program>,
-    logs: BTreeMap<u64, Asked>,
-    next_log: u64,
+    /// The pending log requests, by their number in the keeper protocol.
+    log_reads: BTreeMap<u64, (AttemptRef, LogRequest)>,
+    next_log_read: u64,
     /// The beginning of the log of the attempt whose end comes next.
-    log_start: Option<Snapshot>,
+    log_start: Log,
     pings: Interval,
     unanswered_pings: u32,
 }
@@ -242,13 +237,12 @@ impl Client {
             }
             Command::Forget(attempts) => self.send(&KeeperRequest::Forget { attempts }),
             Command::Log { attempt, request } => {
-                let asked = Asked { attempt, request };
-                if self.connection.is_none() || self.logs.len() >= MAX_LOG_READS {
-                    self.reply(asked, None).await;
+                if self.connection.is_none() || self.log_reads.len() >= MAX_LOG_READS {
+                    self.emit(attempt, AttemptEvent::LiveLog { request, slice: None }).await;
                 } else {
-                    let number = self.next_log;
-                    self.next_log += 1;
-                    self.logs.insert(number, asked);
+                    let number = self.next_log_read;
+                    self.next_log_read += 1;
+                    self.log_reads.insert(number, (attempt, request));
                     self.send(&match request.offset {
                         Some(offset) => KeeperRequest::ReadLog { request: number, attempt, offset },
                         None => KeeperRequest::Log { request: number, attempt },
@@ -327,20 +321,13 @@ impl Client {
                 self.program_ended(attempt, &ExitReport { masked: Some(on_masked), ..ended }).await;
             }
             KeeperEvent::Log { request, text } => {
-                if let Some(asked) = self.logs.remove(&request) {
-                    let slice = text.map(|bytes| Slice { start: 0, total: bytes.len() as u64, bytes });
-                    self.reply(asked, slice).await;
-                }
+                self.reply(request, text.map(|bytes| Slice { start: 0, total: bytes.len() as u64, bytes })).await;
             }
-            KeeperEvent::LogSlice { request, slice } => {
-                if let Some(asked) = self.logs.remove(&request) {
-                    self.reply(asked, slice).await;
-                }
+            KeeperEvent::LogSlice { request, slice } => self.reply(request, slice).await,
+            KeeperEvent::LogCheckpoint { attempt, log } => {
+                self.emit(attempt, AttemptEvent::Checkpoint(log)).await;
             }
-            KeeperEvent::LogCheckpoint { attempt, snapshot } => {
-                self.emit(attempt, AttemptEvent::Checkpoint(snapshot)).await;
-            }
-            KeeperEvent::LogStart(snapshot) => self.log_start = Some(snapshot),
+            KeeperEvent::LogStart(log) => self.log_start = log,
             KeeperEvent::Pong
             | KeeperEvent::Rules { .. }
             | KeeperEvent::Level(_)
@@ -356,15 +343,16 @@ impl Client {
     }
 
     async fn ended(&mut self, attempt: AttemptRef, ended: &ExitReport, rules: &ExitRules) {
-        let (end, log) = end_of(ended, rules, self.context.result_bytes.bytes());
-        if let Some(start) = self.log_start.take() {
-            log.buffer().prepend(start);
-        }
-        self.emit(attempt, AttemptEvent::Ended { end, log: Some(log), masked: ended.masked.is_some() }).await;
+        let mut log = std::mem::take(&mut self.log_start);
+        let end = end_of(ended, rules, self.context.result_bytes.bytes(), &mut log);
+        self.emit(attempt, AttemptEvent::Ended { end, log, masked: ended.masked.is_some() }).await;
     }
 
-    async fn reply(&mut self, asked: Asked, slice: Option<Slice>) {
-        self.emit(asked.attempt, AttemptEvent::Log { request: asked.request, slice }).await;
+    /// Answers a pending log request.
+    async fn reply(&mut self, number: u64, slice: Option<Slice>) {
+        if let Some((attempt, request)) = self.log_reads.remove(&number) {
+            self.emit(attempt, AttemptEvent::LiveLog { request, slice }).await;
+        }
     }
 
     async fn emit(&mut self, attempt: AttemptRef, event: AttemptEvent) {
@@ -387,7 +375,7 @@ impl Client {
         if let Some(connection) = self.connection.take() {
             connection.kill().await;
         }
-        self.log_start = None;
+        self.log_start = Log::default();
         let programs = std::mem::take(&mut self.programs);
         tracing::warn!(programs = programs.len(), "the keeper exited; its attempts are interrupted");
         let left = programs.values().map(|program| Leftover { mark: program.mark, program: program.process });
@@ -396,8 +384,8 @@ impl Client {
             tracing::error!(%error, "interrupted attempts may still be running; retrying");
             tokio::time::sleep(PING_INTERVAL).await;
         }
-        for asked in std::mem::take(&mut self.logs).into_values() {
-            self.reply(asked, None).await;
+        for (attempt, request) in std::mem::take(&mut self.log_reads).into_values() {
+            self.emit(attempt, AttemptEvent::LiveLog { request, slice: None }).await;
         }
         for attempt in programs.into_keys() {
             let (exit, stopped) = (Exit::Unknown, Some(StopCause::Interrupted));

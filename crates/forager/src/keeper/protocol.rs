@@ -6,10 +6,9 @@ use std::path::PathBuf;
 use antfarm_protocol::AttemptRef;
 use serde::{Deserialize, Serialize};
 
-use crate::attempt::{Exit, ExitReport, ExitRules, Start, StartOptions, StopCause};
+use crate::attempt::{Exit, ExitReport, ExitRules, Log, Slice, Start, StartOptions, StopCause};
 use crate::config::OnMasked;
 use crate::keeper::Deadlines;
-use crate::logs::{Slice, Snapshot};
 use crate::process::ProcessMark;
 
 /// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
@@ -102,9 +101,9 @@ pub(crate) enum KeeperEvent {
     /// The answer to [`KeeperRequest::ReadLog`]; `None` if the attempt is not known. Needs level 2.
     LogSlice { request: u64, slice: Option<Slice> },
     /// The log of a running attempt. Needs level 2.
-    LogCheckpoint { attempt: AttemptRef, snapshot: Snapshot },
+    LogCheckpoint { attempt: AttemptRef, log: Log },
     /// The part of a long log before [`ExitReport::log`]. Directly precedes its `Ended`. Needs level 2.
-    LogStart(Snapshot),
+    LogStart(Log),
     /// The rules of a held attempt that has other than the default ones, sent before `Attached`. Needs level 2.
     Rules { attempt: AttemptRef, rules: ExitRules },
     /// Like `Ended`, with [`ExitReport::masked`]. Needs level 3.
@@ -274,6 +273,18 @@ mod tests {
             &[KeeperEvent::Level(2), KeeperEvent::Grace { attempt: attempt(), grace_ms: 12 }],
             &["03000000010602", "070000000107010203040c"],
         );
+    }
+
+    #[test]
+    fn log_messages_match_their_golden_bytes() {
+        let log = Log::from((b"abc".to_vec(), 2, 7));
+        let slice = Some(log.slice(None));
+        let events = [
+            KeeperEvent::LogCheckpoint { attempt: attempt(), log: log.clone() },
+            KeeperEvent::LogStart(log),
+            KeeperEvent::LogSlice { request: 13, slice },
+        ];
+        check(&events, &["0c000000010901020304036162630207", "08000000010a036162630207", "0800000001080d010901630a"]);
     }
 
     #[test]

@@ -274,11 +274,11 @@ impl Server {
                 }
             }
             KeeperRequest::Log { request, attempt } => {
-                let text = self.attempts.get(&attempt).map(|entry| entry.log.bytes());
+                let text = self.attempts.get(&attempt).map(|entry| entry.log.borrow().end());
                 self.send(&KeeperEvent::Log { request, text });
             }
             KeeperRequest::ReadLog { request, attempt, offset } => {
-                let slice = self.attempts.get(&attempt).map(|entry| entry.log.buffer().slice(Some(offset)));
+                let slice = self.attempts.get(&attempt).map(|entry| entry.log.borrow().slice(Some(offset)));
                 self.send(&KeeperEvent::LogSlice { request, slice });
             }
             KeeperRequest::Ping => {
@@ -300,7 +300,7 @@ impl Server {
             return;
         }
         let (entry, deadlines) = Attempt::new(&start, options.rules.clone(), grace, self.lease, self.env.monotonic());
-        let log = Arc::clone(&entry.log);
+        let log = entry.log.clone();
         self.attempts.insert(attempt, entry);
         if self.attempts.len() > MAX_ATTEMPTS {
             let reason = "its keeper holds too many attempts".to_owned();
@@ -318,7 +318,7 @@ impl Server {
         start: Start,
         options: StartOptions,
         grace: Span,
-        log: Arc<Log>,
+        log: watch::Sender<Log>,
         deadlines: watch::Receiver<StopSchedule>,
     ) {
         let (env, reports) = (self.env.clone(), self.reports.clone());

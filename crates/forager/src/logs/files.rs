@@ -12,7 +12,8 @@ use antfarm_protocol::AttemptRef;
 use antfarm_storage::{Disk, StorageError};
 
 use super::unsaved::Entry;
-use super::{Retention, Slice, Snapshot, Stage};
+use super::{Retention, Stage};
+use crate::attempt::{Log, Slice};
 
 /// Files count in whole blocks, which also bounds their number.
 pub(super) const BLOCK_BYTES: u64 = 4 << 10;
@@ -93,21 +94,20 @@ impl Files {
         let read = self.disk.read(&self.path(name));
         let bytes = read.inspect_err(|error| tracing::warn!(%error, "cannot read an attempt log")).ok()?;
         let head_len = name.head_len as usize;
-        let snapshot = Snapshot { omitted: if bytes.len() > head_len { name.omitted } else { 0 }, head_len, bytes };
-        (!snapshot.is_empty()).then(|| snapshot.slice(offset))
+        let omitted = if bytes.len() > head_len { name.omitted } else { 0 };
+        (!bytes.is_empty()).then(|| Log::from((bytes, head_len, omitted)).slice(offset))
     }
 
     pub(super) fn write(&mut self, entry: &Entry) -> Result<(), WriteError> {
-        let Snapshot { bytes, head_len, omitted } = &*entry.snapshot;
-        let (Ok(len), Ok(head_len)) = (bytes.len().try_into(), (*head_len).try_into()) else {
+        let (bytes, head_len, omitted) = entry.log.to_parts();
+        let (Ok(len), Ok(head_len)) = (bytes.len().try_into(), head_len.try_into()) else {
             return Err(WriteError::NoRoom);
         };
         let is_failure = entry.stage != Stage::Succeeded;
-        let name =
-            FileName { attempt: entry.attempt, saved_ms: entry.saved_ms, len, head_len, omitted: *omitted, is_failure };
+        let name = FileName { attempt: entry.attempt, saved_ms: entry.saved_ms, len, head_len, omitted, is_failure };
         self.make_room(&name)?;
         // The second try recreates a directory that somebody has deleted.
-        self.create(&name, bytes).or_else(|_| self.create(&name, bytes))?;
+        self.create(&name, &bytes).or_else(|_| self.create(&name, &bytes))?;
         self.insert(name);
         Ok(())
     }

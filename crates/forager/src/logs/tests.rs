@@ -1,10 +1,8 @@
-//! Tests of log offsets, retention and disk failures.
+//! Tests of log retention and disk failures.
 
 use antfarm_model::{Fence, GraphNo, NodeNo};
-use antfarm_protocol::LARGEST_LOG_BYTES;
 use antfarm_storage::{MemoryDisk, SystemDisk};
 
-use super::content::{HEAD_BYTES, TAIL_BYTES};
 use super::files::BLOCK_BYTES;
 use super::*;
 
@@ -14,16 +12,11 @@ fn attempt(fence: u64) -> AttemptRef {
     AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(fence) }
 }
 
-fn buffer(bytes: &[u8]) -> Buffer {
-    let mut buffer = Buffer::default();
-    bytes.chunks(10_007).for_each(|piece| buffer.push(piece));
-    buffer
-}
-
 /// The log of attempt `fence`, saved at that millisecond.
 fn entry(fence: u64, stage: Stage) -> Entry {
-    let snapshot = Arc::new(buffer(fence.to_string().as_bytes()).snapshot(0));
-    Entry { attempt: attempt(fence), snapshot, stage, saved_ms: fence }
+    let mut log = Log::default();
+    log.push(fence.to_string().as_bytes());
+    Entry { attempt: attempt(fence), log: Arc::new(log), stage, saved_ms: fence }
 }
 
 fn open(disk: &MemoryDisk, retention: Retention) -> Files {
@@ -34,52 +27,6 @@ fn open(disk: &MemoryDisk, retention: Retention) -> Files {
 
 fn stored(files: &Files, now_ms: u64) -> Vec<u64> {
     (0..200).filter(|fence| files.read(&attempt(*fence), Some(0), now_ms).is_some()).collect()
-}
-
-/// Reads chunks as a client does, and marks omissions.
-fn read_all(slice: impl Fn(u64) -> Slice) -> String {
-    let (mut text, mut offset) = (String::new(), 0);
-    loop {
-        let chunk = slice(offset).into_chunk(0, offset, false);
-        text.extend((chunk.omitted > 0).then(|| format!("<{}>", chunk.omitted)));
-        text.push_str(&chunk.text);
-        offset = chunk.next;
-        if !chunk.more {
-            return text;
-        }
-    }
-}
-
-#[test]
-fn a_long_log_keeps_its_beginning_and_its_end_and_counts_the_rest() {
-    let text: String = (0..200_000).flat_map(|number: u32| [number.to_string(), "\n".to_owned()]).collect();
-    let whole = HEAD_BYTES + TAIL_BYTES;
-    for len in [0, 1, LARGEST_LOG_BYTES, LARGEST_LOG_BYTES + 1, HEAD_BYTES + 1, whole, whole + 1, text.len()] {
-        let text = &text[..len];
-        let expected = match len.saturating_sub(whole) {
-            0 => text.to_owned(),
-            omitted => format!("{}<{omitted}>{}", &text[..HEAD_BYTES], &text[len - TAIL_BYTES..]),
-        };
-        let (log, last) = (buffer(text.as_bytes()), &text.as_bytes()[len.saturating_sub(LARGEST_LOG_BYTES)..]);
-        assert!(read_all(|offset| log.slice(Some(offset))) == expected, "{len} bytes");
-        assert!(log.slice(None).bytes == last, "{len} bytes");
-        assert!(log.slice(Some(u64::MAX)).bytes.is_empty());
-        // The keeper sends the last slice separately.
-        let mut joined = buffer(last);
-        joined.prepend(log.snapshot(last.len()));
-        let joined = joined.snapshot(0);
-        assert!(read_all(|offset| joined.slice(Some(offset))) == expected, "{len} bytes");
-    }
-}
-
-#[test]
-fn a_character_is_never_split_between_chunks() {
-    let text = "€".repeat(LARGEST_LOG_BYTES);
-    let log = buffer(text.as_bytes());
-    assert!(read_all(|offset| log.slice(Some(offset))) == text);
-    let unfinished = |running| buffer(b"a\xe2\x82").slice(Some(0)).into_chunk(0, 0, running);
-    assert_eq!((unfinished(true).text.as_str(), unfinished(true).next, unfinished(true).more), ("a", 1, false));
-    assert_eq!((unfinished(false).text.as_str(), unfinished(false).next), ("a\u{fffd}", 3));
 }
 
 #[test]

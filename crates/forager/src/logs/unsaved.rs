@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use antfarm_protocol::AttemptRef;
 
-use super::{Snapshot, Stage};
+use super::Stage;
+use crate::attempt::Log;
 
 pub(super) const MAX_ENTRIES: usize = 4_096;
 const MAX_BYTES: usize = 64 << 20;
@@ -13,7 +14,7 @@ const MAX_BYTES: usize = 64 << 20;
 #[derive(Clone)]
 pub(super) struct Entry {
     pub(super) attempt: AttemptRef,
-    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) log: Arc<Log>,
     pub(super) stage: Stage,
     /// Wall time.
     pub(super) saved_ms: u64,
@@ -33,24 +34,24 @@ impl Unsaved {
         if let Some(at) = self.entries.iter().position(|(earlier, _)| earlier.attempt == entry.attempt) {
             self.remove(at);
         }
-        self.bytes += entry.snapshot.bytes.len();
+        self.bytes += entry.log.kept_bytes();
         self.entries.push_back((entry, false));
         while self.entries.len() > MAX_ENTRIES || self.bytes > MAX_BYTES {
             self.remove(self.entries.iter().position(|(entry, _)| entry.stage == Stage::Succeeded).unwrap_or(0));
         }
     }
 
-    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Snapshot> {
-        self.entries.iter().find(|(entry, _)| entry.attempt == *attempt).map(|(entry, _)| &*entry.snapshot)
+    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Log> {
+        self.entries.iter().find(|(entry, _)| entry.attempt == *attempt).map(|(entry, _)| &*entry.log)
     }
 
     pub(super) fn unwritten(&self) -> Vec<Entry> {
         self.entries.iter().filter(|(_, has_failed)| !has_failed).map(|(entry, _)| entry.clone()).collect()
     }
 
-    /// Records the result of a write, unless a newer snapshot has replaced the entry. A failed write is not repeated.
+    /// Records the result of a write, unless a newer log has replaced the entry. A failed write is not repeated.
     pub(super) fn settle(&mut self, entry: &Entry, is_written: bool) {
-        let Some(at) = self.entries.iter().position(|(other, _)| Arc::ptr_eq(&other.snapshot, &entry.snapshot)) else {
+        let Some(at) = self.entries.iter().position(|(other, _)| Arc::ptr_eq(&other.log, &entry.log)) else {
             return;
         };
         if is_written {
@@ -72,7 +73,7 @@ impl Unsaved {
 
     fn remove(&mut self, at: usize) {
         let Some((entry, was_settled)) = self.entries.remove(at) else { return };
-        self.bytes -= entry.snapshot.bytes.len();
+        self.bytes -= entry.log.kept_bytes();
         self.settled.extend((entry.stage == Stage::Failed && !was_settled).then_some(entry.attempt));
     }
 }

@@ -130,7 +130,7 @@ impl RunningAttempt<'_> {
         match self.harness.next().await {
             AttemptEvent::Process(process) => process.id,
             other @ (AttemptEvent::Ended { .. }
-            | AttemptEvent::Log { .. }
+            | AttemptEvent::LiveLog { .. }
             | AttemptEvent::StoredLog { .. }
             | AttemptEvent::Checkpoint(_)) => panic!("it should run: {other:?}"),
         }
@@ -140,7 +140,7 @@ impl RunningAttempt<'_> {
     pub(crate) async fn end(&mut self) -> (End, String) {
         loop {
             if let AttemptEvent::Ended { end, log, .. } = self.harness.next().await {
-                return (end, log.map_or_else(String::new, |log| String::from_utf8_lossy(&log.bytes()).into_owned()));
+                return (end, String::from_utf8_lossy(&log.end()).into_owned());
             }
         }
     }

@@ -1,6 +1,5 @@
 //! The keeper's record of an attempt that is running, or has ended and is not acknowledged yet.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::Span;
@@ -23,7 +22,8 @@ pub(super) struct Attempt {
     /// When the keeper received the attempt, on the monotonic clock.
     pub(super) received_at: Duration,
     pub(super) program: Option<ProcessMark>,
-    pub(super) log: Arc<Log>,
+    /// Shared with the task that reads the program's pipes.
+    pub(super) log: watch::Sender<Log>,
     pub(super) checkpoint: Checkpoint,
     pub(super) ended: Option<ExitReport>,
     schedule: watch::Sender<StopSchedule>,
@@ -76,7 +76,7 @@ impl Attempt {
                 rules,
                 received_at,
                 program: None,
-                log: Arc::default(),
+                log: watch::Sender::default(),
                 checkpoint: Checkpoint::new(received_at),
                 ended: None,
                 schedule,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::FeatureLevel;
-use antfarm_protocol::{AttemptRef, LARGEST_LOG_BYTES};
+use antfarm_protocol::AttemptRef;
 
 use super::attempt::Attempt;
 use crate::keeper::protocol::KeeperEvent;
@@ -30,13 +30,13 @@ impl Checkpoint {
 impl Attempt {
     /// A checkpoint, if one is due and the log has grown.
     pub(super) fn take_checkpoint(&mut self, attempt: AttemptRef, now: Duration) -> Option<KeeperEvent> {
-        let log = self.log.buffer();
+        let log = self.log.borrow();
         if !self.is_running() || now < self.checkpoint.next_at || log.total() == self.checkpoint.total {
             return None;
         }
         let pause = Duration::from_secs((log.kept_bytes() / CHECKPOINT_BYTES_PER_SECOND) as u64);
         self.checkpoint = Checkpoint { total: log.total(), next_at: now + pause.max(CHECKPOINT_INTERVAL) };
-        Some(KeeperEvent::LogCheckpoint { attempt, snapshot: log.snapshot(0) })
+        Some(KeeperEvent::LogCheckpoint { attempt, log: log.clone() })
     }
 
     /// The messages that report the attempt's end. Empty while it is running.
@@ -45,9 +45,8 @@ impl Attempt {
         attempt: AttemptRef,
         level: FeatureLevel,
     ) -> impl Iterator<Item = KeeperEvent> + use<> {
-        let log = self.log.buffer();
-        let has_start = !self.is_running() && level >= FeatureLevel::V2 && log.kept_bytes() > LARGEST_LOG_BYTES;
-        let start = has_start.then(|| KeeperEvent::LogStart(log.snapshot(LARGEST_LOG_BYTES)));
+        let has_start = !self.is_running() && level >= FeatureLevel::V2;
+        let start = has_start.then(|| self.log.borrow().before_end()).flatten().map(KeeperEvent::LogStart);
         let end = self.ended.clone().map(|ended| match ended.masked {
             Some(on_masked) if level >= FeatureLevel::V3 => KeeperEvent::EndedMasked { attempt, ended, on_masked },
             Some(_) | None => KeeperEvent::Ended { attempt, ended },

@@ -64,7 +64,7 @@ pub(super) struct Context {
     /// The mark for the sentry's environment. Only a sentry with the same mark may be reused.
     pub(super) mark: SentryMark,
     pub(super) reports: mpsc::Sender<(AttemptRef, Report)>,
-    pub(super) log: Arc<Log>,
+    pub(super) log: watch::Sender<Log>,
     pub(super) deadlines: watch::Receiver<StopSchedule>,
     pub(super) options: StartOptions,
 }
@@ -168,7 +168,7 @@ async fn run(start: Start, context: Context, folder: &Path, sentry: Option<Sentr
     let stopped = stopped || (was_due && exit == Exit::Signal(SIGKILL));
     let end = if exit == Exit::Code(0) { StreamEnd::Complete } else { StreamEnd::MaybeCut };
     let Captured { bytes: output, too_large, masked } = output.finish(end);
-    let (masked, log) = (masked.then_some(context.options.on_masked), context.log.bytes());
+    let (masked, log) = (masked.then_some(context.options.on_masked), context.log.borrow().end());
     (ExitReport { exit, stopped: stopped.then(|| schedule.cause()), output, too_large, log, masked }, reusable)
 }
 

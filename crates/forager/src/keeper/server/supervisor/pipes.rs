@@ -6,6 +6,7 @@ use std::os::fd::OwnedFd;
 use antfarm_model::OutputFormat;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
+use tokio::sync::watch;
 
 use super::mask::{Masker, Secrets, StreamEnd};
 use crate::attempt::Log;
@@ -38,7 +39,7 @@ impl Pipes {
     }
 
     /// Reads to the end, also beyond the limits, so that a full pipe does not block the program.
-    pub(super) async fn read(self, secrets: &Secrets, output: &mut Output<'_>, log: &Log) {
+    pub(super) async fn read(self, secrets: &Secrets, output: &mut Output<'_>, log: &watch::Sender<Log>) {
         let stdout = async {
             if let Some(stdout) = self.stdout {
                 read(stdout, |bytes| output.push(bytes)).await;
@@ -46,8 +47,9 @@ impl Pipes {
         };
         let stderr = async {
             let mut masker = Masker::new(secrets);
-            read(self.stderr, |bytes| log.push(&masker.push(bytes))).await;
-            log.push(&masker.finish(StreamEnd::MaybeCut));
+            let append = |masked: &[u8]| log.send_modify(|log| log.push(masked));
+            read(self.stderr, |bytes| append(&masker.push(bytes))).await;
+            append(&masker.finish(StreamEnd::MaybeCut));
         };
         tokio::join!(stdout, stderr);
     }
@@ -90,11 +92,7 @@ impl<'a> Output<'a> {
             self.bytes.clear();
             self.keep(&json);
         }
-        Captured {
-            bytes: if self.too_large { self.tail.bytes() } else { self.bytes },
-            too_large: self.too_large,
-            masked,
-        }
+        Captured { bytes: if self.too_large { self.tail.end() } else { self.bytes }, too_large: self.too_large, masked }
     }
 
     fn push(&mut self, bytes: &[u8]) {

@@ -1,0 +1,54 @@
+//! Tests of log offsets and chunks.
+
+use super::*;
+
+fn log_of(bytes: &[u8]) -> Log {
+    let mut log = Log::default();
+    bytes.chunks(10_007).for_each(|piece| log.push(piece));
+    log
+}
+
+/// Reads chunks as a client does, and marks omissions.
+fn read_all(slice: impl Fn(u64) -> Slice) -> String {
+    let (mut text, mut offset) = (String::new(), 0);
+    loop {
+        let chunk = slice(offset).into_chunk(0, offset, false);
+        text.extend((chunk.omitted > 0).then(|| format!("<{}>", chunk.omitted)));
+        text.push_str(&chunk.text);
+        offset = chunk.next;
+        if !chunk.more {
+            return text;
+        }
+    }
+}
+
+#[test]
+fn a_long_log_keeps_its_beginning_and_its_end_and_counts_the_rest() {
+    let text: String = (0..200_000).flat_map(|number: u32| [number.to_string(), "\n".to_owned()]).collect();
+    let whole = HEAD_BYTES + TAIL_BYTES;
+    for len in [0, 1, LARGEST_LOG_BYTES, LARGEST_LOG_BYTES + 1, HEAD_BYTES + 1, whole, whole + 1, text.len()] {
+        let text = &text[..len];
+        let expected = match len.saturating_sub(whole) {
+            0 => text.to_owned(),
+            omitted => format!("{}<{omitted}>{}", &text[..HEAD_BYTES], &text[len - TAIL_BYTES..]),
+        };
+        let (log, last) = (log_of(text.as_bytes()), &text.as_bytes()[len.saturating_sub(LARGEST_LOG_BYTES)..]);
+        assert!(read_all(|offset| log.slice(Some(offset))) == expected, "{len} bytes");
+        assert!(log.slice(None).bytes == last, "{len} bytes");
+        assert!(log.slice(Some(u64::MAX)).bytes.is_empty());
+        // The keeper sends the last slice separately.
+        let mut joined = Log::from(log.before_end().unwrap_or_default().to_parts());
+        joined.push(&log.end());
+        assert!(read_all(|offset| joined.slice(Some(offset))) == expected, "{len} bytes");
+    }
+}
+
+#[test]
+fn a_character_is_never_split_between_chunks() {
+    let text = "€".repeat(LARGEST_LOG_BYTES);
+    let log = log_of(text.as_bytes());
+    assert!(read_all(|offset| log.slice(Some(offset))) == text);
+    let unfinished = |running| log_of(b"a\xe2\x82").slice(Some(0)).into_chunk(0, 0, running);
+    assert_eq!((unfinished(true).text.as_str(), unfinished(true).next, unfinished(true).more), ("a", 1, false));
+    assert_eq!((unfinished(false).text.as_str(), unfinished(false).next), ("a\u{fffd}", 3));
+}

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{FeatureLevel, Limits};
+use antfarm_model::Limits;
 use antfarm_storage::{DataFolderLock, Disk};
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -22,6 +22,7 @@ use crate::executor::{self, Tools};
 use crate::history::History;
 use crate::host::Host;
 use crate::keeper::{self, Deadlines, KeeperClient, Suspension};
+use crate::keeper_level::KeeperLevel;
 use crate::logs::LogStore;
 use crate::process::open_files;
 use crate::recovery::{recover, unjournaled};
@@ -128,7 +129,7 @@ impl Forager {
             open_files::fit_slots(&mut config, keeper.id());
         }
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
-        let level = found.as_ref().map_or(FeatureLevel::LATEST, |found| found.inventory.level);
+        let level = found.as_ref().map_or(KeeperLevel::LATEST, |found| found.inventory.level);
         let graces = found.as_ref().map(|found| found.inventory.graces.clone()).unwrap_or_default();
         let keeper = KeeperClient::open(keeper_context, found);
         for attempt in unjournaled {
@@ -153,7 +154,7 @@ impl Forager {
             frame_bytes: limits.frame_bytes as usize,
             next: AtomicU64::new(0),
             retry_now: Notify::new(),
-            level,
+            level: level.protocol_level(),
             goodbye: std::sync::OnceLock::new(),
             labels: session::announce(&config.labels),
             reachability: std::sync::Mutex::default(),

@@ -28,6 +28,7 @@ mod history;
 mod host;
 mod journal;
 mod keeper;
+mod keeper_level;
 mod logs;
 mod process;
 mod recovery;

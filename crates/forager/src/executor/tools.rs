@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, Manifest, Name};
+use antfarm_model::{Manifest, Name};
 
 use crate::config::{BUILT_IN, ForagerConfig, ForagerOptions, OnMasked, ProgramOptions};
 use crate::executor::built_in::BuiltIn;
+use crate::keeper_level::KeeperLevel;
 
 /// A tool that this forager can run.
 #[derive(Debug, Clone)]
@@ -26,16 +27,13 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// The keeper protocol level that the program needs. The forager alone handles `argv` and `env`.
-    fn keeper_level(&self) -> FeatureLevel {
-        let Self::Configured { options, .. } = self else { return FeatureLevel::V2 };
-        if options.on_masked == OnMasked::Fail {
-            return FeatureLevel::V3;
-        }
+    /// Whether a keeper of this level can run the program. The forager alone handles `argv` and `env`.
+    fn is_supported_by(&self, keeper: KeeperLevel) -> bool {
+        let Self::Configured { options, .. } = self else { return keeper.supports_options(OnMasked::Warn) };
         let mut rest = options.clone();
         rest.argv.clear();
         rest.env.clear();
-        if rest == ProgramOptions::default() { FeatureLevel::V1 } else { FeatureLevel::V2 }
+        rest == ProgramOptions::default() || keeper.supports_options(options.on_masked)
     }
 }
 
@@ -45,7 +43,7 @@ pub(crate) struct Tools(BTreeMap<Name, Tool>);
 
 impl Tools {
     /// Builds the tools of a validated configuration, omitting those that need a higher keeper level.
-    pub(crate) fn of(config: &ForagerConfig, options: &ForagerOptions, keeper: FeatureLevel) -> Self {
+    pub(crate) fn of(config: &ForagerConfig, options: &ForagerOptions, keeper: KeeperLevel) -> Self {
         let built_in = BUILT_IN.iter().filter(|_| config.builtin_tools);
         let built_in = built_in.filter_map(|name| Some((Name::new(name).ok()?, Tool::BuiltIn(BuiltIn::named(name)?))));
         let configured = config.tools.iter().map(|(name, program)| {
@@ -55,7 +53,7 @@ impl Tools {
         let shell =
             options.allow_shell.then(|| (Manifest::shell().name, Program::Shell { cwd: options.shell_cwd.clone() }));
         let programs = configured.chain(shell).filter_map(|(name, program)| {
-            if program.keeper_level() > keeper {
+            if !program.is_supported_by(keeper) {
                 tracing::warn!(tool = %name, "the keeper is too old for this tool; restart the forager while idle to offer it");
                 return None;
             }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{FeatureLevel, Span};
+use antfarm_model::Span;
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
@@ -270,15 +270,14 @@ impl Client {
         let Some(connection) = &mut self.connection else { return };
         let request = if options != StartOptions::default() {
             let (grace_ms, on_masked) = (grace.0, options.on_masked);
-            let needed = if on_masked == OnMasked::Fail { FeatureLevel::V3 } else { FeatureLevel::V2 };
-            if connection.inventory.level < needed {
+            if !connection.inventory.level.supports_options(on_masked) {
                 return self.not_started(attempt, "the keeper is too old for this tool".to_owned()).await;
             }
             match on_masked {
                 OnMasked::Warn => KeeperRequest::StartWithOptions { start, grace_ms, options },
                 OnMasked::Fail => KeeperRequest::StartWithMasking { start, grace_ms, options, on_masked },
             }
-        } else if grace > Span(0) && connection.inventory.level >= FeatureLevel::V2 {
+        } else if grace > Span(0) && connection.inventory.level.supports_grace() {
             KeeperRequest::StartWithGrace { start, grace_ms: grace.0 }
         } else {
             KeeperRequest::Start(start)

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::attempt::{Exit, ExitReport, ExitRules, Log, Slice, Start, StartOptions, StopCause};
 use crate::config::OnMasked;
 use crate::keeper::Deadlines;
+use crate::keeper_level::KeeperLevel;
 use crate::process::ProcessMark;
 
 /// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
@@ -95,7 +96,7 @@ pub(crate) enum KeeperEvent {
     /// The answer to `Ping`.
     Pong,
     /// The negotiated level, sent first. Needs level 2.
-    Level(u16),
+    Level(KeeperLevel),
     /// The disconnect grace of a held attempt, sent before `Attached`. Needs level 2.
     Grace { attempt: AttemptRef, grace_ms: u64 },
     /// The answer to [`KeeperRequest::ReadLog`]; `None` if the attempt is not known. Needs level 2.
@@ -270,7 +271,10 @@ mod tests {
         );
         check(&[KeeperEvent::Rules { attempt: attempt(), rules: rules() }], &[golden::RULES]);
         check(
-            &[KeeperEvent::Level(2), KeeperEvent::Grace { attempt: attempt(), grace_ms: 12 }],
+            &[
+                KeeperEvent::Level(KeeperLevel::negotiate(Some("2"))),
+                KeeperEvent::Grace { attempt: attempt(), grace_ms: 12 },
+            ],
             &["03000000010602", "070000000107010203040c"],
         );
     }

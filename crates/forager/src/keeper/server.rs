@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::{Env, Stream};
-use antfarm_model::{FeatureLevel, Span};
-use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, negotiate_level};
+use antfarm_model::Span;
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
 use futures_util::future::BoxFuture;
 use rustix::process::{getpid, set_child_subreaper, setsid};
@@ -29,6 +29,7 @@ use crate::keeper::command::SentryMark;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::simulated::ProgramSimulator;
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperError, Suspension, WORK_DIR, reusable_sentry_mark};
+use crate::keeper_level::KeeperLevel;
 use crate::process::{PinnedProcess, ProcessMark, open_files};
 use attempt::{Attempt, StopSchedule};
 use exit_batch::ExitBatch;
@@ -131,7 +132,7 @@ struct Server {
     reports_in: mpsc::Receiver<(AttemptRef, Report)>,
     forager: Option<Channel<KeeperRequest>>,
     /// The protocol level of the attached forager.
-    level: FeatureLevel,
+    level: KeeperLevel,
     suspension: Suspension,
     /// When the keeper became idle, on the monotonic clock.
     idle_since: Option<Duration>,
@@ -162,7 +163,7 @@ impl Server {
             reports,
             reports_in,
             forager: None,
-            level: FeatureLevel::V1,
+            level: KeeperLevel::FIRST,
             idle_since: None,
             is_shutting_down: false,
         }
@@ -228,9 +229,9 @@ impl Server {
     /// Replaces the attached forager, and sends the new one all attempts. The old one's unread messages are discarded.
     fn attach(&mut self, mut forager: Channel<KeeperRequest>, mut environment: Environment) {
         let offer = environment.pop_if(|(name, _)| name.as_c_str() == LEVEL_VARIABLE);
-        let level = negotiate_level(FeatureLevel::LATEST, offer.as_ref().and_then(|(_, value)| value.to_str().ok()));
-        if level >= FeatureLevel::V2 {
-            send(&mut forager, &KeeperEvent::Level(level.0));
+        let level = KeeperLevel::negotiate(offer.as_ref().and_then(|(_, value)| value.to_str().ok()));
+        if level.has_extended_inventory() {
+            send(&mut forager, &KeeperEvent::Level(level));
             for (attempt, entry) in self.attempts.iter().filter(|(_, entry)| entry.grace > Span(0)) {
                 send(&mut forager, &KeeperEvent::Grace { attempt: *attempt, grace_ms: entry.grace.0 });
             }
@@ -328,7 +329,7 @@ impl Server {
                 let (environment, sentries) = (Arc::clone(&self.environment), self.sentries.clone());
                 let mark = match start.guarded {
                     false => SentryMark::Unguarded(*mark),
-                    true if grace == Span(0) && self.level >= FeatureLevel::V2 => SentryMark::Lease(*mark),
+                    true if grace == Span(0) && self.level.shares_guarded_sentries() => SentryMark::Lease(*mark),
                     true => SentryMark::Attempt(start.mark),
                 };
                 let idle_sentries = self.idle_sentries.clone();
@@ -387,7 +388,7 @@ impl Server {
     }
 
     fn send_checkpoints(&mut self) {
-        let Some(forager) = self.forager.as_mut().filter(|_| self.level >= FeatureLevel::V2) else { return };
+        let Some(forager) = self.forager.as_mut().filter(|_| self.level.sends_whole_logs()) else { return };
         let now = self.env.monotonic();
         for event in self.attempts.iter_mut().filter_map(|(attempt, entry)| entry.take_checkpoint(*attempt, now)) {
             send(forager, &event);

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use antfarm_env::{ByteStream, Env};
-use antfarm_model::{FeatureLevel, Span};
+use antfarm_model::Span;
 use antfarm_protocol::AttemptRef;
 use tokio::net::UnixStream;
 use tokio::process::Child;
@@ -20,6 +20,7 @@ use crate::keeper::address::{Address, create_private_dir};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, HeldAttempt, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
+use crate::keeper_level::KeeperLevel;
 use crate::process;
 
 /// The name of the keeper's log file.
@@ -48,7 +49,7 @@ pub(crate) struct Connection {
 /// What a keeper reports when a forager attaches.
 #[derive(Debug)]
 pub(crate) struct Inventory {
-    pub(crate) level: FeatureLevel,
+    pub(crate) level: KeeperLevel,
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
     pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
     /// The keeper's attempts at the time of attaching.
@@ -59,7 +60,7 @@ pub(crate) struct Inventory {
 
 impl Inventory {
     const EMPTY: Self = Self {
-        level: FeatureLevel::V1,
+        level: KeeperLevel::FIRST,
         graces: BTreeMap::new(),
         rules: BTreeMap::new(),
         held: Vec::new(),
@@ -132,7 +133,7 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
 
 /// Stops an idle keeper of an older version. A busy one stays, and limits the forager to its level.
 async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
-    if connection.inventory.level < FeatureLevel::LATEST {
+    if connection.inventory.level.is_outdated() {
         if connection.inventory.held.is_empty() {
             connection.kill().await;
             return None;
@@ -245,7 +246,7 @@ fn send_attach(
     stream: impl ByteStream,
     mut environment: Environment,
 ) -> Result<Channel<KeeperEvent>, KeeperError> {
-    environment.extend(CString::new(FeatureLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
+    environment.extend(CString::new(KeeperLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
     let mut channel = Channel::open(env, stream);
     match channel.send(&KeeperRequest::Attach { environment }) {
         Ok(()) => Ok(channel),
@@ -262,7 +263,7 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
     loop {
         match channel.next().await? {
             KeeperEvent::Holding(held) => inventory.held.push(held),
-            KeeperEvent::Level(level) => inventory.level = FeatureLevel(level),
+            KeeperEvent::Level(level) => inventory.level = level,
             KeeperEvent::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
             KeeperEvent::Rules { attempt, rules } => drop(inventory.rules.insert(attempt, rules)),
             KeeperEvent::Attached { lease } => return Some(Inventory { lease, ..inventory }),

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use antfarm_model::FeatureLevel;
 use antfarm_protocol::AttemptRef;
 
 use super::attempt::Attempt;
 use crate::keeper::protocol::KeeperEvent;
+use crate::keeper_level::KeeperLevel;
 
 /// The shortest time before a checkpoint, and between two.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
@@ -43,12 +43,12 @@ impl Attempt {
     pub(super) fn exit_events(
         &self,
         attempt: AttemptRef,
-        level: FeatureLevel,
+        level: KeeperLevel,
     ) -> impl Iterator<Item = KeeperEvent> + use<> {
-        let has_start = !self.is_running() && level >= FeatureLevel::V2;
+        let has_start = !self.is_running() && level.sends_whole_logs();
         let start = has_start.then(|| self.log.borrow().before_end()).flatten().map(KeeperEvent::LogStart);
         let end = self.ended.clone().map(|ended| match ended.masked {
-            Some(on_masked) if level >= FeatureLevel::V3 => KeeperEvent::EndedMasked { attempt, ended, on_masked },
+            Some(on_masked) if level.reports_masking() => KeeperEvent::EndedMasked { attempt, ended, on_masked },
             Some(_) | None => KeeperEvent::Ended { attempt, ended },
         });
         start.into_iter().chain(end)

@@ -1,0 +1,88 @@
+//! The level of the protocol between a forager and its keeper, and what each level supports.
+
+use std::fmt;
+
+use antfarm_model::FeatureLevel;
+use serde::{Deserialize, Serialize};
+
+use crate::config::OnMasked;
+
+/// A version of the keeper protocol. A keeper outlives an upgrade of its forager, so the two use the lower of theirs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeeperLevel(u16);
+
+impl KeeperLevel {
+    /// The level of 0.1.0, which neither offers nor announces one.
+    pub(crate) const FIRST: Self = Self(1);
+    pub(crate) const LATEST: Self = Self(3);
+
+    /// The level to use with a forager that made this offer. A missing or invalid one means the first level.
+    pub(crate) fn negotiate(offer: Option<&str>) -> Self {
+        offer.and_then(|text| text.parse().ok()).map_or(Self::FIRST, |offer: u16| Self(offer.clamp(1, Self::LATEST.0)))
+    }
+
+    pub(crate) fn is_outdated(self) -> bool {
+        self.0 < Self::LATEST.0
+    }
+
+    /// Whether the keeper sends its level, and the graces and exit rules of its attempts, to a forager that attaches.
+    pub(crate) fn has_extended_inventory(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Whether a guarded program may outlive the lease by a disconnect grace.
+    pub(crate) fn supports_grace(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Whether guarded attempts may share a sentry. An older forager finds a sentry only by its attempt's mark.
+    pub(crate) fn shares_guarded_sentries(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Whether the keeper sends checkpoints, and more of a log than its last 64 KiB.
+    pub(crate) fn sends_whole_logs(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Whether the keeper reports that masking changed a program's output.
+    pub(crate) fn reports_masking(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Whether the keeper can start a program with other than the default options, one of which is `on_masked`.
+    pub(crate) fn supports_options(self, on_masked: OnMasked) -> bool {
+        match on_masked {
+            OnMasked::Warn => self.0 >= 2,
+            OnMasked::Fail => self.reports_masking(),
+        }
+    }
+
+    /// The highest level that a forager with this keeper may offer the queens.
+    pub(crate) fn protocol_level(self) -> FeatureLevel {
+        if self.is_outdated() { FeatureLevel(self.0) } else { FeatureLevel::LATEST }
+    }
+}
+
+impl fmt::Display for KeeperLevel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn negotiation_picks_the_lower_level_and_the_first_without_a_valid_offer() {
+        let offers = [None, Some("x"), Some("0"), Some("2"), Some("3"), Some("9")];
+        assert_eq!(offers.map(|offer| KeeperLevel::negotiate(offer).0), [1, 1, 1, 2, 3, 3]);
+    }
+
+    #[test]
+    fn options_need_level_2_and_failing_on_a_masked_result_level_3() {
+        let supported = |on_masked| [1, 2, 3].map(|level| KeeperLevel(level).supports_options(on_masked));
+        assert_eq!([OnMasked::Warn, OnMasked::Fail].map(supported), [[false, true, true], [false, false, true]]);
+    }
+}

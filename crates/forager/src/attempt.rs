@@ -13,7 +13,7 @@ use antfarm_protocol::{AttemptRef, Outcome};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
-pub(crate) use exit::{end_of, failure};
+pub(crate) use exit::{failure, interpret_exit};
 pub(crate) use log::{Log, LogRequest, Slice};
 pub(crate) use program::{Exit, ExitReport, ExitRules, SIGKILL, Start, StartOptions};
 

@@ -42,7 +42,7 @@ impl ClusterIdentity {
             return self.uid == other.uid;
         }
         let always_had_uid = other.uid.is_some() && other.uid_from_bootstrap;
-        other.may_be_named(self.name.as_ref()) && (self.uid_from_bootstrap || !always_had_uid)
+        other.matches_name(self.name.as_ref()) && (self.uid_from_bootstrap || !always_had_uid)
     }
 
     /// Returns the restore base of `other` if it was restored from a backup of this cluster or of a common ancestor.
@@ -50,7 +50,7 @@ impl ClusterIdentity {
     /// A restore keeps the first half of the unique id. It is zero if the backup had no id; the name then decides.
     pub(crate) fn restored_as(&self, other: &Self) -> Option<u64> {
         let families = self.family().zip(other.family());
-        let is_related = other.may_be_named(self.name.as_ref()) && families.is_none_or(|(ours, theirs)| ours == theirs);
+        let is_related = other.matches_name(self.name.as_ref()) && families.is_none_or(|(ours, theirs)| ours == theirs);
         other.restore_base.filter(|_| is_related)
     }
 
@@ -59,7 +59,7 @@ impl ClusterIdentity {
         uid.get(..uid.len() / 2).filter(|family| family.bytes().any(|digit| digit != b'0'))
     }
 
-    pub(crate) fn may_be_named(&self, name: Option<&Name>) -> bool {
+    pub(crate) fn matches_name(&self, name: Option<&Name>) -> bool {
         self.name.as_ref().zip(name).is_none_or(|(own, name)| own == name)
     }
 

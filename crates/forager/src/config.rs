@@ -226,12 +226,12 @@ impl ForagerConfig {
         toml::from_str(text).map_err(|error| ConfigError::Toml(error.to_string()))
     }
 
-    /// Resolves relative paths against `folder`: `data_dir`, and programs that contain a slash.
+    /// Resolves relative paths against `dir`: `data_dir`, and programs that contain a slash.
     #[must_use]
-    pub fn resolved_in(mut self, folder: &Path) -> Self {
-        self.data_dir = folder.join(&self.data_dir);
+    pub fn resolved_in(mut self, dir: &Path) -> Self {
+        self.data_dir = dir.join(&self.data_dir);
         for tool in self.tools.values_mut() {
-            tool.resolve(folder);
+            tool.resolve(dir);
         }
         self
     }

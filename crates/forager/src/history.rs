@@ -81,14 +81,14 @@ impl History {
         let (attempts, irrevocable, others, unwritten) = Default::default();
         let mut history =
             Self { file, attempts, irrevocable, others, incarnation: None, unwritten, must_sync: false, live_bytes: 0 };
-        let mut is_whole = !records.is_empty();
+        let mut is_intact = !records.is_empty();
         for record in records {
             let changes: Option<Vec<Change>> = serde_json::from_slice(&record).ok();
-            is_whole &= changes.is_some();
+            is_intact &= changes.is_some();
             changes.into_iter().flatten().for_each(|change| history.apply(change));
         }
         // Another registration in the journal means that a version without a history has run meanwhile.
-        if !is_whole || history.incarnation != incarnation {
+        if !is_intact || history.incarnation != incarnation {
             history.apply(Change::Since { irrevocable: now, others: now });
             history.incarnation = incarnation;
         }
@@ -111,8 +111,8 @@ impl History {
             }
         }
         for (&attempt, open) in &journaled.open {
-            let nameless = PastAttempt { attempt, effects: open.effects, start: None, end: None };
-            self.attempts.entry((attempt.fence, attempt)).or_insert(nameless);
+            let without_details = PastAttempt { attempt, effects: open.effects, start: None, end: None };
+            self.attempts.entry((attempt.fence, attempt)).or_insert(without_details);
         }
     }
 

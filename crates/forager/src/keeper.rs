@@ -50,7 +50,7 @@ pub(crate) const WORK_DIR: &str = "work";
 /// them after their keeper has died.
 pub(crate) fn reusable_sentry_mark(data: &Path) -> Result<u64, KeeperError> {
     match std::fs::metadata(data) {
-        Ok(folder) => Ok(folder.ino().rotate_left(32) ^ folder.dev()),
+        Ok(dir) => Ok(dir.ino().rotate_left(32) ^ dir.dev()),
         // The mark is lost with the directory. Programs are still found by their own marks and groups.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),
         Err(source) => Err(KeeperError::Folder { folder: data.to_owned(), source }),

@@ -102,14 +102,14 @@ impl Directory {
 }
 
 /// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
-pub(crate) async fn prepare_work_dir(folder: &Path, has_keeper: bool) -> io::Result<()> {
-    tokio::fs::create_dir_all(folder).await?;
+pub(crate) async fn prepare_work_dir(dir: &Path, has_keeper: bool) -> io::Result<()> {
+    tokio::fs::create_dir_all(dir).await?;
     // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.
-    let _ = make_writable(folder);
+    let _ = make_writable(dir);
     if has_keeper {
         return Ok(());
     }
-    let mut entries = tokio::fs::read_dir(folder).await?;
+    let mut entries = tokio::fs::read_dir(dir).await?;
     while let Some(entry) = entries.next_entry().await? {
         remove_tree(&entry.path()).await;
     }

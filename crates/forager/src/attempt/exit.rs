@@ -8,15 +8,15 @@ use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, SIGKILL, stack_trace
 use crate::config::OnMasked;
 
 /// `EX_TEMPFAIL`: failed, and worth a retry.
-const TEMPORARY: i32 = 75;
+const EXIT_TEMPORARY: i32 = 75;
 
 /// The exit status by which a program reports that its target rejected the fencing token.
-const FENCED: i32 = 76;
+const EXIT_FENCED: i32 = 76;
 
 /// The status with which a shell reports that its child was killed by SIGKILL.
-const CHILD_KILLED: i32 = 128 + SIGKILL;
+const EXIT_CHILD_KILLED: i32 = 128 + SIGKILL;
 
-const FOREIGN_KILL: &str =
+const EXTERNAL_KILL: &str =
     "not sent by Antfarm; the usual cause is that the machine or its control group ran out of memory";
 
 const MASKED_RESULT: &str = "the program succeeded, but masking replaced a secret in its result and the tool sets \
@@ -33,7 +33,7 @@ const STDOUT_HEADING: &str = "--- standard output ---\n";
 
 /// Returns how an attempt ended. Completes its log with the end of standard error, and with standard output unless that
 /// became the result.
-pub(crate) fn end_of(ended: &ExitReport, rules: &ExitRules, result_bytes: usize, log: &mut Log) -> End {
+pub(crate) fn interpret_exit(ended: &ExitReport, rules: &ExitRules, result_bytes: usize, log: &mut Log) -> End {
     log.push(&ended.log);
     let own = outcome(ended, rules, result_bytes);
     if !matches!(own, Outcome::Succeeded { .. }) {
@@ -52,31 +52,31 @@ pub(crate) fn failure(kind: FailureKind, mut message: String) -> Outcome {
 }
 
 fn outcome(ended: &ExitReport, rules: &ExitRules, result_bytes: usize) -> Outcome {
-    let is_foreign = ended.stopped.is_none();
-    let (kind, mut what) = match &ended.exit {
+    let is_external = ended.stopped.is_none();
+    let (kind, mut summary) = match &ended.exit {
         Exit::Code(0) => match result(ended, rules, result_bytes) {
             Ok(_) if ended.masked == Some(OnMasked::Fail) => {
                 return failure(FailureKind::BadResult, MASKED_RESULT.to_owned());
             }
             Ok(result) => return Outcome::Succeeded { result },
-            Err((kind, what)) => return failure(kind, with_tail(what, &ended.log)),
+            Err((kind, summary)) => return failure(kind, with_tail(summary, &ended.log)),
         },
-        Exit::Code(TEMPORARY) => (FailureKind::Temporary, "exit code 75 (temporary)".to_owned()),
-        Exit::Code(FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
-        Exit::Code(CHILD_KILLED) if is_foreign => {
-            (FailureKind::Exit, format!("exit code 137 (a child process got SIGKILL, {FOREIGN_KILL})"))
+        Exit::Code(EXIT_TEMPORARY) => (FailureKind::Temporary, "exit code 75 (temporary)".to_owned()),
+        Exit::Code(EXIT_FENCED) => (FailureKind::Fenced, "exit code 76 (refused by the target's fence)".to_owned()),
+        Exit::Code(EXIT_CHILD_KILLED) if is_external => {
+            (FailureKind::Exit, format!("exit code 137 (a child process got SIGKILL, {EXTERNAL_KILL})"))
         }
         Exit::Code(code) => (FailureKind::Exit, format!("exit code {code}")),
-        Exit::Signal(SIGKILL) => (FailureKind::Signal, format!("ended by signal 9 (SIGKILL, {FOREIGN_KILL})")),
+        Exit::Signal(SIGKILL) => (FailureKind::Signal, format!("ended by signal 9 (SIGKILL, {EXTERNAL_KILL})")),
         Exit::Signal(signal) => (FailureKind::Signal, format!("ended by signal {signal}")),
         Exit::NotStarted(why) => return failure(FailureKind::NotStarted, why.clone()),
         Exit::Unknown => return Outcome::Interrupted,
     };
     if matches!(ended.exit, Exit::Code(code) if rules.no_retry_exit_codes.contains(&code)) {
-        what.insert_str(0, PERMANENT_FAILURE);
+        summary.insert_str(0, PERMANENT_FAILURE);
     }
     let printed = if ended.log.trim_ascii().is_empty() { &ended.output } else { &ended.log };
-    failure(kind, with_tail(what, printed))
+    failure(kind, with_tail(summary, printed))
 }
 
 /// The result of a program that exited with status 0.
@@ -124,11 +124,11 @@ fn result(ended: &ExitReport, rules: &ExitRules, limit: usize) -> Result<JsonTex
     })
 }
 
-fn with_tail(what: String, printed: &[u8]) -> String {
+fn with_tail(summary: String, printed: &[u8]) -> String {
     let collapsed = (printed.len() > MESSAGE_BYTES).then(|| stack_trace::collapse(last(printed, LARGEST_LOG_BYTES)));
     let tail = String::from_utf8_lossy(last(collapsed.as_deref().unwrap_or(printed), MESSAGE_BYTES));
     let tail = tail.trim_end();
-    if tail.is_empty() { what } else { format!("{what}: {tail}") }
+    if tail.is_empty() { summary } else { format!("{summary}: {tail}") }
 }
 
 /// Standard output may displace at most half of the last 64 KiB, which is all that a 0.1.0 queen shows.

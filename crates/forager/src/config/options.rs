@@ -196,11 +196,11 @@ fn misplaced_keys(file: &Table) -> Vec<String> {
         "rate",
         "burst",
     ];
-    const TOP: &str = "if this is a top-level key, move it above the first [table]";
+    const TOP_LEVEL_HINT: &str = "if this is a top-level key, move it above the first [table]";
     let mut errors = Vec::new();
     for (name, tool) in file.get("tools").and_then(Value::as_table).into_iter().flatten() {
         let Some(tool) = tool.as_table() else {
-            errors.push(format!("tools.{name}: must be a table; {TOP}"));
+            errors.push(format!("tools.{name}: must be a table; {TOP_LEVEL_HINT}"));
             continue;
         };
         for key in tool.keys() {
@@ -209,7 +209,7 @@ fn misplaced_keys(file: &Table) -> Vec<String> {
                     "tools.{name}.{key}: belongs to the manifest; remove it here, and use `antfarm tool apply`"
                 ));
             } else if KEYS.contains(&key.as_str()) {
-                errors.push(format!("tools.{name}.{key}: is not a key of a tool; {TOP}"));
+                errors.push(format!("tools.{name}.{key}: is not a key of a tool; {TOP_LEVEL_HINT}"));
             }
         }
     }

@@ -18,11 +18,11 @@ impl ToolProgram {
         self.command.first().is_some_and(|program| program.contains('/') && !program.starts_with('/'))
     }
 
-    pub(super) fn resolve(&mut self, folder: &Path) {
+    pub(super) fn resolve(&mut self, dir: &Path) {
         if self.is_relative()
             && let Some(program) = self.command.first_mut()
         {
-            *program = folder.join(&*program).to_string_lossy().into_owned();
+            *program = dir.join(&*program).to_string_lossy().into_owned();
         }
     }
 }

@@ -68,7 +68,7 @@ enum RecordV1 {
     Started { attempt: AttemptV1, mark: u64, class: ClassV1, effects: EffectsV1 },
     Process { attempt: AttemptV1, id: u32, started_ticks: u64 },
     Ended { report: Vec<u8> },
-    Forgotten { attempts: Vec<AttemptV1> },
+    Confirmed { attempts: Vec<AttemptV1> },
 }
 
 /// Adds a record to a batch.
@@ -100,7 +100,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
         Record::Process { attempt, process: ProcessMark { id, started_ticks } } => {
             RecordV1::Process { attempt: to_stored(attempt), id: *id, started_ticks: *started_ticks }
         }
-        Record::Confirmed(attempts) => RecordV1::Forgotten { attempts: attempts.iter().map(to_stored).collect() },
+        Record::Confirmed(attempts) => RecordV1::Confirmed { attempts: attempts.iter().map(to_stored).collect() },
     };
     batch.extend_from_slice(&antfarm_binary::encode(&frozen));
 }
@@ -134,7 +134,7 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                 let masked = records.pop_if(|last| *last == MASKED && reports.iter().all(Report::is_success)).is_some();
                 Record::Ended(reports.into_iter().map(|report| report.with_masked(masked)).collect())
             }
-            RecordV1::Forgotten { attempts } => Record::Confirmed(attempts.into_iter().map(from_stored).collect()),
+            RecordV1::Confirmed { attempts } => Record::Confirmed(attempts.into_iter().map(from_stored).collect()),
         };
         records.push(record);
     }

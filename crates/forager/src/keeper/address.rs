@@ -15,12 +15,12 @@ const SOCKET: &str = "socket";
 
 /// Addresses the socket through a descriptor of its directory, because the full path may not fit in a socket address.
 pub(super) struct Address {
-    folder: File,
+    dir: File,
 }
 
 impl Address {
-    pub(super) fn in_dir(folder: &Path) -> io::Result<Self> {
-        Ok(Self { folder: File::open(folder)? })
+    pub(super) fn in_dir(dir: &Path) -> io::Result<Self> {
+        Ok(Self { dir: File::open(dir)? })
     }
 
     pub(super) async fn connect(&self) -> io::Result<UnixStream> {
@@ -37,13 +37,13 @@ impl Address {
     }
 
     fn path(&self) -> PathBuf {
-        format!("/proc/self/fd/{}/{SOCKET}", self.folder.as_raw_fd()).into()
+        format!("/proc/self/fd/{}/{SOCKET}", self.dir.as_raw_fd()).into()
     }
 }
 
 /// Creates the keeper's directory with mode 0700.
-pub(super) fn create_private_dir(folder: &Path) -> Result<(), KeeperError> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    let made = made.and_then(|()| fs::set_permissions(folder, Permissions::from_mode(0o700)));
-    made.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })
+pub(super) fn create_private_dir(dir: &Path) -> Result<(), KeeperError> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    let created = created.and_then(|()| fs::set_permissions(dir, Permissions::from_mode(0o700)));
+    created.map_err(|source| KeeperError::Folder { folder: dir.to_owned(), source })
 }

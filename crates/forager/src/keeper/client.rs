@@ -16,7 +16,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::attempt::{
     AttemptEvent, AttemptEvents, Exit, ExitReport, ExitRules, Log, LogRequest, ResultLimit, Slice, Start, StartOptions,
-    StopCause, end_of,
+    StopCause, interpret_exit,
 };
 use crate::config::OnMasked;
 use crate::keeper::protocol::{KeeperEvent, KeeperRequest};
@@ -343,7 +343,7 @@ impl Client {
 
     async fn ended(&mut self, attempt: AttemptRef, ended: &ExitReport, rules: &ExitRules) {
         let mut log = std::mem::take(&mut self.log_start);
-        let end = end_of(ended, rules, self.context.result_bytes.bytes(), &mut log);
+        let end = interpret_exit(ended, rules, self.context.result_bytes.bytes(), &mut log);
         self.emit(attempt, AttemptEvent::Ended { end, log, masked: ended.masked.is_some() }).await;
     }
 

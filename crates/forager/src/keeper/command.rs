@@ -55,15 +55,15 @@ pub(super) enum SentryMark {
     Unguarded(u64),
 }
 
-/// The command that starts a sentry. The mark in its environment lets a forager find it without the keeper. `folder`,
+/// The command that starts a sentry. The mark in its environment lets a forager find it without the keeper. `dir`,
 /// the working directory of its first attempt, only shows an operator which forager it belongs to.
-pub(super) fn sentry(folder: &Path, mark: SentryMark) -> Command {
+pub(super) fn sentry(dir: &Path, mark: SentryMark) -> Command {
     let mark = match mark {
         SentryMark::Attempt(mark) | SentryMark::Unguarded(mark) => format!("{mark:016x}"),
         SentryMark::Lease(mark) => format!("{LEASE_PREFIX}{mark:016x}"),
     };
     let mut command = Command::new(THIS_PROGRAM);
-    command.arg0(NAME).arg("sentry").arg(folder).env_clear().env(SENTRY_VARIABLE, mark);
+    command.arg0(NAME).arg("sentry").arg(dir).env_clear().env(SENTRY_VARIABLE, mark);
     command.envs(open_files::sentry_variable());
     command
 }

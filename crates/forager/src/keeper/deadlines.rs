@@ -69,20 +69,20 @@ const MAX_DRIFT: Duration = Duration::from_millis(50);
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Suspension {
     /// The lead of the boot-time clock over the monotonic clock at the last check.
-    ahead: Duration,
+    clock_offset: Duration,
 }
 
 impl Suspension {
     /// Starts from these clock readings, ignoring earlier suspensions.
     pub(crate) fn since(boot_time: Duration, monotonic: Duration) -> Self {
-        Self { ahead: boot_time.saturating_sub(monotonic) }
+        Self { clock_offset: boot_time.saturating_sub(monotonic) }
     }
 
     /// Whether the machine was suspended since the last call.
     pub(crate) fn detect(&mut self, boot_time: Duration, monotonic: Duration) -> bool {
-        let ahead = boot_time.saturating_sub(monotonic);
-        let before = std::mem::replace(&mut self.ahead, ahead);
-        ahead > before + MAX_DRIFT
+        let clock_offset = boot_time.saturating_sub(monotonic);
+        let before = std::mem::replace(&mut self.clock_offset, clock_offset);
+        clock_offset > before + MAX_DRIFT
     }
 }
 

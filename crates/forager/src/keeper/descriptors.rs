@@ -22,45 +22,45 @@ pub(super) fn send_with(
     descriptors: [BorrowedFd<'_>; DESCRIPTORS],
 ) -> io::Result<usize> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS))];
-    let mut along = SendAncillaryBuffer::new(&mut space);
-    assert!(along.push(SendAncillaryMessage::ScmRights(&descriptors)), "there is space for them");
-    Ok(sendmsg(socket, &[IoSlice::new(frame)], &mut along, SendFlags::NOSIGNAL)?)
+    let mut ancillary = SendAncillaryBuffer::new(&mut space);
+    assert!(ancillary.push(SendAncillaryMessage::ScmRights(&descriptors)), "there is space for them");
+    Ok(sendmsg(socket, &[IoSlice::new(frame)], &mut ancillary, SendFlags::NOSIGNAL)?)
 }
 
 /// A sentry's end of the connection.
 pub(super) struct Control {
     stream: UnixStream,
     /// The received descriptors, in order.
-    came: VecDeque<OwnedFd>,
+    received_descriptors: VecDeque<OwnedFd>,
     /// Controls whether reads block.
     flags: RecvFlags,
 }
 
 impl Control {
     pub(super) fn new(stream: UnixStream) -> Self {
-        Self { stream, came: VecDeque::new(), flags: RecvFlags::CMSG_CLOEXEC }
+        Self { stream, received_descriptors: VecDeque::new(), flags: RecvFlags::CMSG_CLOEXEC }
     }
 
     /// Takes the descriptors that arrived with the last frame.
     pub(super) fn descriptors(&mut self) -> Option<[OwnedFd; DESCRIPTORS]> {
-        let came: Vec<OwnedFd> = self.came.drain(..).collect();
-        came.try_into().ok()
+        let received_descriptors: Vec<OwnedFd> = self.received_descriptors.drain(..).collect();
+        received_descriptors.try_into().ok()
     }
 
     /// Switches between blocking and non-blocking reads.
-    pub(super) fn set_blocking(&mut self, waits: bool) {
-        self.flags.set(RecvFlags::DONTWAIT, !waits);
+    pub(super) fn set_blocking(&mut self, is_blocking: bool) {
+        self.flags.set(RecvFlags::DONTWAIT, !is_blocking);
     }
 }
 
 impl Read for Control {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS))];
-        let mut along = RecvAncillaryBuffer::new(&mut space);
-        let received = recvmsg(&self.stream, &mut [IoSliceMut::new(buffer)], &mut along, self.flags)?;
-        for message in along.drain() {
+        let mut ancillary = RecvAncillaryBuffer::new(&mut space);
+        let received = recvmsg(&self.stream, &mut [IoSliceMut::new(buffer)], &mut ancillary, self.flags)?;
+        for message in ancillary.drain() {
             if let RecvAncillaryMessage::ScmRights(descriptors) = message {
-                self.came.extend(descriptors);
+                self.received_descriptors.extend(descriptors);
             }
         }
         Ok(received.bytes)

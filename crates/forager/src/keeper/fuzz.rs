@@ -49,21 +49,21 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
 }
 
 #[test]
-fn orders_to_keepers() {
-    fuzz::<KeeperRequest>("orders_to_keepers", &[&golden::REQUESTS[..], &[golden::START_WITH_OPTIONS]].concat());
+fn keeper_requests() {
+    fuzz::<KeeperRequest>("keeper_requests", &[&golden::REQUESTS[..], &[golden::START_WITH_OPTIONS]].concat());
 }
 
 #[test]
-fn tales_of_keepers() {
-    fuzz::<KeeperEvent>("tales_of_keepers", &[&golden::EVENTS[..], &[golden::RULES]].concat());
+fn keeper_events() {
+    fuzz::<KeeperEvent>("keeper_events", &[&golden::EVENTS[..], &[golden::RULES]].concat());
 }
 
 #[test]
-fn orders_to_sentries() {
-    fuzz::<SentryRequest>("orders_to_sentries", &golden::SENTRY_REQUESTS);
+fn sentry_requests() {
+    fuzz::<SentryRequest>("sentry_requests", &golden::SENTRY_REQUESTS);
 }
 
 #[test]
-fn tales_of_sentries() {
-    fuzz::<SentryEvent>("tales_of_sentries", &golden::SENTRY_EVENTS);
+fn sentry_events() {
+    fuzz::<SentryEvent>("sentry_events", &golden::SENTRY_EVENTS);
 }

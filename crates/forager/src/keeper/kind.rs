@@ -33,9 +33,9 @@ impl KeeperKind {
     }
 
     /// Creates the parent of the working directories, and empties it unless a running keeper was found.
-    pub(crate) async fn prepare_work_dir(&self, folder: &Path, found: Option<&Connection>) -> io::Result<()> {
+    pub(crate) async fn prepare_work_dir(&self, dir: &Path, found: Option<&Connection>) -> io::Result<()> {
         match self {
-            Self::Process(_) => prepare_work_dir(folder, found.is_some()).await,
+            Self::Process(_) => prepare_work_dir(dir, found.is_some()).await,
             Self::Simulated(_) => Ok(()),
         }
     }

@@ -135,7 +135,7 @@ pub(crate) enum SentryRequest {
         /// The program's complete environment.
         environment: Environment,
         /// The working directory.
-        folder: PathBuf,
+        dir: PathBuf,
         /// The program's standard input.
         input: String,
         /// Whether the attempt is guarded, so that a suspension of the machine stops it.
@@ -296,7 +296,7 @@ mod tests {
         let start = SentryRequest::Start {
             command: vec!["a".into()],
             environment: vec![(c"e".into(), c"f".into())],
-            folder: "/g".into(),
+            dir: "/g".into(),
             input: "d".into(),
             guarded: false,
             deadlines: deadlines(),

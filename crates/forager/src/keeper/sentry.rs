@@ -93,9 +93,9 @@ fn become_subreaper() -> Result<(), String> {
 fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(Program, bool, Deadlines)>> {
     loop {
         match frames.next().map_err(io::Error::other)? {
-            Some(SentryRequest::Start { command, environment, folder, input, guarded, deadlines }) => {
+            Some(SentryRequest::Start { command, environment, dir, input, guarded, deadlines }) => {
                 let pipes = control.descriptors().ok_or(io::ErrorKind::InvalidData)?;
-                return Ok(Some((Program { command, environment, folder, input, pipes }, guarded, deadlines)));
+                return Ok(Some((Program { command, environment, dir, input, pipes }, guarded, deadlines)));
             }
             Some(SentryRequest::Deadlines(_)) => {}
             None if frames.fill(control)? => {}

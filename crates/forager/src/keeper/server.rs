@@ -74,14 +74,14 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     let _ = setsid();
     set_child_subreaper(Some(getpid()))
         .map_err(|source| KeeperError::Kernel { what: "adopt its orphaned descendants", source: source.into() })?;
-    let folder = data.join(KEEPER_DIR);
-    let _lock = match DataFolderLock::acquire(&SystemDisk, &folder) {
-        Err(StorageError::Locked { .. }) => return Err(KeeperError::Taken { folder }),
+    let dir = data.join(KEEPER_DIR);
+    let _lock = match DataFolderLock::acquire(&SystemDisk, &dir) {
+        Err(StorageError::Locked { .. }) => return Err(KeeperError::Taken { folder: dir }),
         lock => {
-            lock.map_err(|error| KeeperError::Folder { folder: folder.clone(), source: std::io::Error::other(error) })?
+            lock.map_err(|error| KeeperError::Folder { folder: dir.clone(), source: std::io::Error::other(error) })?
         }
     };
-    let listener = Listener::open(&env, &folder)?;
+    let listener = Listener::open(&env, &dir)?;
     let server = Server::new(
         env,
         Backend::Programs { work_dirs: WorkDirs::new(data.join(WORK_DIR)), mark: reusable_sentry_mark(&data)? },

@@ -23,7 +23,7 @@ const MIN_FREE_BYTES: u64 = 256 << 20;
 
 pub(super) struct Files {
     disk: Arc<dyn Disk>,
-    folder: PathBuf,
+    dir: PathBuf,
     retention: Retention,
     /// Whether the directory is known to exist and to be private.
     is_prepared: bool,
@@ -58,16 +58,16 @@ pub(super) enum WriteError {
 }
 
 impl Files {
-    pub(super) fn new(disk: Arc<dyn Disk>, folder: PathBuf, retention: Retention) -> Self {
+    pub(super) fn new(disk: Arc<dyn Disk>, dir: PathBuf, retention: Retention) -> Self {
         let (successes, failures) = Default::default();
-        Self { disk, folder, retention, is_prepared: false, index: BTreeMap::new(), successes, failures }
+        Self { disk, dir, retention, is_prepared: false, index: BTreeMap::new(), successes, failures }
     }
 
     /// Indexes the files of earlier processes. Other files are left alone.
     pub(super) fn load(&mut self) -> Result<(), StorageError> {
-        if self.disk.exists(&self.folder)? {
+        if self.disk.exists(&self.dir)? {
             let mut names: Vec<_> =
-                self.disk.list(&self.folder)?.iter().filter_map(|name| FileName::parse(name)).collect();
+                self.disk.list(&self.dir)?.iter().filter_map(|name| FileName::parse(name)).collect();
             names.sort_by_key(|name| name.saved_ms);
             for name in names {
                 self.insert(name);
@@ -114,7 +114,7 @@ impl Files {
 
     /// Only a failure evicts failures. They get three quarters of the budget, so that successes always have room too.
     fn make_room(&mut self, name: &FileName) -> Result<(), WriteError> {
-        let space = self.disk.space(self.folder.parent().unwrap_or(&self.folder));
+        let space = self.disk.space(self.dir.parent().unwrap_or(&self.dir));
         let available = space.map_or(u64::MAX, |space| {
             space.free_bytes.saturating_add(self.bytes()).saturating_sub(MIN_FREE_BYTES.min(space.total_bytes / 16))
         });
@@ -132,8 +132,8 @@ impl Files {
 
     fn create(&mut self, name: &FileName, bytes: &[u8]) -> Result<(), StorageError> {
         if !std::mem::take(&mut self.is_prepared) {
-            self.disk.create_folders(&self.folder)?;
-            self.disk.make_private(&self.folder)?;
+            self.disk.create_folders(&self.dir)?;
+            self.disk.make_private(&self.dir)?;
         }
         let path = self.path(name);
         let mut file = self.disk.create(&path)?;
@@ -186,7 +186,7 @@ impl Files {
     }
 
     fn path(&self, name: &FileName) -> PathBuf {
-        self.folder.join(name.text())
+        self.dir.join(name.text())
     }
 }
 

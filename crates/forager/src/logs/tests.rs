@@ -50,23 +50,23 @@ fn failure_logs_survive_eviction_by_successes_and_a_restart() {
 
 #[test]
 fn age_and_a_lowered_limit_delete_logs_but_no_other_files() {
-    let (disk, folder) = (MemoryDisk::new(), Path::new("/f/logs"));
+    let (disk, dir) = (MemoryDisk::new(), Path::new("/f/logs"));
     let mut files = open(&disk, RETENTION);
     for (fence, stage) in [(1, Stage::Failed), (2, Stage::Failed), (3, Stage::Succeeded)] {
         files.write(&entry(fence, stage)).expect("it fits");
     }
     let names = ["1-2-3-1-1-1-1-0.failed", "1-2-3-2-2-1-1-0.failed", "1-2-3-3-3-1-1-0.succeeded"];
-    assert_eq!(disk.list(folder).expect("it exists"), names, "later versions read these names");
+    assert_eq!(disk.list(dir).expect("it exists"), names, "later versions read these names");
     let others = ["1-2-3-4-5-6-7-8.bak", "notes"];
     for name in others {
-        disk.create(&folder.join(name)).expect("memory takes everything");
+        disk.create(&dir.join(name)).expect("memory takes everything");
     }
     assert_eq!(stored(&files, 10_002), [2, 3]);
     let mut files = open(&disk, Retention { max_bytes: BLOCK_BYTES, ..RETENTION });
     files.expire(10_002);
     assert_eq!(stored(&files, 0), [2]);
     files.expire(10_003);
-    assert_eq!(disk.list(folder).expect("it exists"), others);
+    assert_eq!(disk.list(dir).expect("it exists"), others);
 }
 
 #[test]
@@ -84,12 +84,12 @@ fn memory_is_bounded_while_the_disk_hangs_and_drops_successes_first() {
 fn deleted_log_directory_is_recreated_with_private_permissions() {
     use std::os::unix::fs::PermissionsExt as _;
     let data = tempfile::tempdir().expect("a temporary directory");
-    let folder = data.path().join("logs");
-    let mut files = Files::new(Arc::new(SystemDisk), folder.clone(), RETENTION);
+    let dir = data.path().join("logs");
+    let mut files = Files::new(Arc::new(SystemDisk), dir.clone(), RETENTION);
     files.write(&entry(1, Stage::Failed)).expect("it fits");
-    std::fs::remove_dir_all(&folder).expect("it exists");
+    std::fs::remove_dir_all(&dir).expect("it exists");
     files.write(&entry(2, Stage::Failed)).expect("it fits");
     assert_eq!(stored(&files, 2), [2]);
     let mode = |path: &Path| std::fs::metadata(path).expect("it exists").permissions().mode() & 0o777;
-    assert_eq!([mode(&folder), mode(&folder.join("1-2-3-2-2-1-1-0.failed"))], [0o700, 0o600]);
+    assert_eq!([mode(&dir), mode(&dir.join("1-2-3-2-2-1-1-0.failed"))], [0o700, 0o600]);
 }

@@ -15,9 +15,9 @@ pub(crate) fn boot_id() -> io::Result<String> {
 /// The load average over a minute, times 100; 0 where it is not known.
 pub(crate) fn load_average_percent() -> u32 {
     /// 1.0 in the kernel's fixed-point format.
-    const ONE: u64 = 1 << 16;
+    const LOAD_SCALE: u64 = 1 << 16;
     let load = rustix::system::sysinfo().loads[0];
-    u32::try_from(load * 100 / ONE).unwrap_or(u32::MAX)
+    u32::try_from(load * 100 / LOAD_SCALE).unwrap_or(u32::MAX)
 }
 
 /// The mark of the attempt for which a process is the sentry.
@@ -46,7 +46,7 @@ pub(super) struct ProcessStatus {
 /// Returns `None` if the process is gone or hidden. [`listed_children`] and pidfds still reach a hidden one.
 pub(super) fn status(id: u32) -> io::Result<Option<ProcessStatus>> {
     let path = format!("/proc/{id}/stat");
-    let stat = match unless_gone(fs::read(&path)) {
+    let stat = match none_if_exited(fs::read(&path)) {
         Err(error) if is_denied(&error) && has_child_lists()? => None,
         stat => stat?,
     };
@@ -65,7 +65,7 @@ pub(super) fn listed_children(parent: u32) -> io::Result<Vec<u32>> {
     let mut children = Vec::new();
     for thread in threads(parent)? {
         let path = format!("/proc/{parent}/task/{thread}/children");
-        for child in unless_gone(fs::read_to_string(&path))?.unwrap_or_default().split_ascii_whitespace() {
+        for child in none_if_exited(fs::read_to_string(&path))?.unwrap_or_default().split_ascii_whitespace() {
             children.push(child.parse().map_err(|_| malformed(&path))?);
         }
     }
@@ -76,7 +76,7 @@ pub(super) fn listed_children(parent: u32) -> io::Result<Vec<u32>> {
 fn environment(id: u32) -> io::Result<Vec<u8>> {
     // A thread that has exited has no environment, and that can be the main thread.
     for thread in empty_if_denied(threads(id))? {
-        let read = empty_if_denied(unless_gone(fs::read(format!("/proc/{id}/task/{thread}/environ"))))?;
+        let read = empty_if_denied(none_if_exited(fs::read(format!("/proc/{id}/task/{thread}/environ"))))?;
         if let Some(environment) = read.filter(|environment| !environment.is_empty()) {
             return Ok(environment);
         }
@@ -102,7 +102,7 @@ pub(super) fn processes() -> io::Result<Vec<u32>> {
 }
 
 fn threads(id: u32) -> io::Result<Vec<u32>> {
-    Ok(unless_gone(numbered_entries(&format!("/proc/{id}/task")))?.unwrap_or_default())
+    Ok(none_if_exited(numbered_entries(&format!("/proc/{id}/task")))?.unwrap_or_default())
 }
 
 fn numbered_entries(directory: &str) -> io::Result<Vec<u32>> {
@@ -111,7 +111,7 @@ fn numbered_entries(directory: &str) -> io::Result<Vec<u32>> {
 }
 
 /// A missing process causes `ENOENT` on open and `ESRCH` on read. Any other error leaves its fate unknown.
-fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+fn none_if_exited<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH)) => Ok(None),
         result => result.map(Some),
@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn only_two_errors_mean_that_a_process_is_gone() {
-        let is_gone = |errno: Errno| unless_gone::<()>(Err(errno.into())).is_ok();
+        let is_gone = |errno: Errno| none_if_exited::<()>(Err(errno.into())).is_ok();
         assert!([Errno::NOENT, Errno::SRCH].into_iter().all(is_gone));
         assert!(
             ![Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::ACCESS, Errno::PERM, Errno::IO].into_iter().any(is_gone)

@@ -13,11 +13,11 @@ use crate::process::{PinnedProcess, sum_all};
 /// `root` must be this process, a child of it that nobody reaps meanwhile, or [`PinnedProcess`] by the caller.
 pub(crate) fn kill_descendants(root: u32) -> io::Result<usize> {
     let (parents, complete) = scan(root);
-    let seems_below = |id: &&u32| {
+    let may_descend = |id: &&u32| {
         let ancestors = std::iter::successors(parents.get(id), |id| parents.get(id)).take(parents.len());
         ancestors.into_iter().any(|ancestor| *ancestor == root)
     };
-    let running = sum_all(parents.keys().filter(seems_below).map(|id| {
+    let running = sum_all(parents.keys().filter(may_descend).map(|id| {
         let Some(pinned) = PinnedProcess::open(*id)? else { return Ok(0) };
         if descends(&pinned, root)? {
             pinned.kill();
@@ -49,14 +49,14 @@ fn scan(root: u32) -> (BTreeMap<u32, u32>, io::Result<()>) {
 /// It walks from child to parent with both pinned. A link is proven if the child still names the parent after that is
 /// pinned, and both are still running afterwards. A process stays a descendant of a subreaper until that one exits.
 fn descends(pinned: &PinnedProcess, root: u32) -> io::Result<bool> {
-    let mut holder = None;
+    let mut ancestor = None;
     loop {
-        let child: &PinnedProcess = holder.as_ref().unwrap_or(pinned);
+        let child: &PinnedProcess = ancestor.as_ref().unwrap_or(pinned);
         match status(child.id())? {
             None => return child.has_parent(root),
             Some(status) if status.parent == root => return Ok(!child.has_ended()),
             Some(status) => match PinnedProcess::open(status.parent)? {
-                Some(parent) if child.is_child_of(&parent)? => holder = Some(parent),
+                Some(parent) if child.is_child_of(&parent)? => ancestor = Some(parent),
                 // The parent has just exited, so the child may have been reparented.
                 Some(_) | None => return child.has_parent(root),
             },

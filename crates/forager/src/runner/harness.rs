@@ -62,26 +62,26 @@ pub(crate) struct RunningAttempt<'a> {
 }
 
 impl Harness {
-    /// Uses real files under `folder`, and limits results to 1,000 bytes.
-    pub(crate) fn new(folder: &Path) -> Self {
-        Self::on(Arc::new(SystemDisk), folder)
+    /// Uses real files under `dir`, and limits results to 1,000 bytes.
+    pub(crate) fn new(dir: &Path) -> Self {
+        Self::on(Arc::new(SystemDisk), dir)
     }
 
-    pub(crate) fn on(disk: Arc<dyn Disk>, folder: &Path) -> Self {
-        let data = folder.join("data");
+    pub(crate) fn on(disk: Arc<dyn Disk>, dir: &Path) -> Self {
+        let data = dir.join("data");
         std::fs::create_dir_all(data.join("work")).expect("a temporary folder takes everything");
         let env = Env::new(SystemEnvironment::current());
         let (events, events_in) = mpsc::channel(8);
         // The keeper exits with the test process, so a failed test does not leave it behind.
         let exit_with = ProcessMark::of(std::process::id());
-        let line = keeper::Context {
+        let keeper_context = keeper::Context {
             env: env.clone(),
             keeper_kind: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
             data: data.clone(),
             result_bytes: ResultLimit::new(1_000),
             events: events.clone(),
         };
-        let keeper = KeeperClient::open(line, None);
+        let keeper = KeeperClient::open(keeper_context, None);
         let context =
             Context { env, disk, forager: name("f"), append_dirs: None, result_bytes: ResultLimit::new(1_000) };
         Self { runner: Runner::new(context, keeper, events), data, events_in: Mutex::new(events_in) }

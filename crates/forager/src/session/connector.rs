@@ -128,7 +128,7 @@ impl Connector {
 
 /// Reconnects forever. There is at most one session at a time.
 async fn reconnect_forever(address: &QueenAddress, context: &Context) {
-    let mut wait = MIN_BACKOFF;
+    let mut backoff = MIN_BACKOFF;
     loop {
         match tokio::time::timeout(CONNECT_TIMEOUT, connect_overlapping(address, context)).await {
             Ok(Ok(mut connection)) => {
@@ -137,7 +137,7 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
                     connection = replacement;
                 }
                 if session.close() {
-                    wait = MIN_BACKOFF;
+                    backoff = MIN_BACKOFF;
                 } else {
                     context.report_failure(
                         address,
@@ -148,10 +148,10 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
             Ok(Err(error)) => context.report_failure(address, error.to_string()),
             Err(_) => context.report_failure(address, "the connection timed out".to_owned()),
         }
-        let jitter = if planted(Bug::NoJitter) { wait / 2 } else { context.env.jitter(wait / 2) };
+        let jitter = if planted(Bug::NoJitter) { backoff / 2 } else { context.env.jitter(backoff / 2) };
         // An early retry does not reset the backoff.
-        let _ = tokio::time::timeout(wait / 2 + jitter, context.retry_now.notified()).await;
-        wait = (wait * 2).min(MAX_BACKOFF);
+        let _ = tokio::time::timeout(backoff / 2 + jitter, context.retry_now.notified()).await;
+        backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }
 

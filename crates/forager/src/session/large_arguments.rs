@@ -11,7 +11,7 @@ pub(super) struct LargeArguments {
     partial: String,
     complete: Option<JsonText>,
     /// For each attempt, how many of its next assignments use them.
-    users: BTreeMap<AttemptRef, usize>,
+    expected: BTreeMap<AttemptRef, usize>,
 }
 
 /// The queen broke the protocol.
@@ -24,7 +24,7 @@ pub(super) enum TransferError {
     #[error("an assignment refers to arguments that were not sent")]
     NotSent,
     #[error("too many assignments were announced and not sent")]
-    TooManyUsers,
+    TooManyExpected,
 }
 
 impl LargeArguments {
@@ -43,17 +43,17 @@ impl LargeArguments {
     }
 
     pub(super) fn expect(&mut self, attempt: AttemptRef) -> Result<(), TransferError> {
-        *self.users.entry(attempt).or_default() += 1;
-        if self.users.len() > MAX_MESSAGES { Err(TransferError::TooManyUsers) } else { Ok(()) }
+        *self.expected.entry(attempt).or_default() += 1;
+        if self.expected.len() > MAX_MESSAGES { Err(TransferError::TooManyExpected) } else { Ok(()) }
     }
 
     /// All attempts share one copy of the text.
     pub(super) fn fill_in(&mut self, messages: &mut [QueenMessage]) -> Result<(), TransferError> {
         for message in messages {
             if let QueenMessage::Assign(assign) = message
-                && let Some(count) = self.users.remove(&assign.attempt)
+                && let Some(count) = self.expected.remove(&assign.attempt)
             {
-                self.users.extend((count > 1).then(|| (assign.attempt, count - 1)));
+                self.expected.extend((count > 1).then(|| (assign.attempt, count - 1)));
                 Arc::make_mut(&mut assign.work).args = self.complete.clone().ok_or(TransferError::NotSent)?;
             }
         }

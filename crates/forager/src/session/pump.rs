@@ -91,8 +91,8 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> CloseReaso
         {
             let taken = if let Extension::ArgsPart(part) = &extension {
                 arguments.add(part).map_err(CloseReason::from)
-            } else if let Extension::UseArgs(user) = &extension {
-                arguments.expect(user.attempt).map_err(CloseReason::from)
+            } else if let Extension::UseArgs(announcement) = &extension {
+                arguments.expect(announcement.attempt).map_err(CloseReason::from)
             } else {
                 events.send(Event::Extension { session, extension }).await.map_err(|_| CloseReason::ByEventLoop)
             };

@@ -120,15 +120,15 @@ async fn ended_attempt_is_never_started_even_after_a_restart() {
     let (mut session, hello) = queen.lead(4).await;
     let all = [10, 11, 12, 13, 14].map(attempt);
     assert_eq!(hello.ended, all);
-    let mut told = Vec::new();
+    let mut reply = Vec::new();
     for _ in all {
-        told.push(session.receive().await);
+        reply.push(session.receive().await);
     }
-    assert_eq!((&told[0], &told[1], &told[3]), (&returned, &cancelled(11), &cancelled(13)));
+    assert_eq!((&reply[0], &reply[1], &reply[3]), (&returned, &cancelled(11), &cancelled(13)));
     session.send([10, 11, 12, 13].map(|fence| of_epoch_4(fixture.append(fence, 0)))).await;
     session.send([of_epoch_4(assign(14, "echo", "[1]"))]).await;
-    for told in told {
-        assert_eq!(session.receive().await, told, "the answer is given again");
+    for reply in reply {
+        assert_eq!(session.receive().await, reply, "the answer is given again");
     }
     session.send([confirmed(4, &[10, 11, 12, 13, 14])]).await;
     until(&forager, |status| status.unconfirmed == 0).await;

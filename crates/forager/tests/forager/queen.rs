@@ -32,7 +32,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The temporary directory of a test's foragers.
 pub(crate) struct Fixture {
-    folder: TempDir,
+    dir: TempDir,
 }
 
 /// A scripted queen that listens for foragers.
@@ -52,11 +52,11 @@ pub(crate) struct Session {
 
 impl Fixture {
     pub(crate) fn new() -> Self {
-        Self { folder: tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary folder") }
+        Self { dir: tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary folder") }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     /// Kills the keeper of its forager.

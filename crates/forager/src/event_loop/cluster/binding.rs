@@ -43,7 +43,7 @@ impl Binding {
     pub(super) fn admits(&self, cluster: &ClusterIdentity, config: &ForagerConfig, seen: Epoch) -> bool {
         let bound = self.file.cluster();
         let is_successor = bound.restored_as(cluster).is_some_and(|base| base > seen.0);
-        cluster.may_be_named(config.cluster_id.as_ref()) && (bound.admits(cluster) || is_successor)
+        cluster.matches_name(config.cluster_id.as_ref()) && (bound.admits(cluster) || is_successor)
     }
 
     /// Logs why a queen was not admitted, unless that was logged recently.
@@ -60,7 +60,7 @@ impl Binding {
         if self.logged.get(&address).is_some_and(|(logged, _)| *logged == cluster) {
             return;
         }
-        if let Some(name) = configured.filter(|_| !cluster.may_be_named(configured)) {
+        if let Some(name) = configured.filter(|_| !cluster.matches_name(configured)) {
             tracing::error!(queen = %address, "refused a queen of another cluster: it belongs to {cluster}, but `cluster_id` is {name}; check `cluster_id` and the queen addresses");
         } else if let Some(base) = bound.restored_as(&cluster) {
             tracing::error!(

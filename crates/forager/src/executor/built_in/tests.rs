@@ -26,8 +26,8 @@ fn failure(end: End) -> (FailureKind, String) {
 
 #[tokio::test]
 async fn built_in_tools_return_their_documented_outcomes() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let harness = Harness::new(folder.path());
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let harness = Harness::new(dir.path());
     assert_eq!(harness.end(tool("noop"), assign(1, "[1]")).await, result("null"));
     assert_eq!(harness.end(tool("echo"), assign(1, "{\"a\": 1.50}")).await, result("{\"a\": 1.50}"));
     assert_eq!(harness.end(tool("sleep"), assign(1, "{\"ms\": 1}")).await, result("null"));
@@ -46,10 +46,10 @@ async fn built_in_tools_return_their_documented_outcomes() {
 
 #[tokio::test]
 async fn sleep_spin_and_append_stop_when_cancelled() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let harness = Harness::new(folder.path());
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let harness = Harness::new(dir.path());
     for name in ["sleep", "spin", "append"] {
-        let ledger = folder.path().join("ledger");
+        let ledger = dir.path().join("ledger");
         let args = format!("{{\"ms\": 600000, \"path\": \"{}\"}}", ledger.display());
         let end = harness.start(tool(name), assign(1, &args)).stop(Duration::ZERO).await;
         assert_eq!(end, End::Stopped { cause: StopCause::Cancelled, own: None }, "{name}");
@@ -67,10 +67,10 @@ fn ledger(disk: &MemoryDisk) -> Vec<(String, u64)> {
 
 #[tokio::test]
 async fn append_records_start_and_end_and_its_guard_refuses_a_stale_fence() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let dir = tempfile::tempdir().expect("a temporary folder");
     let disk = MemoryDisk::new();
     antfarm_storage::Disk::create_folders(&disk, std::path::Path::new("/l")).expect("memory takes everything");
-    let harness = Harness::on(Arc::new(disk.clone()), folder.path());
+    let harness = Harness::on(Arc::new(disk.clone()), dir.path());
     let args = "{\"path\": \"/l/ledger\", \"guard\": true}";
     assert_eq!(harness.end(tool("append"), assign(5, args)).await, result("null"));
     let (kind, message) = failure(harness.end(tool("append"), assign(4, args)).await);

@@ -23,15 +23,15 @@ use crate::runner::harness::{Harness, RunningAttempt, assign};
 
 /// A shell script in a temporary directory, with an executor to run it.
 struct Script {
-    folder: TempDir,
+    dir: TempDir,
     harness: Harness,
 }
 
 impl Script {
     fn new(text: &str) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        fs::write(folder.path().join("t"), text).expect("a temporary folder takes everything");
-        Self { harness: Harness::new(folder.path()), folder }
+        let dir = tempfile::tempdir().expect("a temporary folder");
+        fs::write(dir.path().join("t"), text).expect("a temporary folder takes everything");
+        Self { harness: Harness::new(dir.path()), dir }
     }
 
     fn tool(&self) -> Tool {
@@ -40,7 +40,7 @@ impl Script {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     fn start(&self, args: &str) -> RunningAttempt<'_> {

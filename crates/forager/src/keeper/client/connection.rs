@@ -117,18 +117,18 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
     if let KeeperKind::Simulated(keeper) = keeper_kind {
         return Ok(attach_simulated(env, keeper).await);
     }
-    let folder = data.join(KEEPER_DIR);
-    create_private_dir(&folder)?;
+    let dir = data.join(KEEPER_DIR);
+    create_private_dir(&dir)?;
     // A live keeper also closes connections, for example after a slow greeting. Only a closed socket proves its exit.
     let mut backoff = process::Backoff::new();
     for _ in 0..ATTACH_TRIES {
-        let Some(stream) = connect(&folder).await? else { return Ok(None) };
-        if let Some(connection) = attach_process(env, stream, &folder).await? {
+        let Some(stream) = connect(&dir).await? else { return Ok(None) };
+        if let Some(connection) = attach_process(env, stream, &dir).await? {
             return Ok(replace_if_outdated(connection).await);
         }
         tokio::time::sleep(backoff.next()).await;
     }
-    Err(KeeperError::Taken { folder })
+    Err(KeeperError::Taken { folder: dir })
 }
 
 /// Stops an idle keeper of an older version. A busy one stays, and limits the forager to its level.
@@ -159,16 +159,16 @@ pub(crate) async fn start(context: &Context) -> Result<Connection, KeeperError> 
 
 async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Connection, KeeperError> {
     process::check_requirements()?;
-    let folder = context.data.join(KEEPER_DIR);
-    create_private_dir(&folder)?;
-    let log = folder.join(LOG);
-    let mut child = command.spawn(&context.data, open_log(&log, &folder)?)?;
+    let dir = context.data.join(KEEPER_DIR);
+    create_private_dir(&dir)?;
+    let log = dir.join(LOG);
+    let mut child = command.spawn(&context.data, open_log(&log, &dir)?)?;
     let attached = async {
         loop {
             // Checked before connecting: if the child exited because another keeper has the lock, that one is used.
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
-            if let Some(stream) = connect(&folder).await?
-                && let Some(connection) = attach_process(&context.env, stream, &folder).await?
+            if let Some(stream) = connect(&dir).await?
+                && let Some(connection) = attach_process(&context.env, stream, &dir).await?
             {
                 return Ok(connection);
             }
@@ -190,17 +190,17 @@ async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Con
 }
 
 /// Opens the keeper's own log file. The forager's standard error may be a pipe that breaks when the forager exits.
-fn open_log(log: &Path, folder: &Path) -> Result<File, KeeperError> {
+fn open_log(log: &Path, dir: &Path) -> Result<File, KeeperError> {
     let opened = OpenOptions::new().create(true).append(true).open(log).and_then(|file| {
         file.set_len(0)?;
         Ok(file)
     });
-    opened.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })
+    opened.map_err(|source| KeeperError::Folder { folder: dir.to_owned(), source })
 }
 
 /// Connects to the socket. `None` proves that no keeper is running, because the socket closes only when it exits.
-async fn connect(folder: &Path) -> Result<Option<UnixStream>, KeeperError> {
-    let address = Address::in_dir(folder);
+async fn connect(dir: &Path) -> Result<Option<UnixStream>, KeeperError> {
+    let address = Address::in_dir(dir);
     let connected = match address {
         Ok(address) => address.connect().await,
         Err(error) => Err(error),
@@ -208,12 +208,12 @@ async fn connect(folder: &Path) -> Result<Option<UnixStream>, KeeperError> {
     match connected {
         Ok(stream) => Ok(Some(stream)),
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused) => Ok(None),
-        Err(source) => Err(KeeperError::Folder { folder: folder.to_owned(), source }),
+        Err(source) => Err(KeeperError::Folder { folder: dir.to_owned(), source }),
     }
 }
 
 /// Attaches. Returns `None` if the keeper closed the connection or had to be killed.
-async fn attach_process(env: &Env, stream: UnixStream, folder: &Path) -> Result<Option<Connection>, KeeperError> {
+async fn attach_process(env: &Env, stream: UnixStream, dir: &Path) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
     // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
     let keeper = peer.map_or(Ok(None), process::PinnedProcess::open);
@@ -229,7 +229,7 @@ async fn attach_process(env: &Env, stream: UnixStream, folder: &Path) -> Result<
             Connection { channel, keeper: handle(keeper), inventory: Inventory::EMPTY }.kill().await;
             Ok(None)
         }
-        (Ok(Some(_)) | Err(_), None) => Err(KeeperError::Taken { folder: folder.to_owned() }),
+        (Ok(Some(_)) | Err(_), None) => Err(KeeperError::Taken { folder: dir.to_owned() }),
     }
 }
 

@@ -20,7 +20,7 @@ use crate::keeper::protocol::Environment;
 pub(super) struct Program {
     pub(super) command: Vec<String>,
     pub(super) environment: Environment,
-    pub(super) folder: PathBuf,
+    pub(super) dir: PathBuf,
     pub(super) input: String,
     /// Its standard output and its standard error.
     pub(super) pipes: [OwnedFd; DESCRIPTORS],
@@ -30,14 +30,14 @@ impl Program {
     /// Spawns the program as a process group leader, and closes the sentry's pipe ends. The error is for the user.
     pub(super) fn spawn(self) -> Result<Pid, String> {
         let Some((path, arguments)) = self.command.split_first() else { return Err("its command is empty".into()) };
-        let input = file_of(&self.input).map_err(|error| format!("cannot prepare its arguments: {error}"))?;
+        let input = memory_file(&self.input).map_err(|error| format!("cannot prepare its arguments: {error}"))?;
         let text = |text: CString| OsString::from_vec(text.into_bytes());
         let environment = self.environment.into_iter().map(|(name, value)| (text(name), text(value)));
         let [stdout, stderr] = self.pipes;
         let mut program = Command::new(path);
-        program.args(arguments).current_dir(&self.folder).process_group(0).env_clear().envs(environment);
+        program.args(arguments).current_dir(&self.dir).process_group(0).env_clear().envs(environment);
         program.stdin(input).stdout(stdout).stderr(stderr);
-        let child = program.spawn().map_err(|error| explain(path, &self.folder, &error))?;
+        let child = program.spawn().map_err(|error| describe_spawn_error(path, &self.dir, &error))?;
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         // The `Child` is not needed, because the sentry reaps all its children with `wait`.
         pid.ok_or_else(|| "it has an invalid process id".into())
@@ -45,16 +45,16 @@ impl Program {
 }
 
 /// Puts the input into a memory file. Unlike a pipe, it cannot block the sentry or the program.
-fn file_of(text: &str) -> io::Result<File> {
+fn memory_file(text: &str) -> io::Result<File> {
     let file = File::from(memfd_create("args", MemfdFlags::CLOEXEC)?);
     file.write_all_at(text.as_bytes(), 0)?; // leaves the file offset at 0 for the program
     Ok(file)
 }
 
-fn explain(path: &str, folder: &Path, error: &io::Error) -> String {
+fn describe_spawn_error(path: &str, dir: &Path, error: &io::Error) -> String {
     // The trailing dot also needs permission to enter the directory.
-    if let Err(error) = folder.join(".").metadata() {
-        format!("the working directory {} cannot be used: {error}", folder.display())
+    if let Err(error) = dir.join(".").metadata() {
+        format!("the working directory {} cannot be used: {error}", dir.display())
     } else if error.kind() == io::ErrorKind::NotFound {
         format!(
             "the program {path} does not exist, or its #! interpreter is missing: correct the tool's `command` in \

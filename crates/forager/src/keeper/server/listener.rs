@@ -24,10 +24,10 @@ pub(super) struct Listener(mpsc::Receiver<(Channel<KeeperRequest>, Environment)>
 
 impl Listener {
     /// Starts listening. The caller must hold the directory's lock.
-    pub(super) fn open(env: &Env, folder: &Path) -> Result<Self, KeeperError> {
-        create_private_dir(folder)?;
-        let listener = Address::in_dir(folder).and_then(|address| address.listen());
-        let listener = listener.map_err(|source| KeeperError::Folder { folder: folder.to_owned(), source })?;
+    pub(super) fn open(env: &Env, dir: &Path) -> Result<Self, KeeperError> {
+        create_private_dir(dir)?;
+        let listener = Address::in_dir(dir).and_then(|address| address.listen());
+        let listener = listener.map_err(|source| KeeperError::Folder { folder: dir.to_owned(), source })?;
         let (sender, connections) = mpsc::channel(1);
         let task_env = env.clone();
         env.spawn(async move {

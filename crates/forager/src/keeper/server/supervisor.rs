@@ -107,9 +107,9 @@ pub(super) async fn supervise(work: Work) {
 async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -> Option<Sentry> {
     let (attempt, work_dirs, reports) = (start.attempt, context.work_dirs.clone(), context.reports.clone());
     let (ended, reusable) = match work_dirs.take() {
-        Ok(folder) => {
-            let run = run(start, context, folder.path(), sentry).await;
-            work_dirs.give_back(folder).await;
+        Ok(dir) => {
+            let run = run(start, context, dir.path(), sentry).await;
+            work_dirs.release(dir).await;
             run
         }
         Err(reason) => (ExitReport::not_started(reason, None), sentry),
@@ -119,12 +119,12 @@ async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -
     reusable
 }
 
-async fn run(start: Start, context: Context, folder: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
+async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
     let (pipes, ends) = match Pipes::open(context.options.rules.output == OutputFormat::Log) {
         Ok(pipes) => pipes,
         Err(error) => return (ExitReport::not_started(format!("cannot create its pipes: {error}"), None), sentry),
     };
-    let mut sentry = match sentry.map_or_else(|| spawn(&context, folder), Ok) {
+    let mut sentry = match sentry.map_or_else(|| spawn(&context, dir), Ok) {
         Ok(sentry) => sentry,
         Err(error) => {
             return (ExitReport::not_started(format!("its sentry could not be started: {error}"), None), None);
@@ -136,7 +136,7 @@ async fn run(start: Start, context: Context, folder: &Path, sentry: Option<Sentr
     let mut output = Output::new(limit, context.options.rules.output, &secrets);
     let (gone, is_gone) = oneshot::channel();
     let watch = async {
-        let last = watch(&mut sentry, ends, start, folder, &context).await;
+        let last = watch(&mut sentry, ends, start, dir, &context).await;
         // A sentry is not reused after a stop, because the keeper may be about to kill it.
         let schedule = *context.deadlines.borrow();
         let was_not_stopped =
@@ -173,11 +173,11 @@ async fn run(start: Start, context: Context, folder: &Path, sentry: Option<Sentr
 }
 
 /// Starts a sentry.
-fn spawn(context: &Context, folder: &Path) -> io::Result<Sentry> {
+fn spawn(context: &Context, dir: &Path) -> io::Result<Sentry> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
     ours.set_nonblocking(true)?;
     let control = UnixStream::from_std(ours)?;
-    let mut command = sentry(folder, context.mark);
+    let mut command = sentry(dir, context.mark);
     command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null());
     // The command owns the sentry's end of the socket, and closes it when this function returns.
     let child = command.spawn()?;
@@ -192,13 +192,13 @@ async fn watch(
     sentry: &mut Sentry,
     pipes: [OwnedFd; DESCRIPTORS],
     start: Start,
-    folder: &Path,
+    dir: &Path,
     context: &Context,
 ) -> Option<FinalReport> {
     let (reader, writer) = sentry.control.split();
     tokio::select! {
         last = receive(reader, start.attempt, context) => last,
-        never = send((writer, &mut sentry.has_partial_request), pipes, start, folder, context) => match never {},
+        never = send((writer, &mut sentry.has_partial_request), pipes, start, dir, context) => match never {},
         never = kill_deadline::enforce(sentry.id, context.env.clone(), context.deadlines.clone()) => match never {},
     }
 }
@@ -220,7 +220,7 @@ async fn send(
     (mut control, has_partial_request): (WriteHalf<'_>, &mut bool),
     pipes: [OwnedFd; DESCRIPTORS],
     start: Start,
-    folder: &Path,
+    dir: &Path,
     context: &Context,
 ) -> Infallible {
     let mut deadlines = context.deadlines.clone();
@@ -230,7 +230,7 @@ async fn send(
     let first = SentryRequest::Start {
         command: start.command,
         environment: context.environment.iter().cloned().chain(own).collect(),
-        folder: context.options.cwd.as_deref().unwrap_or(folder).to_owned(),
+        dir: context.options.cwd.as_deref().unwrap_or(dir).to_owned(),
         input: start.input,
         guarded: start.guarded,
         deadlines: deadlines.borrow_and_update().deadlines(),

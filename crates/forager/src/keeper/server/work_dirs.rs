@@ -50,9 +50,9 @@ struct Stamp {
 }
 
 impl WorkDirs {
-    /// Creates a pool in `folder`. Existing entries are never used.
-    pub(super) fn new(folder: PathBuf) -> Self {
-        Self(Arc::new(Inner { parent: folder, state: Mutex::default() }))
+    /// Creates a pool in `dir`. Existing entries are never used.
+    pub(super) fn new(dir: PathBuf) -> Self {
+        Self(Arc::new(Inner { parent: dir, state: Mutex::default() }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -79,21 +79,21 @@ impl WorkDirs {
     }
 
     /// Reuses or removes a directory once its attempt has no processes left.
-    pub(super) async fn give_back(&self, folder: WorkDir) {
-        if folder.is_untouched() {
+    pub(super) async fn release(&self, dir: WorkDir) {
+        if dir.is_untouched() {
             let mut state = self.lock();
             if state.free.len() < MAX_FREE {
-                return state.free.push(folder);
+                return state.free.push(dir);
             }
         }
-        remove_tree(&folder.path).await;
+        remove_tree(&dir.path).await;
     }
 
     /// Removes the free directories.
     pub(super) fn remove_free(&self) {
-        for folder in std::mem::take(&mut self.lock().free) {
+        for dir in std::mem::take(&mut self.lock().free) {
             // If another process has written into it, the next forager removes it at startup.
-            let _ = fs::remove_dir(&folder.path);
+            let _ = fs::remove_dir(&dir.path);
         }
     }
 }
@@ -118,13 +118,13 @@ impl WorkDir {
 }
 
 impl Stamp {
-    fn of(folder: &Metadata) -> Self {
+    fn of(dir: &Metadata) -> Self {
         Self {
-            device: folder.dev(),
-            inode: folder.ino(),
-            mode: folder.mode(),
-            owner: (folder.uid(), folder.gid()),
-            changed: (folder.ctime(), folder.ctime_nsec()),
+            device: dir.dev(),
+            inode: dir.ino(),
+            mode: dir.mode(),
+            owner: (dir.uid(), dir.gid()),
+            changed: (dir.ctime(), dir.ctime_nsec()),
         }
     }
 }
@@ -143,7 +143,7 @@ mod tests {
         let first = work_dirs.take().expect("it can be made");
         let path = first.path().to_owned();
         touch(&path);
-        work_dirs.give_back(first).await;
+        work_dirs.release(first).await;
         let next = work_dirs.take().expect("it can be made");
         let metadata = fs::symlink_metadata(next.path()).expect("it is there");
         assert!(metadata.is_dir() && metadata.mode() & 0o700 == 0o700, "{metadata:?}");
@@ -181,8 +181,8 @@ mod tests {
         let left = || fs::read_dir(parent.path()).expect("it is a folder").count();
         let work_dirs = WorkDirs::new(parent.path().to_owned());
         let [one, two] = [(); 2].map(|()| work_dirs.take().expect("it can be made"));
-        work_dirs.give_back(one).await;
-        work_dirs.give_back(two).await;
+        work_dirs.release(one).await;
+        work_dirs.release(two).await;
         assert_eq!(left(), 2);
         work_dirs.remove_free();
         assert_eq!(left(), 0);
@@ -193,7 +193,7 @@ mod tests {
         let parent = tempfile::tempdir().expect("a temporary folder");
         fs::create_dir_all(parent.path().join("1/old")).expect("it can be made");
         fs::write(parent.path().join("2"), "old").expect("it can be written");
-        let folder = WorkDirs::new(parent.path().to_owned()).take().expect("it can be made");
-        assert_eq!(folder.path(), parent.path().join("3"));
+        let dir = WorkDirs::new(parent.path().to_owned()).take().expect("it can be made");
+        assert_eq!(dir.path(), parent.path().join("3"));
     }
 }

@@ -34,7 +34,7 @@ const TREE: &str = "cd ../../..; echo $PPID > sentry; ./odd > visible & ./odd hi
 fn with_odd_process(text: &str) -> Script {
     let script = Script::new(text);
     fs::write(script.path("odd.c"), ODD_PROCESS).expect("the directory is writable");
-    let compiled = Command::new("cc").args(["-pthread", "-o", "odd", "odd.c"]).current_dir(&script.folder).status();
+    let compiled = Command::new("cc").args(["-pthread", "-o", "odd", "odd.c"]).current_dir(&script.dir).status();
     assert!(compiled.expect("the build needs a C compiler too").success());
     script
 }

@@ -3,17 +3,17 @@
 use super::*;
 
 /// Runs `script` as a tool with these keys. Returns its result or failure message, and its log.
-async fn run(folder: &Script, keys: &str, script: &str, args: &str) -> (String, String) {
+async fn run(dir: &Script, keys: &str, script: &str, args: &str) -> (String, String) {
     let mut options: ProgramOptions = toml::from_str(keys).expect("valid keys");
-    options.resolve(folder.folder.path());
+    options.resolve(dir.dir.path());
     let command = ["sh", "-c", script, "sh"].map(str::to_owned).into();
-    finish(folder, configured(command, options), args).await
+    finish(dir, configured(command, options), args).await
 }
 
-async fn finish(folder: &Script, tool: Tool, args: &str) -> (String, String) {
+async fn finish(dir: &Script, tool: Tool, args: &str) -> (String, String) {
     static FENCE: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
     let fence = FENCE.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-    match folder.harness.start(tool, assign(fence, args)).end().await {
+    match dir.harness.start(tool, assign(fence, args)).end().await {
         (End::Finished(Outcome::Succeeded { result }), log) => (result.as_str().to_owned(), log),
         (End::Finished(Outcome::Failed { message, .. }), log) => (format!("failed: {message}"), log),
         other => panic!("{other:?}"),
@@ -22,7 +22,7 @@ async fn finish(folder: &Script, tool: Tool, args: &str) -> (String, String) {
 
 #[tokio::test]
 async fn output_becomes_the_result_in_the_configured_format() {
-    let folder = Script::new("");
+    let dir = Script::new("");
     for (format, script, result, log) in [
         ("json", r"printf '\357\273\277{}'", "{}", ""),
         ("text", r#"printf ' a "b"\n\n'"#, r#"" a \"b\"\n""#, ""),
@@ -31,116 +31,116 @@ async fn output_becomes_the_result_in_the_configured_format() {
         ("lines", "true", "[]", ""),
         ("log", "echo 1; echo 2 >&2; echo 3", "null", "1\n2\n3\n"),
     ] {
-        let found = run(&folder, &format!("output = '{format}'"), script, "null").await;
+        let found = run(&dir, &format!("output = '{format}'"), script, "null").await;
         assert_eq!(found, (result.to_owned(), log.to_owned()), "{script}");
     }
-    assert_eq!(run(&folder, "output = 'log'", "seq 100000", "null").await.0, "null");
+    assert_eq!(run(&dir, "output = 'log'", "seq 100000", "null").await.0, "null");
     for (format, script, remedy) in [
         ("json", "echo loaded 5 rows", "`output = \"text\"`"),
         ("text", r"printf '\377'", "`output = \"log\"`"),
         ("json", "seq 1000", "`output = \"log\"`"),
         ("lines", "yes '' | head -n 500", "larger than 1000 bytes"),
     ] {
-        let (message, log) = run(&folder, &format!("output = '{format}'"), script, "null").await;
+        let (message, log) = run(&dir, &format!("output = '{format}'"), script, "null").await;
         assert!(message.contains(remedy) && !log.is_empty(), "{script}: {message}");
     }
-    folder.harness.shut_down().await;
+    dir.harness.shut_down().await;
 }
 
 #[tokio::test]
 async fn a_failure_keeps_standard_output_without_displacing_standard_error() {
-    let folder = Script::new("");
-    let (message, log) = run(&folder, "", "echo table missing; exit 1", "null").await;
+    let dir = Script::new("");
+    let (message, log) = run(&dir, "", "echo table missing; exit 1", "null").await;
     assert_eq!((&*message, &*log), ("failed: exit code 1: table missing", "table missing\n"));
-    let (message, log) = run(&folder, "", "printf cause >&2; seq 100000; exit 1", "null").await;
+    let (message, log) = run(&dir, "", "printf cause >&2; seq 100000; exit 1", "null").await;
     assert_eq!(message, "failed: exit code 1: cause");
     assert!(log.starts_with("cause\n--- standard output ---\n") && log.ends_with("\n100000\n"), "{log:.100}");
-    folder.harness.shut_down().await;
+    dir.harness.shut_down().await;
 }
 
 #[tokio::test]
 async fn only_listed_statuses_and_argument_errors_are_permanent() {
-    let folder = Script::new("");
+    let dir = Script::new("");
     let keys = "no_retry_exit_codes = [2]\nargv = ['{{ status }}']";
     for (args, expected) in [
         (r#"{"status": 1}"#, "failed: exit code 1"),
         (r#"{"status": 2}"#, "failed: permanent failure: exit code 2"),
         ("{}", "failed: permanent failure: the tool's argv needs {{ status }}, but the node's args have no such field"),
     ] {
-        assert_eq!(run(&folder, keys, "exit $1", args).await.0, expected);
+        assert_eq!(run(&dir, keys, "exit $1", args).await.0, expected);
     }
-    folder.harness.shut_down().await;
+    dir.harness.shut_down().await;
 }
 
 #[tokio::test]
 async fn a_program_gets_its_directory_and_variables() {
-    let folder = Script::new("contents");
+    let dir = Script::new("contents");
     let keys = "cwd = '.'\nenv = { HOME = 'other' }\noutput = 'text'";
-    assert_eq!(run(&folder, keys, "echo $(cat t) $HOME", "null").await.0, "\"contents other\"");
-    let (message, _) = run(&folder, "cwd = 'missing'", "true", "null").await;
+    assert_eq!(run(&dir, keys, "echo $(cat t) $HOME", "null").await.0, "\"contents other\"");
+    let (message, _) = run(&dir, "cwd = 'missing'", "true", "null").await;
     assert!(message.contains("the working directory") && message.contains("missing"), "{message}");
-    folder.harness.shut_down().await;
-    assert!(folder.folder.path().join("t").exists(), "a configured directory is not cleaned up");
+    dir.harness.shut_down().await;
+    assert!(dir.dir.path().join("t").exists(), "a configured directory is not cleaned up");
 }
 
 #[tokio::test]
 async fn a_secret_is_read_for_each_attempt_and_masked() {
-    let folder = Script::new("");
+    let dir = Script::new("");
     let keys = "secret_env = { TOKEN = 'token' }\noutput = 'text'";
-    let (message, _) = run(&folder, keys, "true", "null").await;
+    let (message, _) = run(&dir, keys, "true", "null").await;
     assert!(message.starts_with("failed: secret_env.TOKEN: ") && message.contains("No such file"), "{message}");
     for secret in ["first-QQQQQQQQ", "second-QQQQQQQQ"] {
-        fs::write(folder.path("token"), format!("\u{feff}{secret}\r\n")).expect("a file");
-        let found = run(&folder, keys, "echo ${#TOKEN} $TOKEN; echo $TOKEN >&2", "null").await;
+        fs::write(dir.path("token"), format!("\u{feff}{secret}\r\n")).expect("a file");
+        let found = run(&dir, keys, "echo ${#TOKEN} $TOKEN; echo $TOKEN >&2", "null").await;
         assert_eq!(found, (format!("\"{} ***\"", secret.len()), "***\n".to_owned()));
     }
     // The limits of the log and of the message both fall inside a copy of the secret.
-    let (message, log) = run(&folder, keys, "yes $TOKEN. | head -n 20000 | tee /dev/stderr; exit 1", "null").await;
+    let (message, log) = run(&dir, keys, "yes $TOKEN. | head -n 20000 | tee /dev/stderr; exit 1", "null").await;
     assert!(log.len() > 60_000 && !log.contains('Q') && !message.contains('Q'), "{message}");
-    assert_eq!(run(&folder, "output = 'text'", "echo ${TOKEN-unset}", "null").await.0, "\"unset\"");
+    assert_eq!(run(&dir, "output = 'text'", "echo ${TOKEN-unset}", "null").await.0, "\"unset\"");
     for (contents, cause) in [("ab\n", "4 to 65536 bytes"), ("a\0bcd", "NUL")] {
-        fs::write(folder.path("token"), contents).expect("a file");
-        assert!(run(&folder, keys, "true", "null").await.0.contains(cause), "{contents:?}");
+        fs::write(dir.path("token"), contents).expect("a file");
+        assert!(run(&dir, keys, "true", "null").await.0.contains(cause), "{contents:?}");
     }
-    folder.harness.shut_down().await;
+    dir.harness.shut_down().await;
 }
 
 #[tokio::test]
 async fn a_masked_result_stays_json_unless_the_tool_chooses_to_fail() {
-    let folder = Script::new("2718281828");
+    let dir = Script::new("2718281828");
     let keys = "secret_env = { PIN = 't' }";
-    assert_eq!(run(&folder, keys, "echo [1, $PIN]", "null").await.0, r#"[1, "***"]"#);
-    assert!(run(&folder, keys, "echo pin $PIN", "null").await.0.contains(r#""pin ***\n" is not one JSON value"#));
-    let killed = run(&folder, keys, "printf %.9s $PIN; printf %.9s $PIN >&2; kill $$", "null").await;
+    assert_eq!(run(&dir, keys, "echo [1, $PIN]", "null").await.0, r#"[1, "***"]"#);
+    assert!(run(&dir, keys, "echo pin $PIN", "null").await.0.contains(r#""pin ***\n" is not one JSON value"#));
+    let killed = run(&dir, keys, "printf %.9s $PIN; printf %.9s $PIN >&2; kill $$", "null").await;
     assert_eq!(killed.1, "***\n--- standard output ---\n***");
 
     let keys = format!("{keys}\non_masked = 'fail'");
-    let (message, log) = run(&folder, &keys, "echo [$PIN]", "null").await;
+    let (message, log) = run(&dir, &keys, "echo [$PIN]", "null").await;
     assert!(message.contains("on_masked") && log == "[\"***\"]\n", "{message}: {log}");
-    assert_eq!(run(&folder, &keys, "echo $PIN >&2; echo 1", "null").await.0, "1");
-    assert_eq!(run(&folder, &keys, "echo $PIN; exit 1", "null").await.0, "failed: exit code 1: ***");
-    assert_eq!(run(&folder, &format!("{keys}\noutput = 'log'"), "echo $PIN", "null").await.0, "null");
-    folder.harness.shut_down().await;
+    assert_eq!(run(&dir, &keys, "echo $PIN >&2; echo 1", "null").await.0, "1");
+    assert_eq!(run(&dir, &keys, "echo $PIN; exit 1", "null").await.0, "failed: exit code 1: ***");
+    assert_eq!(run(&dir, &format!("{keys}\noutput = 'log'"), "echo $PIN", "null").await.0, "null");
+    dir.harness.shut_down().await;
 }
 
 #[tokio::test]
 async fn external_sigkill_hints_at_memory_and_programs_get_a_higher_oom_score() {
-    let folder = Script::new("");
+    let dir = Script::new("");
     for script in ["kill -9 $$", "sh -c 'kill -9 $$'; exit $?"] {
-        let (message, _) = run(&folder, "", script, "null").await;
+        let (message, _) = run(&dir, "", script, "null").await;
         assert!(message.contains("not sent by Antfarm") && message.contains("memory"), "{message}");
     }
     let own: i32 = fs::read_to_string("/proc/self/oom_score_adj").expect("Linux").trim().parse().expect("a number");
     let script =
         format!("cat /proc/self/oom_score_adj; until [ $(cat /proc/$PPID/oom_score_adj) = {own} ]; do :; done");
-    assert_eq!(run(&folder, "", &script, "null").await.0, (own.max(0) + 500).min(1_000).to_string());
-    folder.harness.shut_down().await;
+    assert_eq!(run(&dir, "", &script, "null").await.0, (own.max(0) + 500).min(1_000).to_string());
+    dir.harness.shut_down().await;
 }
 
 #[tokio::test]
 async fn a_shell_command_gets_its_arguments_only_as_variables() {
-    let folder = Script::new("");
-    let shell = async |args: &str| finish(&folder, Tool::Program(Arc::new(Program::Shell { cwd: None })), args).await;
+    let dir = Script::new("");
+    let shell = async |args: &str| finish(&dir, Tool::Program(Arc::new(Program::Shell { cwd: None })), args).await;
     let args = r#"{"run": "cat; printf '%s|' \"$A\" \"$B\"", "env": {"A": "$(exit 1); *", "B": [1.0, null]}}"#;
     assert_eq!(shell(args).await, ("null".to_owned(), "$(exit 1); *|[1.0, null]|".to_owned()));
     assert_eq!(shell(r#"{"run": "seq 2", "output": "lines", "env": {}}"#).await.0, r#"["1","2"]"#);
@@ -149,5 +149,5 @@ async fn a_shell_command_gets_its_arguments_only_as_variables() {
     for args in [r#"{"run": "true", "env": {"ANTFARM_FENCE": 1}}"#, r#"{"run": "true", "env": {"A": "\u0000"}}"#, "1"] {
         assert!(shell(args).await.0.starts_with("failed: permanent failure: "), "{args}");
     }
-    folder.harness.shut_down().await;
+    dir.harness.shut_down().await;
 }

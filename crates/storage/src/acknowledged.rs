@@ -41,7 +41,7 @@ impl Acknowledged {
     }
 
     /// Records that all writes up to `number` are about to be acknowledged.
-    pub(crate) fn note(&self, number: u64) -> Result<(), StorageError> {
+    pub(crate) fn record(&self, number: u64) -> Result<(), StorageError> {
         self.0.write_at(0, &encode(number))
     }
 }

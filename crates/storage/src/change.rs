@@ -19,7 +19,7 @@ pub(crate) enum Change {
 
 impl Change {
     /// The approximate memory that it uses while queued, in bytes.
-    pub(crate) fn weight(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         const FIXED: usize = 64;
         FIXED
             + match self {

@@ -17,7 +17,7 @@ pub enum EngineName {
 }
 
 /// The file name suffix of segments.
-pub(crate) const SEGMENT_ENDING: &str = ".segment";
+pub(crate) const SEGMENT_SUFFIX: &str = ".segment";
 
 /// Files that every sled directory contains.
 const SLED_NAMES: [&str; 2] = ["conf", "db"];
@@ -32,7 +32,7 @@ impl EngineName {
         if names.iter().any(|name| SLED_NAMES.contains(&name.as_str())) {
             return Ok(Some(Self::Sled));
         }
-        Ok(names.iter().any(|name| name.ends_with(SEGMENT_ENDING)).then_some(Self::Segments))
+        Ok(names.iter().any(|name| name.ends_with(SEGMENT_SUFFIX)).then_some(Self::Segments))
     }
 
     /// Refuses a folder that another engine has written to.

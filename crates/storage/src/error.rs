@@ -186,7 +186,7 @@ impl StorageError {
     }
 
     /// Wraps `self` in `Failed`, the error for all operations after it has stopped an engine or journal.
-    pub(crate) fn ended(self) -> Self {
+    pub(crate) fn into_failed(self) -> Self {
         if matches!(self, Self::Failed { .. }) { self } else { Self::Failed { cause: Arc::new(self) } }
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::StorageError;
 use crate::disk::{Disk, DiskFile, folder_of, write_atomically};
-use crate::journal_file::format::Found;
+use crate::journal_file::format::Decoded;
 
 /// The maximum size of a journal. Opening or rewriting one holds all of it in memory.
 const MAX_JOURNAL_BYTES: u64 = 1 << 30;
@@ -47,15 +47,15 @@ impl JournalFile {
             read => read?,
         };
         check_size(bytes.len() as u64)?;
-        let Found { records, whole, synced } = format::decode(path, &bytes)?;
-        if whole < bytes.len() {
-            write_atomically(disk.as_ref(), path, &bytes[..whole])?;
+        let Decoded { records, valid_bytes, synced } = format::decode(path, &bytes)?;
+        if valid_bytes < bytes.len() {
+            write_atomically(disk.as_ref(), path, &bytes[..valid_bytes])?;
         }
         let file = disk.open_file(path)?;
         file.sync()?;
         disk.sync_folder(folder_of(path))?;
         let mut journal =
-            Self { disk, path: path.to_owned(), file, length: whole as u64, marked: synced, failure: None };
+            Self { disk, path: path.to_owned(), file, length: valid_bytes as u64, marked: synced, failure: None };
         journal.mark()?;
         Ok((journal, records))
     }
@@ -63,14 +63,14 @@ impl JournalFile {
     /// Adds a record. It is durable after the next [`JournalFile::sync`].
     pub fn append(&mut self, record: &[u8]) -> Result<(), StorageError> {
         let bytes = format::encode(self.length, record)?;
-        self.act(|journal| journal.file.write_at(journal.length, &bytes))?;
+        self.write_or_stop(|journal| journal.file.write_at(journal.length, &bytes))?;
         self.length += bytes.len() as u64;
         Ok(())
     }
 
     /// Makes everything that was appended durable.
     pub fn sync(&mut self) -> Result<(), StorageError> {
-        self.act(|journal| journal.file.sync())?;
+        self.write_or_stop(|journal| journal.file.sync())?;
         self.mark()
     }
 
@@ -83,7 +83,7 @@ impl JournalFile {
         }
         let length = bytes.len() as u64;
         bytes[..format::MARK_BYTES].copy_from_slice(&format::mark(length));
-        self.act(|journal| {
+        self.write_or_stop(|journal| {
             write_atomically(journal.disk.as_ref(), &journal.path, &bytes)?;
             journal.file = journal.disk.open_file(&journal.path)?;
             Ok(())
@@ -101,21 +101,21 @@ impl JournalFile {
     /// Advances the mark to the end of the file after a sync, so that the loss of a synced record is detected.
     fn mark(&mut self) -> Result<(), StorageError> {
         if self.marked != self.length {
-            self.act(|journal| journal.file.write_at(0, &format::mark(journal.length)))?;
+            self.write_or_stop(|journal| journal.file.write_at(0, &format::mark(journal.length)))?;
             self.marked = self.length;
         }
         Ok(())
     }
 
-    fn act(&mut self, act: impl FnOnce(&mut Self) -> Result<(), StorageError>) -> Result<(), StorageError> {
+    fn write_or_stop(&mut self, write: impl FnOnce(&mut Self) -> Result<(), StorageError>) -> Result<(), StorageError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let answer = act(self);
-        if let Err(error) = &answer {
-            self.failure = Some(error.clone().ended());
+        let result = write(self);
+        if let Err(error) = &result {
+            self.failure = Some(error.clone().into_failed());
         }
-        answer
+        result
     }
 }
 

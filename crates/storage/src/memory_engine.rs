@@ -8,7 +8,7 @@ use crate::StorageError;
 use crate::change::Change;
 use crate::engine::{Bounds, Fact, LogEngine, OnDurable, Record};
 use crate::queue_length::QueueLength;
-use crate::queued_engine::on_their_way;
+use crate::queued_engine::queue_length;
 use crate::view::View;
 
 /// A [`LogEngine`] in memory.
@@ -96,7 +96,7 @@ impl MemoryEngine {
     pub fn fail(&self, error: &StorageError) {
         let mut inner = self.lock();
         let waiting = std::mem::take(&mut inner.waiting);
-        inner.failure = Some(error.clone().ended());
+        inner.failure = Some(error.clone().into_failed());
         drop(inner);
         for (_, on_durable) in waiting {
             on_durable(Err(error.clone()));
@@ -109,7 +109,7 @@ impl MemoryEngine {
         let durable = self.lock().durable.clone();
         let mut view = View::restored(durable.start, durable.vote.clone(), durable.facts.clone());
         for record in durable.records.values() {
-            view.admit(record.payload.clone(), 0);
+            view.push_unchecked(record.payload.clone(), 0);
         }
         Self { inner: Mutex::new(Inner { view, durable, ..Inner::default() }), held: self.is_held().into() }
     }
@@ -154,7 +154,7 @@ impl LogEngine for MemoryEngine {
             return Err(failure.clone());
         }
         let extent = inner.view.extent(from, to, max_bytes);
-        Ok(inner.view.at_hand(extent.from, extent.to))
+        Ok(inner.view.cached(extent.from, extent.to))
     }
 
     fn bounds(&self) -> Bounds {
@@ -191,7 +191,7 @@ impl LogEngine for MemoryEngine {
 
     /// Reports the queued bytes. This engine never blocks at the limit.
     fn queue(&self) -> QueueLength {
-        on_their_way(self.lock().waiting.iter().map(|(change, _)| change.weight()).sum())
+        queue_length(self.lock().waiting.iter().map(|(change, _)| change.memory_bytes()).sum())
     }
 }
 

@@ -15,10 +15,10 @@ use crate::queue_length::QueueLength;
 use crate::sync_times::{Clock, SyncTimer, SyncTimes};
 use crate::view::View;
 
-pub(crate) use queue::{Queue, on_their_way};
+pub(crate) use queue::{Queue, queue_length};
 pub(crate) use writer::GroupWriter;
 
-use writer::Hand;
+use writer::WriteLoop;
 
 /// How many payload bytes of the newest records stay in memory, because replication reads them soon after.
 pub(crate) const RECENT_BYTES: usize = 16 << 20;
@@ -42,7 +42,7 @@ pub struct QueuedEngine {
 
 enum Writer {
     Thread(Option<JoinHandle<()>>),
-    ByHand(Mutex<Hand>),
+    Manual(Mutex<WriteLoop>),
 }
 
 /// The parts of an engine after recovery, from which a `QueuedEngine` is built.
@@ -63,37 +63,37 @@ pub(crate) trait Store: Send + Sync + 'static {
 
 impl QueuedEngine {
     /// Creates an engine with its own writer thread.
-    pub(crate) fn on_a_thread(opened: Opened<'_>) -> Result<Self, StorageError> {
+    pub(crate) fn with_thread(opened: Opened<'_>) -> Result<Self, StorageError> {
         let folder = opened.folder;
-        let (mut engine, hand) = Self::new(opened);
+        let (mut engine, write_loop) = Self::new(opened);
         let queue = Arc::clone(&engine.queue);
-        let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(move || hand.run(&queue));
+        let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(move || write_loop.run(&queue));
         let thread = thread.map_err(|error| StorageError::io(folder, "starting a writer thread for", error))?;
         engine.writer = Writer::Thread(Some(thread));
         Ok(engine)
     }
 
     /// Creates an engine without a thread, which writes only in [`QueuedEngine::write_queued`].
-    pub(crate) fn by_hand(opened: Opened<'_>) -> Self {
-        let (mut engine, hand) = Self::new(opened);
-        engine.writer = Writer::ByHand(Mutex::new(hand));
+    pub(crate) fn without_thread(opened: Opened<'_>) -> Self {
+        let (mut engine, write_loop) = Self::new(opened);
+        engine.writer = Writer::Manual(Mutex::new(write_loop));
         engine
     }
 
-    fn new(opened: Opened<'_>) -> (Self, Hand) {
+    fn new(opened: Opened<'_>) -> (Self, WriteLoop) {
         let Opened { folder, view, store, writer, acknowledged, syncs } = opened;
         let queue = Arc::new(Queue::new(view));
         let engine = Self { folder: folder.to_owned(), queue, store, syncs, writer: Writer::Thread(None) };
-        (engine, Hand { writer, acknowledged })
+        (engine, WriteLoop { writer, acknowledged })
     }
 
     /// Writes the queued changes as one group on the calling thread, and runs their callbacks. Does nothing on an
     /// engine that has a writer thread.
     pub fn write_queued(&self) {
-        let Writer::ByHand(hand) = &self.writer else { return };
-        let mut hand = hand.lock().unwrap_or_else(PoisonError::into_inner);
+        let Writer::Manual(write_loop) = &self.writer else { return };
+        let mut write_loop = write_loop.lock().unwrap_or_else(PoisonError::into_inner);
         if self.queue.readable().is_ok() {
-            while let ControlFlow::Continue(true) = hand.step(&self.queue, true) {}
+            while let ControlFlow::Continue(true) = write_loop.step(&self.queue, true) {}
         }
     }
 }
@@ -143,7 +143,7 @@ impl LogEngine for QueuedEngine {
     }
 
     fn queue(&self) -> QueueLength {
-        on_their_way(self.queue.state().bytes)
+        queue_length(self.queue.state().bytes)
     }
 
     fn time_syncs(&self, clock: Clock) {

@@ -16,10 +16,10 @@ mod format;
 #[cfg(test)]
 mod fuzz;
 mod group;
-mod places;
+mod locations;
+mod metadata;
 mod recovery;
 mod scan;
-mod tally;
 mod writer;
 
 #[cfg(test)]
@@ -35,7 +35,7 @@ use crate::disk::{Disk, DiskLock};
 use crate::engine::Record;
 use crate::engine_name::EngineName;
 use crate::queued_engine::{Opened, Queue, QueuedEngine, Store};
-use crate::segment_engine::places::Places;
+use crate::segment_engine::locations::Locations;
 use crate::segment_engine::writer::{SEGMENT_BYTES, Writer};
 use crate::sync_times::SyncTimer;
 
@@ -54,14 +54,14 @@ impl SegmentEngine {
         disk.create_folders(folder)?;
         // A purge frees only whole segments, so a small disk needs small ones.
         let share = disk.space(folder).map_or(u64::MAX, |space| space.total_bytes / MIN_SEGMENTS_PER_DISK);
-        Self::open_with(disk, folder, SEGMENT_BYTES.min(share), QueuedEngine::on_a_thread)
+        Self::open_with(disk, folder, SEGMENT_BYTES.min(share), QueuedEngine::with_thread)
     }
 
     /// Like [`SegmentEngine::open`], but without a writer thread, for simulation and tests that control the groups.
     ///
     /// Once a segment has reached `segment_bytes`, the next write starts a new one.
     pub fn open_by_hand(disk: Arc<dyn Disk>, folder: &Path, segment_bytes: u64) -> Result<QueuedEngine, StorageError> {
-        Self::open_with(disk, folder, segment_bytes, |opened| Ok(QueuedEngine::by_hand(opened)))
+        Self::open_with(disk, folder, segment_bytes, |opened| Ok(QueuedEngine::without_thread(opened)))
     }
 
     fn open_with(
@@ -75,26 +75,26 @@ impl SegmentEngine {
         EngineName::Segments.check(disk.as_ref(), folder)?;
         let found = recovery::recover(disk.as_ref(), folder)?;
         let acknowledged = Acknowledged::open(disk.as_ref(), folder, found.end)?;
-        let (places, syncs) = (Arc::new(Mutex::new(found.places)), Arc::new(SyncTimer::default()));
+        let (locations, syncs) = (Arc::new(Mutex::new(found.locations)), Arc::new(SyncTimer::default()));
         let writer = Box::new(Writer {
             disk,
             folder: folder.to_owned(),
             segment_bytes,
-            places: Arc::clone(&places),
+            locations: Arc::clone(&locations),
             syncs: Arc::clone(&syncs),
-            tally: found.tally,
+            metadata: found.metadata,
             end: found.end,
             chain: found.chain,
             current: None,
         });
-        let store = Arc::new(Segments { places, _lock: lock });
+        let store = Arc::new(Segments { locations, _lock: lock });
         start(Opened { folder, view: found.view, store, writer, acknowledged, syncs })
     }
 }
 
 /// The read side of the engine. It also holds the directory lock.
 struct Segments {
-    places: Arc<Mutex<Places>>,
+    locations: Arc<Mutex<Locations>>,
     _lock: Box<dyn DiskLock>,
 }
 
@@ -102,15 +102,15 @@ impl Store for Segments {
     fn read(&self, queue: &Queue, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError> {
         let state = queue.readable()?;
         let extent = state.view.extent(from, to, max_bytes);
-        let recent = state.view.at_hand(extent.memory_from, extent.to);
+        let recent = state.view.cached(extent.memory_from, extent.to);
         // Evicted records are on disk. Their locations stay valid after unlocking, because written data never changes.
-        let places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
-        let stored: Vec<_> = places
+        let locations = self.locations.lock().unwrap_or_else(PoisonError::into_inner);
+        let stored: Vec<_> = locations
             .located(extent.from, extent.memory_from)
             .into_iter()
             .map(|located| (state.view.length_of(located.index), located))
             .collect();
-        drop(places);
+        drop(locations);
         drop(state);
         let stored = stored.into_iter().map(|(length, located)| located.read(length));
         stored.chain(recent.into_iter().map(Ok)).collect()

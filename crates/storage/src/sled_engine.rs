@@ -64,7 +64,7 @@ impl SledEngine {
         let shared = Arc::new(Shared { removal: RwLock::new(()), store });
         let writer = Writer::new(Arc::clone(&shared), sync, Arc::clone(&syncs), write_number, view.bounds());
         let writer = Box::new(writer);
-        QueuedEngine::on_a_thread(Opened { folder, view, store: shared, writer, acknowledged, syncs })
+        QueuedEngine::with_thread(Opened { folder, view, store: shared, writer, acknowledged, syncs })
     }
 }
 
@@ -86,10 +86,10 @@ impl Shared {
 
 impl Store for Shared {
     fn read(&self, queue: &Queue, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError> {
-        let _stays = self.removal.read().unwrap_or_else(PoisonError::into_inner);
+        let _no_removal = self.removal.read().unwrap_or_else(PoisonError::into_inner);
         let state = queue.readable()?;
         let extent = state.view.extent(from, to, max_bytes);
-        let recent = state.view.at_hand(extent.memory_from, extent.to);
+        let recent = state.view.cached(extent.memory_from, extent.to);
         let lengths: Vec<_> = (extent.from..extent.memory_from).map(|index| state.view.length_of(index)).collect();
         drop(state);
         if lengths.is_empty() {

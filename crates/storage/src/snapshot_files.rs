@@ -16,7 +16,7 @@ pub use reader::SnapshotReader;
 pub use writer::SnapshotWriter;
 
 /// How many snapshots are kept: the newest, and the previous one for readers that may still use it.
-const KEPT: usize = 2;
+const KEPT_SNAPSHOTS: usize = 2;
 
 /// A handle to a snapshot directory. Cheap to clone.
 #[derive(Clone)]
@@ -108,7 +108,7 @@ impl SnapshotFiles {
     }
 
     fn prune(&self) -> Result<(), StorageError> {
-        self.keep_newest(KEPT)
+        self.keep_newest(KEPT_SNAPSHOTS)
     }
 
     fn keep_newest(&self, number: usize) -> Result<(), StorageError> {

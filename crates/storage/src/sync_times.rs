@@ -62,9 +62,9 @@ impl SyncTimer {
     /// Runs and times a sync of `bytes`. A failed sync is not recorded, because it stops the engine.
     pub(crate) fn time<E>(&self, bytes: u64, sync: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
         let Some(clock) = self.clock.get() else { return sync() };
-        let begun = clock();
+        let started_at = clock();
         sync()?;
-        let took = clock().saturating_sub(begun);
+        let took = clock().saturating_sub(started_at);
         self.times.lock().unwrap_or_else(PoisonError::into_inner).add(bytes, took);
         Ok(())
     }

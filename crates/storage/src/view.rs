@@ -35,13 +35,13 @@ pub(crate) struct Extent {
 }
 
 impl View {
-    /// Creates a view from recovered metadata. Add the records with [`View::admit`].
+    /// Creates a view from recovered metadata. Add the records with [`View::push_unchecked`].
     pub(crate) fn restored(start: Option<u64>, vote: Option<Vec<u8>>, facts: BTreeMap<Fact, Vec<u8>>) -> Self {
         Self { start, vote, facts, ..Self::default() }
     }
 
     /// Sets the recovered vote and facts.
-    pub(crate) fn remember(&mut self, vote: Option<Vec<u8>>, facts: BTreeMap<Fact, Vec<u8>>) {
+    pub(crate) fn set_vote_and_facts(&mut self, vote: Option<Vec<u8>>, facts: BTreeMap<Fact, Vec<u8>>) {
         (self.vote, self.facts) = (vote, facts);
     }
 
@@ -85,13 +85,13 @@ impl View {
             (Some(_), _) | (None, None) => None,
         };
         for record in &records {
-            self.admit(record.payload.clone(), change);
+            self.push_unchecked(record.payload.clone(), change);
         }
         Change::Append { start, records }
     }
 
     /// Adds the next record without any checks.
-    pub(crate) fn admit(&mut self, payload: Bytes, change: u64) {
+    pub(crate) fn push_unchecked(&mut self, payload: Bytes, change: u64) {
         self.lengths.push_back(length(&payload));
         self.bytes += payload.len() as u64;
         self.recent_bytes += payload.len();
@@ -104,7 +104,7 @@ impl View {
         let kept = index.map_or(0, |index| (index + 1).saturating_sub(first));
         let kept = usize::try_from(kept).unwrap_or(usize::MAX).min(self.lengths.len());
         let lengths: Vec<u32> = self.lengths.split_off(kept).into();
-        self.forget(&lengths);
+        self.subtract_lengths(&lengths);
         for _ in 0..lengths.len() {
             if let Some((_, payload)) = self.recent.pop_back() {
                 self.recent_bytes -= payload.len();
@@ -119,9 +119,9 @@ impl View {
         let start = first.max(index + 1);
         let count = usize::try_from(start - first).unwrap_or(usize::MAX).min(self.lengths.len());
         let lengths: Vec<u32> = self.lengths.drain(..count).collect();
-        self.forget(&lengths);
+        self.subtract_lengths(&lengths);
         while self.recent.len() > self.lengths.len() {
-            self.forget_oldest();
+            self.evict_oldest();
         }
         self.start = Some(start);
         Change::Purge(start)
@@ -158,7 +158,7 @@ impl View {
     }
 
     /// The records in `from..to`, which must be cached in memory.
-    pub(crate) fn at_hand(&self, from: u64, to: u64) -> Vec<Record> {
+    pub(crate) fn cached(&self, from: u64, to: u64) -> Vec<Record> {
         let memory_from = self.bounds().next() - self.recent.len() as u64;
         let payload = |index| self.recent[offset(index, memory_from)].1.clone();
         (from..to).map(|index| Record { index, payload: payload(index) }).collect()
@@ -173,17 +173,17 @@ impl View {
     /// which are not on disk yet.
     pub(crate) fn evict(&mut self, max_bytes: usize, written: u64) {
         while self.recent_bytes > max_bytes && self.recent.front().is_some_and(|(change, _)| *change <= written) {
-            self.forget_oldest();
+            self.evict_oldest();
         }
     }
 
-    fn forget_oldest(&mut self) {
+    fn evict_oldest(&mut self) {
         if let Some((_, payload)) = self.recent.pop_front() {
             self.recent_bytes -= payload.len();
         }
     }
 
-    fn forget(&mut self, lengths: &[u32]) {
+    fn subtract_lengths(&mut self, lengths: &[u32]) {
         self.bytes -= lengths.iter().map(|length| u64::from(*length)).sum::<u64>();
     }
 }

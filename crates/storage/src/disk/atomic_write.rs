@@ -7,11 +7,11 @@ use crate::disk::Disk;
 
 /// Durably replaces the content of `path`: writes and syncs a temporary file, renames it, and syncs the directory.
 pub fn write_atomically(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
-    let beside = beside(path);
-    let mut file = disk.create(&beside)?;
+    let temporary_path = temporary_path(path);
+    let mut file = disk.create(&temporary_path)?;
     file.write(bytes)?;
     file.sync()?;
-    disk.rename(&beside, path)?;
+    disk.rename(&temporary_path, path)?;
     disk.sync_folder(folder_of(path))
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn folder_of(path: &Path) -> &Path {
     }
 }
 
-fn beside(path: &Path) -> PathBuf {
+fn temporary_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".part");
     PathBuf::from(name)

@@ -25,7 +25,7 @@ impl HookedDisk {
         Self { disk, hook: Arc::new(Mutex::new(hook)) }
     }
 
-    fn ask(&self, operation: &'static str, path: &Path) -> Result<(), StorageError> {
+    fn run_hook(&self, operation: &'static str, path: &Path) -> Result<(), StorageError> {
         let mut hook = self.hook.lock().unwrap_or_else(PoisonError::into_inner);
         hook(operation, path).map_err(|error| StorageError::io(path, operation, error))
     }
@@ -41,7 +41,7 @@ impl Disk for HookedDisk {
     }
 
     fn create(&self, path: &Path) -> Result<Box<dyn DiskWriter>, StorageError> {
-        self.ask("creating", path)?;
+        self.run_hook("creating", path)?;
         self.disk.create(path)
     }
 
@@ -62,7 +62,7 @@ impl Disk for HookedDisk {
     }
 
     fn remove(&self, path: &Path) -> Result<(), StorageError> {
-        self.ask("removing", path)?;
+        self.run_hook("removing", path)?;
         self.disk.remove(path)
     }
 
@@ -71,7 +71,7 @@ impl Disk for HookedDisk {
     }
 
     fn sync_folder(&self, folder: &Path) -> Result<(), StorageError> {
-        self.ask("syncing", folder)?;
+        self.run_hook("syncing", folder)?;
         self.disk.sync_folder(folder)
     }
 
@@ -96,12 +96,12 @@ impl DiskFile for HookedFile {
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StorageError> {
-        self.disk.ask("writing", &self.path)?;
+        self.disk.run_hook("writing", &self.path)?;
         self.file.write_at(offset, bytes)
     }
 
     fn sync(&self) -> Result<(), StorageError> {
-        self.disk.ask("syncing", &self.path)?;
+        self.disk.run_hook("syncing", &self.path)?;
         self.file.sync()
     }
 }

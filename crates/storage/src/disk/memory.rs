@@ -25,7 +25,7 @@ struct Tree {
     files: Vec<Content>,
     locks: BTreeSet<PathBuf>,
     /// The number of crashes so far. Open files and locks from before a crash are invalid.
-    life: u64,
+    crashes: u64,
     space: Option<DiskSpace>,
 }
 
@@ -58,8 +58,8 @@ impl Content {
             self.written.resize(end, 0);
         }
         self.written[offset..end].copy_from_slice(bytes);
-        let former = std::mem::take(&mut self.unsynced);
-        self.unsynced = if former.is_empty() { from..end } else { former.start.min(from)..former.end.max(end) };
+        let earlier = std::mem::take(&mut self.unsynced);
+        self.unsynced = if earlier.is_empty() { from..end } else { earlier.start.min(from)..earlier.end.max(end) };
     }
 
     fn append(&mut self, bytes: &[u8]) {
@@ -92,7 +92,7 @@ impl MemoryDisk {
     /// Simulates a power loss: discards everything unsynced, releases locks and invalidates open files.
     pub fn crash(&self) {
         let mut tree = self.tree();
-        tree.life += 1;
+        tree.crashes += 1;
         tree.locks.clear();
         tree.names = tree.synced_names.clone();
         for file in &mut tree.files {
@@ -105,7 +105,7 @@ impl MemoryDisk {
     }
 
     fn handle(&self, path: &Path, tree: &Tree, file: FileNo) -> MemoryFile {
-        MemoryFile { disk: self.clone(), path: path.to_owned(), file, life: tree.life, position: 0 }
+        MemoryFile { disk: self.clone(), path: path.to_owned(), file, crashes: tree.crashes, position: 0 }
     }
 }
 
@@ -114,7 +114,7 @@ impl Tree {
         self.names.get(path).copied().ok_or_else(|| missing(path, operation))
     }
 
-    fn find_or_make(&mut self, path: &Path) -> Result<FileNo, StorageError> {
+    fn find_or_create(&mut self, path: &Path) -> Result<FileNo, StorageError> {
         if let Some(file) = self.names.get(path) {
             return Ok(*file);
         }
@@ -146,20 +146,20 @@ impl Disk for MemoryDisk {
 
     fn create(&self, path: &Path) -> Result<Box<dyn DiskWriter>, StorageError> {
         let mut tree = self.tree();
-        let file = tree.find_or_make(path)?;
+        let file = tree.find_or_create(path)?;
         tree.files[file].empty();
         Ok(Box::new(self.handle(path, &tree, file)))
     }
 
     fn append(&self, path: &Path) -> Result<Box<dyn DiskWriter>, StorageError> {
         let mut tree = self.tree();
-        let file = tree.find_or_make(path)?;
+        let file = tree.find_or_create(path)?;
         Ok(Box::new(self.handle(path, &tree, file)))
     }
 
     fn open_file(&self, path: &Path) -> Result<Box<dyn DiskFile>, StorageError> {
         let mut tree = self.tree();
-        let file = tree.find_or_make(path)?;
+        let file = tree.find_or_create(path)?;
         Ok(Box::new(self.handle(path, &tree, file)))
     }
 
@@ -212,7 +212,7 @@ impl Disk for MemoryDisk {
         if !tree.locks.insert(path.to_owned()) {
             return Err(StorageError::Locked { path: path.to_owned() });
         }
-        Ok(Box::new(MemoryLock { disk: self.clone(), path: path.to_owned(), life: tree.life }))
+        Ok(Box::new(MemoryLock { disk: self.clone(), path: path.to_owned(), crashes: tree.crashes }))
     }
 }
 
@@ -220,14 +220,14 @@ struct MemoryFile {
     disk: MemoryDisk,
     path: PathBuf,
     file: FileNo,
-    life: u64,
+    crashes: u64,
     position: usize,
 }
 
 impl MemoryFile {
     fn with<T>(&self, operation: &'static str, act: impl FnOnce(&mut Content) -> T) -> Result<T, StorageError> {
         let mut tree = self.disk.tree();
-        if tree.life != self.life {
+        if tree.crashes != self.crashes {
             return Err(StorageError::io(&self.path, operation, Error::from(ErrorKind::BrokenPipe)));
         }
         Ok(act(&mut tree.files[self.file]))
@@ -274,7 +274,7 @@ fn place(offset: u64) -> usize {
 struct MemoryLock {
     disk: MemoryDisk,
     path: PathBuf,
-    life: u64,
+    crashes: u64,
 }
 
 impl DiskLock for MemoryLock {}
@@ -282,7 +282,7 @@ impl DiskLock for MemoryLock {}
 impl Drop for MemoryLock {
     fn drop(&mut self) {
         let mut tree = self.disk.tree();
-        if tree.life == self.life {
+        if tree.crashes == self.crashes {
             tree.locks.remove(&self.path);
         }
     }

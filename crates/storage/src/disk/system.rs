@@ -74,12 +74,12 @@ impl Disk for SystemDisk {
         if folder.is_dir() {
             return Ok(());
         }
-        let above = folder_of(folder);
-        if above != folder {
-            self.create_folders(above)?;
+        let parent = folder_of(folder);
+        if parent != folder {
+            self.create_folders(parent)?;
         }
         match fs::create_dir(folder) {
-            Ok(()) => self.sync_folder(above),
+            Ok(()) => self.sync_folder(parent),
             Err(error) if error.kind() == ErrorKind::AlreadyExists && folder.is_dir() => Ok(()),
             Err(error) => Err(StorageError::io(folder, "creating", error)),
         }
@@ -127,7 +127,7 @@ impl DiskReader for SystemFile {
         loop {
             match self.file.read(buffer) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                answer => return answer.map_err(|error| StorageError::io(&self.path, "reading", error)),
+                result => return result.map_err(|error| StorageError::io(&self.path, "reading", error)),
             }
         }
     }
@@ -148,7 +148,7 @@ impl DiskFile for SystemFile {
         loop {
             match self.file.read_at(buffer, offset) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                answer => return answer.map_err(|error| StorageError::io(&self.path, "reading", error)),
+                result => return result.map_err(|error| StorageError::io(&self.path, "reading", error)),
             }
         }
     }

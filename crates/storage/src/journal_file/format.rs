@@ -58,34 +58,34 @@ pub(super) fn mark(synced: u64) -> [u8; MARK_BYTES] {
 
 /// The decoded content of a journal.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct Decoded {
     pub(super) records: Vec<Vec<u8>>,
     /// The length of the mark and the valid records. Any bytes after them are a torn tail, to be truncated.
-    pub(super) whole: usize,
+    pub(super) valid_bytes: usize,
     /// The synced offset stored in the mark.
     pub(super) synced: u64,
 }
 
 /// Decodes a journal. Everything up to the synced offset must be intact. After it, the journal ends at the first
 /// invalid record, because a power loss can keep any part of unsynced data.
-pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Found, StorageError> {
+pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Decoded, StorageError> {
     let synced = synced(bytes).map_err(|what| StorageError::damaged(path, what))?;
-    let mut found = Found { records: Vec::new(), whole: MARK_BYTES, synced };
-    while found.whole < bytes.len() {
-        match record_at(bytes, found.whole) {
+    let mut found = Decoded { records: Vec::new(), valid_bytes: MARK_BYTES, synced };
+    while found.valid_bytes < bytes.len() {
+        match record_at(bytes, found.valid_bytes) {
             Ok(content) => {
                 found.records.push(content.to_vec());
-                found.whole += HEAD_BYTES + content.len();
+                found.valid_bytes += HEAD_BYTES + content.len();
             }
             // The header checksum matched, so a newer version wrote this record.
             Err(what @ Damage::Version { .. }) => return Err(StorageError::damaged(path, what)),
             Err(_) if planted(Bug::DamageTakenForTail) => return Ok(found),
-            Err(what) if (found.whole as u64) < synced => return Err(StorageError::damaged(path, what)),
+            Err(what) if (found.valid_bytes as u64) < synced => return Err(StorageError::damaged(path, what)),
             Err(_) => break,
         }
     }
-    if (found.whole as u64) < synced {
-        let item = Item::JournalRecord(found.whole as u64);
+    if (found.valid_bytes as u64) < synced {
+        let item = Item::JournalRecord(found.valid_bytes as u64);
         return Err(StorageError::damaged(path, Damage::Malformed { item }));
     }
     Ok(found)

@@ -53,7 +53,7 @@ fn journals() {
             |bytes, found| {
                 let records: Vec<&[u8]> = found.records.iter().map(Vec::as_slice).collect();
                 let again = journal(&records, found.synced);
-                assert_eq!(again, bytes[..found.whole], "whole records are written as they were");
+                assert_eq!(again, bytes[..found.valid_bytes], "whole records are written as they were");
             },
         );
 }

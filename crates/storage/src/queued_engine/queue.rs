@@ -14,7 +14,7 @@ use crate::view::View;
 pub(crate) const QUEUE_BYTES: usize = 64 << 20;
 
 /// Describes a write queue that holds `bytes`, for monitoring.
-pub(crate) fn on_their_way(bytes: usize) -> QueueLength {
+pub(crate) fn queue_length(bytes: usize) -> QueueLength {
     QueueLength { name: "bytes for the log's writer", length: bytes, limit: QUEUE_BYTES }
 }
 
@@ -94,7 +94,7 @@ impl Queue {
         match change {
             Ok(change) => {
                 state.changes = number;
-                state.bytes += change.weight();
+                state.bytes += change.memory_bytes();
                 state.waiting.push(Waiting { change, on_durable });
                 drop(state);
                 self.filled.notify_one();
@@ -106,15 +106,15 @@ impl Queue {
         }
     }
 
-    /// Takes all queued changes as one group. Blocks while the queue is empty, unless `else_to_do` is set.
-    pub(crate) fn take(&self, else_to_do: bool) -> Work {
-        let idle = |state: &mut State| state.waiting.is_empty() && !state.closing && !else_to_do;
+    /// Takes all queued changes as one group. Blocks while the queue is empty, unless `has_other_work` is set.
+    pub(crate) fn take(&self, has_other_work: bool) -> Work {
+        let idle = |state: &mut State| state.waiting.is_empty() && !state.closing && !has_other_work;
         let mut state = self.filled.wait_while(self.state(), idle).unwrap_or_else(PoisonError::into_inner);
         let waiting = std::mem::take(&mut state.waiting);
         if waiting.is_empty() {
             return if state.closing { Work::Closed } else { Work::Nothing };
         }
-        let bytes = waiting.iter().map(|waiting| waiting.change.weight()).sum();
+        let bytes = waiting.iter().map(|waiting| waiting.change.memory_bytes()).sum();
         let last = state.changes;
         drop(state);
         let (changes, callbacks) = waiting.into_iter().map(|waiting| (waiting.change, waiting.on_durable)).unzip();
@@ -138,7 +138,7 @@ impl Queue {
     /// Stops the engine, failing `group`, all queued changes and all later ones.
     pub(crate) fn fail(&self, group: Option<Group>, error: &StorageError) {
         let mut state = self.state();
-        state.failure = Some(error.clone().ended());
+        state.failure = Some(error.clone().into_failed());
         let waiting = std::mem::take(&mut state.waiting);
         drop(state);
         self.drained.notify_all();

@@ -14,34 +14,34 @@ pub(crate) trait GroupWriter: Send + 'static {
     fn write(&mut self, changes: &[Change]) -> Result<u64, StorageError>;
 
     /// Removes some purged data, and returns whether more may remain. No caller waits for this.
-    fn tidy(&mut self) -> Result<bool, StorageError>;
+    fn remove_purged(&mut self) -> Result<bool, StorageError>;
 }
 
 /// An engine's writer, and the file that records its last acknowledged write.
-pub(super) struct Hand {
+pub(super) struct WriteLoop {
     pub(super) writer: Box<dyn GroupWriter>,
     pub(super) acknowledged: Acknowledged,
 }
 
-impl Hand {
+impl WriteLoop {
     /// Writes groups, and removes purged data in between, until the queue is closed or a write fails.
     pub(super) fn run(mut self, queue: &Queue) {
         // An earlier process may have left purged data behind.
-        let mut next = self.tidy(queue);
-        while let ControlFlow::Continue(untidy) = next {
-            next = self.step(queue, untidy);
+        let mut next = self.remove_purged(queue);
+        while let ControlFlow::Continue(has_purged) = next {
+            next = self.step(queue, has_purged);
         }
     }
 
-    /// Writes the queued changes as one group, then removes some purged data. Waits for a change unless `else_to_do` is
+    /// Writes the queued changes as one group, then removes some purged data. Waits for a change unless `has_other_work` is
     /// set. Continues with whether purged data remains, or breaks if the queue is closed or the engine has failed.
-    pub(super) fn step(&mut self, queue: &Queue, else_to_do: bool) -> ControlFlow<(), bool> {
-        match queue.take(else_to_do) {
+    pub(super) fn step(&mut self, queue: &Queue, has_other_work: bool) -> ControlFlow<(), bool> {
+        match queue.take(has_other_work) {
             Work::Nothing => {}
             Work::Closed => return ControlFlow::Break(()),
             Work::Group(group) => {
                 let written = self.writer.write(&group.changes);
-                match written.and_then(|number| self.acknowledged.note(number)) {
+                match written.and_then(|number| self.acknowledged.record(number)) {
                     Ok(()) => queue.written(group, RECENT_BYTES),
                     Err(error) => {
                         queue.fail(Some(group), &error);
@@ -50,12 +50,12 @@ impl Hand {
                 }
             }
         }
-        self.tidy(queue)
+        self.remove_purged(queue)
     }
 
-    fn tidy(&mut self, queue: &Queue) -> ControlFlow<(), bool> {
-        match self.writer.tidy() {
-            Ok(untidy) => ControlFlow::Continue(untidy),
+    fn remove_purged(&mut self, queue: &Queue) -> ControlFlow<(), bool> {
+        match self.writer.remove_purged() {
+            Ok(has_purged) => ControlFlow::Continue(has_purged),
             Err(error) => {
                 queue.fail(None, &error);
                 ControlFlow::Break(())

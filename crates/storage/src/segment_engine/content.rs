@@ -33,8 +33,8 @@ impl<'a> Content<'a> {
     pub(super) fn encode<T>(&self, put: impl FnOnce(u8, &[&[u8]]) -> T) -> T {
         match self {
             Self::Resume { start, next } => {
-                let begun = [u8::from(start.is_some())];
-                put(RESUME, &[&begun, &start.unwrap_or(0).to_le_bytes(), &next.to_le_bytes()])
+                let has_start = [u8::from(start.is_some())];
+                put(RESUME, &[&has_start, &start.unwrap_or(0).to_le_bytes(), &next.to_le_bytes()])
             }
             Self::Append { index, payload } => put(APPEND, &[&index.to_le_bytes(), payload]),
             Self::Truncate { next } => put(TRUNCATE, &[&next.to_le_bytes()]),
@@ -48,10 +48,10 @@ impl<'a> Content<'a> {
     pub(super) fn decode(kind: u8, bytes: &'a [u8]) -> Option<Self> {
         match kind {
             RESUME => {
-                let (begun, numbers) = bytes.split_first_chunk::<1>()?;
+                let (has_start, numbers) = bytes.split_first_chunk::<1>()?;
                 let (start, next) = numbers.split_first_chunk()?;
                 let start = u64::from_le_bytes(*start);
-                let start = match begun {
+                let start = match has_start {
                     [0] => None,
                     [1] => Some(start),
                     [_] => return None,

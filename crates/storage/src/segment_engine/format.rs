@@ -110,8 +110,8 @@ impl GroupHead {
     }
 }
 
-/// Appends a record to `records`, chained to the previous checksum `former`, and returns the new checksum.
-pub(super) fn encode_record(records: &mut Vec<u8>, former: u32, kind: u8, content: &[&[u8]]) -> u32 {
+/// Appends a record to `records`, chained to the previous checksum `previous_crc`, and returns the new checksum.
+pub(super) fn encode_record(records: &mut Vec<u8>, previous_crc: u32, kind: u8, content: &[&[u8]]) -> u32 {
     let length = content.iter().map(|part| part.len()).sum::<usize>();
     let length = u32::try_from(length).expect("changes are checked when they are made");
     let begin = records.len();
@@ -121,7 +121,7 @@ pub(super) fn encode_record(records: &mut Vec<u8>, former: u32, kind: u8, conten
     for part in content {
         records.extend_from_slice(part);
     }
-    let crc = record_crc(former, &records[begin..]);
+    let crc = record_crc(previous_crc, &records[begin..]);
     records[begin + 4..begin + 8].copy_from_slice(&crc.to_le_bytes());
     crc
 }
@@ -136,18 +136,18 @@ pub(super) struct StoredRecord<'a> {
     pub(super) length: usize,
 }
 
-/// Decodes the record at the start of `bytes`, if it is intact and chained to the previous checksum `former`.
-pub(super) fn decode_record(bytes: &[u8], former: u32) -> Option<StoredRecord<'_>> {
+/// Decodes the record at the start of `bytes`, if it is intact and chained to the previous checksum `previous_crc`.
+pub(super) fn decode_record(bytes: &[u8], previous_crc: u32) -> Option<StoredRecord<'_>> {
     let length = RECORD_HEAD + u32_at(bytes.first_chunk::<RECORD_HEAD>()?, 0) as usize;
     let bytes = bytes.get(..length)?;
     let crc = u32_at(bytes, 4);
-    let is_whole = crc == record_crc(former, bytes);
-    is_whole.then(|| StoredRecord { kind: bytes[8], content: &bytes[RECORD_HEAD..], crc, length })
+    let is_intact = crc == record_crc(previous_crc, bytes);
+    is_intact.then(|| StoredRecord { kind: bytes[8], content: &bytes[RECORD_HEAD..], crc, length })
 }
 
 /// The checksum over the previous checksum and the record's length, kind and content.
-fn record_crc(former: u32, record: &[u8]) -> u32 {
-    let crc = crc32c::crc32c_append(crc32c::crc32c(&former.to_le_bytes()), &record[..4]);
+fn record_crc(previous_crc: u32, record: &[u8]) -> u32 {
+    let crc = crc32c::crc32c_append(crc32c::crc32c(&previous_crc.to_le_bytes()), &record[..4]);
     crc32c::crc32c_append(crc, &record[8..])
 }
 

@@ -2,7 +2,7 @@
 
 use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead};
-use crate::segment_engine::places::Place;
+use crate::segment_engine::locations::Location;
 
 /// A group under construction.
 pub(super) struct Group {
@@ -21,10 +21,10 @@ impl Group {
     }
 
     /// Adds a record, and returns where it will be stored.
-    pub(super) fn add(&mut self, content: &Content<'_>) -> Place {
-        let place = Place { position: self.position + self.bytes.len() as u64, former: self.last };
+    pub(super) fn add(&mut self, content: &Content<'_>) -> Location {
+        let location = Location { position: self.position + self.bytes.len() as u64, previous_crc: self.last };
         self.last = content.encode(|kind, parts| format::encode_record(&mut self.bytes, self.last, kind, parts));
-        place
+        location
     }
 
     pub(super) fn length(&self) -> usize {

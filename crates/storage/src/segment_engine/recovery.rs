@@ -14,17 +14,17 @@ use crate::engine::Record;
 use crate::error::{Damage, Item, StorageError};
 use crate::queued_engine::RECENT_BYTES;
 use crate::segment_engine::content::Content;
-use crate::segment_engine::places::{self, Places, SegmentFile, Step};
+use crate::segment_engine::locations::{self, LocationUpdate, Locations, SegmentFile};
+use crate::segment_engine::metadata::Metadata;
 use crate::segment_engine::scan::Scan;
-use crate::segment_engine::tally::Tally;
 use crate::view::View;
 
 /// The recovered log.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct Recovered {
     pub(super) view: View,
-    pub(super) tally: Tally,
-    pub(super) places: Places,
+    pub(super) metadata: Metadata,
+    pub(super) locations: Locations,
     /// The byte position after its last valid group.
     pub(super) end: u64,
     /// The checksum of its last record.
@@ -36,12 +36,12 @@ pub(super) struct Found {
 /// Reads the log in `folder` and syncs it.
 ///
 /// A killed process may have left unsynced writes that read like any others. They must be durable before they are used.
-pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Found, StorageError> {
-    let mut positions: Vec<_> = disk.list(folder)?.iter().filter_map(|name| places::position_of(name)).collect();
+pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Recovered, StorageError> {
+    let mut positions: Vec<_> = disk.list(folder)?.iter().filter_map(|name| locations::position_of(name)).collect();
     positions.sort_unstable();
-    let mut found = Found::default();
+    let mut found = Recovered::default();
     for (number, position) in positions.iter().enumerate() {
-        let path = places::path(folder, *position);
+        let path = locations::path(folder, *position);
         let bytes = disk.read(&path)?;
         let (chain, limit) = ((number > 0).then_some(found.chain), positions.get(number + 1).copied());
         let Some(mut scan) = Scan::begin(&path, &bytes, *position, limit, chain)? else { continue };
@@ -50,55 +50,55 @@ pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Found, StorageEr
         }
         let file = SegmentFile { file: disk.open_file(&path)?, path: path.clone(), position: *position };
         file.file.sync()?;
-        found.places.add_segment(Arc::new(file));
-        while let Some(steps) = scan.next_group()? {
-            for (content, place) in steps {
+        found.locations.add_segment(Arc::new(file));
+        while let Some(operations) = scan.next_group()? {
+            for (content, location) in operations {
                 found.check(&content).map_err(|what| scan.damaged(what))?;
                 found.apply(&content);
-                if let Some(step) = Step::of(&content, place) {
-                    found.places.apply(&step);
+                if let Some(update) = LocationUpdate::of(&content, location) {
+                    found.locations.apply(&update);
                 }
             }
         }
         (found.end, found.chain) = (scan.position, scan.chain);
     }
     disk.sync_folder(folder)?;
-    found.is_whole().map_err(|what| StorageError::damaged(folder, what))?;
-    found.view.remember(found.tally.vote.clone(), found.tally.facts.clone());
+    found.check_complete().map_err(|what| StorageError::damaged(folder, what))?;
+    found.view.set_vote_and_facts(found.metadata.vote.clone(), found.metadata.facts.clone());
     Ok(found)
 }
 
-impl Found {
+impl Recovered {
     /// Checks that `content` is a valid next operation.
     fn check(&self, content: &Content<'_>) -> Result<(), Damage> {
-        let tally = &self.tally;
-        let begun = tally.start.unwrap_or(0);
+        let metadata = &self.metadata;
+        let first_index = metadata.start.unwrap_or(0);
         let is_next = match content {
-            Content::Resume { start, next } if self.resumed => (*start, *next) == (tally.start, tally.next),
+            Content::Resume { start, next } if self.resumed => (*start, *next) == (metadata.start, metadata.next),
             Content::Resume { start, next } => start.map_or(*next == 0, |start| start <= *next),
             _ if !self.resumed => false,
-            Content::Append { index, .. } if tally.start.is_some() && *index != tally.next => {
-                return Err(Damage::Hole { expected: tally.next, found: *index });
+            Content::Append { index, .. } if metadata.start.is_some() && *index != metadata.next => {
+                return Err(Damage::Hole { expected: metadata.next, found: *index });
             }
             Content::Append { .. } | Content::Vote(_) | Content::Fact(..) => true,
-            Content::Truncate { next } => (begun..=tally.next).contains(next),
-            Content::Purge { start } => *start > 0 && *start >= begun,
+            Content::Truncate { next } => (first_index..=metadata.next).contains(next),
+            Content::Purge { start } => *start > 0 && *start >= first_index,
         };
         if is_next { Ok(()) } else { Err(Damage::Malformed { item: Item::Bookkeeping }) }
     }
 
     fn apply(&mut self, content: &Content<'_>) {
-        self.tally.apply(content);
+        self.metadata.apply(content);
         let first = self.view.bounds().first;
         match content {
-            // Records before the oldest segment are gone. `is_whole` checks at the end that they were purged.
-            Content::Resume { start, next } if !self.resumed => self.view = beginning(start.map(|_| *next)),
+            // Records before the oldest segment are gone. `check_complete` checks at the end that they were purged.
+            Content::Resume { start, next } if !self.resumed => self.view = empty_view(start.map(|_| *next)),
             Content::Append { index, payload } => {
                 let record = Record { index: *index, payload: Bytes::copy_from_slice(payload) };
                 self.view.append(vec![record], 0);
                 self.view.evict(RECENT_BYTES, 0);
             }
-            Content::Truncate { next } if *next < first => self.view = beginning(Some(*next)),
+            Content::Truncate { next } if *next < first => self.view = empty_view(Some(*next)),
             Content::Truncate { next } => drop(self.view.truncate_after(next.checked_sub(1))),
             Content::Purge { start } => drop(self.view.purge_to(start - 1)),
             Content::Resume { .. } | Content::Vote(_) | Content::Fact(..) => {}
@@ -107,12 +107,12 @@ impl Found {
     }
 
     /// Checks that the segments contain all records from the log's start index on.
-    fn is_whole(&self) -> Result<(), Damage> {
-        let (expected, found) = (self.tally.start.unwrap_or(0), self.view.bounds().first);
+    fn check_complete(&self) -> Result<(), Damage> {
+        let (expected, found) = (self.metadata.start.unwrap_or(0), self.view.bounds().first);
         if expected == found { Ok(()) } else { Err(Damage::Hole { expected, found }) }
     }
 }
 
-fn beginning(start: Option<u64>) -> View {
+fn empty_view(start: Option<u64>) -> View {
     View::restored(start, None, BTreeMap::new())
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::error::{Damage, Item, StorageError};
 use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead, SECTOR, SEGMENT_HEAD, SegmentHead};
-use crate::segment_engine::places::Place;
+use crate::segment_engine::locations::Location;
 
 /// A cursor over the bytes of one segment.
 pub(super) struct Scan<'a> {
@@ -22,7 +22,7 @@ pub(super) struct Scan<'a> {
 }
 
 /// The operations of one intact group, with their locations.
-pub(super) type Steps<'a> = Vec<(Content<'a>, Place)>;
+pub(super) type Operations<'a> = Vec<(Content<'a>, Location)>;
 
 impl<'a> Scan<'a> {
     /// Checks the header of the segment at position `begin`. `chain` is the previous record's checksum, if known.
@@ -50,7 +50,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Reads the next group. Returns `None` at the end of the segment or at a torn tail.
-    pub(super) fn next_group(&mut self) -> Result<Option<Steps<'a>>, StorageError> {
+    pub(super) fn next_group(&mut self) -> Result<Option<Operations<'a>>, StorageError> {
         if self.limit == Some(self.position) {
             return Ok(None);
         }
@@ -60,11 +60,11 @@ impl<'a> Scan<'a> {
             // The header is valid for this position, but belongs to a different history.
             return Err(self.damaged(Damage::Checksum { item: Item::Group(self.position) }));
         }
-        match head.and_then(|head| self.steps(head)) {
-            Some((steps, length, chain)) => {
+        match head.and_then(|head| self.operations(head)) {
+            Some((operations, length, chain)) => {
                 self.position += format::whole_sectors(length) as u64;
                 self.chain = chain;
-                Ok(Some(steps))
+                Ok(Some(operations))
             }
             None if self.is_torn() => Ok(None),
             None => Err(self.damaged(Damage::Checksum { item: Item::Group(self.position) })),
@@ -72,18 +72,18 @@ impl<'a> Scan<'a> {
     }
 
     /// Decodes a group into its operations, its length and its last checksum. Returns `None` unless it is intact.
-    fn steps(&self, head: GroupHead) -> Option<(Steps<'a>, usize, u32)> {
+    fn operations(&self, head: GroupHead) -> Option<(Operations<'a>, usize, u32)> {
         let length = GROUP_HEAD + head.length as usize;
         let group = self.rest().get(..length)?;
-        let (mut steps, mut offset, mut chain) = (Vec::new(), GROUP_HEAD, head.chain);
+        let (mut operations, mut offset, mut chain) = (Vec::new(), GROUP_HEAD, head.chain);
         while offset < length {
-            let place = Place { position: self.position + offset as u64, former: chain };
+            let location = Location { position: self.position + offset as u64, previous_crc: chain };
             let record = format::decode_record(&group[offset..], chain)?;
-            steps.push((Content::decode(record.kind, record.content)?, place));
+            operations.push((Content::decode(record.kind, record.content)?, location));
             offset += record.length;
             chain = record.crc;
         }
-        Some((steps, length, chain))
+        Some((operations, length, chain))
     }
 
     /// Whether the unreadable data at the cursor can be a torn write: this is the last segment, and no later group

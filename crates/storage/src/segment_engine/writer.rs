@@ -10,8 +10,8 @@ use crate::queued_engine::GroupWriter;
 use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{SEGMENT_HEAD, SegmentHead};
 use crate::segment_engine::group::Group;
-use crate::segment_engine::places::{self, Places, SegmentFile, Step};
-use crate::segment_engine::tally::Tally;
+use crate::segment_engine::locations::{self, LocationUpdate, Locations, SegmentFile};
+use crate::segment_engine::metadata::Metadata;
 use crate::sync_times::SyncTimer;
 
 /// The size at which the next write starts a new segment. Purges free disk space in steps of this size.
@@ -22,15 +22,15 @@ const GROUP_BYTES: usize = 8 << 20;
 
 /// How many zero bytes are preallocated after the last group, at most one segment's size. If the file's blocks and
 /// length are already allocated, a sync has to write only data, not metadata.
-const AHEAD_BYTES: u64 = 256 << 10;
+const PREALLOCATED_BYTES: u64 = 256 << 10;
 
 pub(super) struct Writer {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) folder: PathBuf,
     pub(super) segment_bytes: u64,
-    pub(super) places: Arc<Mutex<Places>>,
+    pub(super) locations: Arc<Mutex<Locations>>,
     pub(super) syncs: Arc<SyncTimer>,
-    pub(super) tally: Tally,
+    pub(super) metadata: Metadata,
     /// The byte position of the end of the log.
     pub(super) end: u64,
     /// The checksum of the last record.
@@ -49,7 +49,7 @@ impl Writer {
     /// Starts a segment at the end of the log. An existing file of that name is overwritten: it holds no acknowledged
     /// write, or the log would end later.
     fn begin_segment(&mut self) -> Result<Current, StorageError> {
-        let path = places::path(&self.folder, self.end);
+        let path = locations::path(&self.folder, self.end);
         drop(self.disk.create(&path)?);
         let segment = SegmentFile { file: self.disk.open_file(&path)?, path, position: self.end };
         segment.file.write_at(0, &SegmentHead { position: self.end, chain: self.chain }.encode())?;
@@ -64,7 +64,7 @@ impl Writer {
         self.end += bytes.len() as u64;
         self.chain = chain;
         if offset + bytes.len() as u64 > current.ahead {
-            let ahead = usize::try_from(AHEAD_BYTES.min(self.segment_bytes)).expect("a small constant");
+            let ahead = usize::try_from(PREALLOCATED_BYTES.min(self.segment_bytes)).expect("a small constant");
             bytes.resize(bytes.len() + ahead, 0);
             current.ahead = offset + bytes.len() as u64;
         }
@@ -77,12 +77,12 @@ impl Writer {
         current: &mut Current,
         changes: &[Change],
         durable: u64,
-    ) -> Result<Vec<Step>, StorageError> {
+    ) -> Result<Vec<LocationUpdate>, StorageError> {
         let mut steps = Vec::new();
         let mut group = Group::new(self.end, self.chain);
         if durable < self.end {
             // This is a new segment with only its header, so it starts with the log's metadata.
-            self.tally.contents().for_each(|content| {
+            self.metadata.contents().for_each(|content| {
                 group.add(&content);
             });
         }
@@ -91,9 +91,9 @@ impl Writer {
                 self.write_group(current, group, durable)?;
                 group = Group::new(self.end, self.chain);
             }
-            let place = group.add(&content);
-            steps.extend(Step::of(&content, place));
-            self.tally.apply(&content);
+            let location = group.add(&content);
+            steps.extend(LocationUpdate::of(&content, location));
+            self.metadata.apply(&content);
         }
         self.write_group(current, group, durable)?;
         Ok(steps)
@@ -113,21 +113,21 @@ impl GroupWriter for Writer {
             current.segment.file.sync()?;
             if is_new { self.disk.sync_folder(&self.folder) } else { Ok(()) }
         })?;
-        let mut places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locations = self.locations.lock().unwrap_or_else(PoisonError::into_inner);
         if is_new {
-            places.add_segment(Arc::clone(&current.segment));
+            locations.add_segment(Arc::clone(&current.segment));
         }
-        for step in &steps {
-            places.apply(step);
+        for update in &steps {
+            locations.apply(update);
         }
         self.current = Some(current);
         Ok(self.end)
     }
 
     /// Deletes one obsolete segment and syncs the directory, so that a crash cannot leave a gap between segments.
-    fn tidy(&mut self) -> Result<bool, StorageError> {
-        let start = self.tally.start.unwrap_or(0);
-        let obsolete = self.places.lock().unwrap_or_else(PoisonError::into_inner).take_obsolete(start);
+    fn remove_purged(&mut self) -> Result<bool, StorageError> {
+        let start = self.metadata.start.unwrap_or(0);
+        let obsolete = self.locations.lock().unwrap_or_else(PoisonError::into_inner).take_obsolete(start);
         let Some(segment) = obsolete else { return Ok(false) };
         self.disk.remove(&segment.path)?;
         self.disk.sync_folder(&self.folder)?;

@@ -29,7 +29,7 @@ struct Header {
 }
 
 /// The header of the segment at `offset`, and whether its checksum matches.
-struct Found {
+struct StoredHeader {
     offset: u64,
     header: Header,
     is_valid: bool,
@@ -51,7 +51,7 @@ fn advance_to(file: &File, recovered: i64) -> io::Result<()> {
     let headers = headers(file)?;
     let is_recovered = |lsn: i64| (0..=recovered).contains(&lsn) && lsn % i64::from(SEGMENT_BYTES) == 0;
     let last = headers.iter().filter(|found| is_recovered(found.header.lsn));
-    if let Some(&Found { offset, header: Header { lsn, .. }, .. }) =
+    if let Some(&StoredHeader { offset, header: Header { lsn, .. }, .. }) =
         last.max_by_key(|found| (found.header.lsn, found.is_valid))
         && headers.iter().filter(|found| found.is_valid).all(|found| found.header.stable_lsn.max(0) < lsn)
     {
@@ -62,13 +62,13 @@ fn advance_to(file: &File, recovered: i64) -> io::Result<()> {
     Ok(())
 }
 
-fn headers(file: &File) -> io::Result<Vec<Found>> {
+fn headers(file: &File) -> io::Result<Vec<StoredHeader>> {
     let end = (file.metadata()?.len() + 1).saturating_sub(HEADER_BYTES as u64);
     let mut headers = Vec::new();
     for offset in (0..end).step_by(SEGMENT_BYTES as usize) {
         let mut bytes = [0; HEADER_BYTES];
         file.read_exact_at(&mut bytes, offset)?;
-        headers.extend(Header::decode(bytes).map(|header| Found {
+        headers.extend(Header::decode(bytes).map(|header| StoredHeader {
             offset,
             header,
             is_valid: header.encode() == bytes,

@@ -32,7 +32,7 @@ pub(super) fn recover(store: &SledStore) -> Result<(View, u64), StorageError> {
         if record.index != expected {
             return Err(damaged(Damage::Hole { expected, found: record.index }));
         }
-        view.admit(record.payload, 0);
+        view.push_unchecked(record.payload, 0);
         view.evict(RECENT_BYTES, 0);
     }
     // Databases written before `END_KEY` existed do not have it.

@@ -76,7 +76,7 @@ impl GroupWriter for Writer {
     }
 
     /// Deletes some purged records. This needs no sync: any that a crash brings back are deleted again.
-    fn tidy(&mut self) -> Result<bool, StorageError> {
+    fn remove_purged(&mut self) -> Result<bool, StorageError> {
         let mut keys = std::mem::replace(&mut self.sweep_keys, SWEEP_KEYS);
         while self.unswept && keys > 0 {
             let now = keys.min(BATCH_KEYS);

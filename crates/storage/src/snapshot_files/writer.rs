@@ -15,13 +15,13 @@ static WRITER: AtomicU64 = AtomicU64::new(0);
 
 /// The file is synced after this many chunks (4 MiB). Log syncs wait behind data already given to the disk, and a whole
 /// snapshot could delay them beyond an election timeout.
-const CHUNKS_IN_A_SYNC: u64 = 16;
+const CHUNKS_PER_SYNC: u64 = 16;
 
 /// A snapshot that is being written. Dropping it before [`SnapshotWriter::finish`] removes its temporary file.
 pub struct SnapshotWriter {
     files: SnapshotFiles,
     index: u64,
-    beside: PathBuf,
+    temporary_path: PathBuf,
     file: Box<dyn DiskWriter>,
     chunk: Vec<u8>,
     totals: Totals,
@@ -41,10 +41,10 @@ impl SnapshotWriter {
             });
         }
         let number = WRITER.fetch_add(1, Ordering::Relaxed);
-        let beside = files.folder.join(format!("snapshot-{index:020}.{number}.part"));
-        let file = files.disk.create(&beside)?;
+        let temporary_path = files.folder.join(format!("snapshot-{index:020}.{number}.part"));
+        let file = files.disk.create(&temporary_path)?;
         let chunk = Vec::with_capacity(CHUNK_BYTES);
-        let mut writer = Self { files, index, beside, file, chunk, totals: Totals::default(), finished: false };
+        let mut writer = Self { files, index, temporary_path, file, chunk, totals: Totals::default(), finished: false };
         writer.file.write(&format::head(index, meta))?;
         Ok(writer)
     }
@@ -73,7 +73,7 @@ impl SnapshotWriter {
             self.file.sync()?;
         }
         let path = self.files.path_of(self.index);
-        self.files.disk.rename(&self.beside, &path)?;
+        self.files.disk.rename(&self.temporary_path, &path)?;
         self.finished = true;
         if !planted(Bug::FolderNotSynced) {
             self.files.disk.sync_folder(&self.files.folder)?;
@@ -87,7 +87,7 @@ impl SnapshotWriter {
         self.file.write(&self.chunk)?;
         self.totals.add(&self.chunk);
         self.chunk.clear();
-        if self.totals.chunks.is_multiple_of(CHUNKS_IN_A_SYNC) {
+        if self.totals.chunks.is_multiple_of(CHUNKS_PER_SYNC) {
             self.file.sync()?;
         }
         Ok(())
@@ -98,13 +98,13 @@ impl Drop for SnapshotWriter {
     fn drop(&mut self) {
         if !self.finished {
             // If this fails too, the next `SnapshotFiles::open` removes it.
-            let _ = self.files.disk.remove(&self.beside);
+            let _ = self.files.disk.remove(&self.temporary_path);
         }
     }
 }
 
 impl std::fmt::Debug for SnapshotWriter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("SnapshotWriter").field("beside", &self.beside).finish_non_exhaustive()
+        f.debug_struct("SnapshotWriter").field("temporary_path", &self.temporary_path).finish_non_exhaustive()
     }
 }

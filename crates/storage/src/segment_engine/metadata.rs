@@ -7,7 +7,7 @@ use crate::segment_engine::content::Content;
 
 /// The state that results from all written operations, without the record payloads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Tally {
+pub(super) struct Metadata {
     /// The log's start index. `None` before the first append or purge.
     pub(super) start: Option<u64>,
     /// The index of the next record to append.
@@ -16,7 +16,7 @@ pub(super) struct Tally {
     pub(super) facts: BTreeMap<Fact, Vec<u8>>,
 }
 
-impl Tally {
+impl Metadata {
     /// Applies the next operation.
     pub(super) fn apply(&mut self, content: &Content<'_>) {
         match content {

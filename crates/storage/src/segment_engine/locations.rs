@@ -8,18 +8,18 @@ use bytes::Bytes;
 
 use crate::disk::DiskFile;
 use crate::engine::Record;
-use crate::engine_name::SEGMENT_ENDING;
+use crate::engine_name::SEGMENT_SUFFIX;
 use crate::error::{Damage, Item, StorageError};
 use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, RECORD_HEAD};
 
 /// The location of a record, and the chained checksum needed to verify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Location {
     /// Its byte position in the log.
     pub(super) position: u64,
     /// The checksum of the previous record.
-    pub(super) former: u32,
+    pub(super) previous_crc: u32,
 }
 
 /// The file of a segment.
@@ -38,25 +38,25 @@ struct Segment {
 
 /// The segments, and the location of each readable record.
 #[derive(Default)]
-pub(super) struct Places {
+pub(super) struct Locations {
     segments: BTreeMap<u64, Segment>,
     /// The log index of the first element of `records`.
     first: u64,
-    records: VecDeque<Place>,
+    records: VecDeque<Location>,
 }
 
 /// An update to the index of locations.
-pub(super) enum Step {
-    Add(u64, Place),
+pub(super) enum LocationUpdate {
+    Add(u64, Location),
     Truncate { next: u64 },
     Purge { start: u64 },
 }
 
-impl Step {
-    /// The index update for an operation stored at `place`, if it needs one.
-    pub(super) fn of(content: &Content<'_>, place: Place) -> Option<Self> {
+impl LocationUpdate {
+    /// The index update for an operation stored at `location`, if it needs one.
+    pub(super) fn of(content: &Content<'_>, location: Location) -> Option<Self> {
         match content {
-            Content::Append { index, .. } => Some(Self::Add(*index, place)),
+            Content::Append { index, .. } => Some(Self::Add(*index, location)),
             Content::Truncate { next } => Some(Self::Truncate { next: *next }),
             Content::Purge { start } => Some(Self::Purge { start: *start }),
             Content::Resume { .. } | Content::Vote(_) | Content::Fact(..) => None,
@@ -64,25 +64,25 @@ impl Step {
     }
 }
 
-impl Places {
+impl Locations {
     /// Registers a new last segment.
     pub(super) fn add_segment(&mut self, file: Arc<SegmentFile>) {
         self.segments.insert(file.position, Segment { file, last: None });
     }
 
-    pub(super) fn apply(&mut self, step: &Step) {
-        match step {
-            Step::Add(index, place) => {
+    pub(super) fn apply(&mut self, update: &LocationUpdate) {
+        match update {
+            LocationUpdate::Add(index, location) => {
                 if self.records.is_empty() {
                     self.first = *index;
                 }
-                self.records.push_back(*place);
-                if let Some(segment) = self.segments.range_mut(..=place.position).next_back() {
+                self.records.push_back(*location);
+                if let Some(segment) = self.segments.range_mut(..=location.position).next_back() {
                     segment.1.last = segment.1.last.max(Some(*index));
                 }
             }
-            Step::Truncate { next } => self.records.truncate(count(self.first, *next)),
-            Step::Purge { start } => {
+            LocationUpdate::Truncate { next } => self.records.truncate(count(self.first, *next)),
+            LocationUpdate::Purge { start } => {
                 let gone = count(self.first, *start).min(self.records.len());
                 self.records.drain(..gone);
                 self.first += gone as u64;
@@ -93,9 +93,9 @@ impl Places {
     /// Locates the records in `from..to`, which must be readable and already written.
     pub(super) fn located(&self, from: u64, to: u64) -> Vec<Located> {
         let located = |index| {
-            let place = self.records[count(self.first, index)];
-            let (_, segment) = self.segments.range(..=place.position).next_back().expect("a place is in a segment");
-            Located { index, place, file: Arc::clone(&segment.file) }
+            let location = self.records[count(self.first, index)];
+            let (_, segment) = self.segments.range(..=location.position).next_back().expect("a place is in a segment");
+            Located { index, location, file: Arc::clone(&segment.file) }
         };
         (from..to).map(located).collect()
     }
@@ -114,7 +114,7 @@ impl Places {
 /// A record on disk. It keeps the segment file open, so it stays readable even if the segment is deleted.
 pub(super) struct Located {
     pub(super) index: u64,
-    place: Place,
+    location: Location,
     file: Arc<SegmentFile>,
 }
 
@@ -123,7 +123,7 @@ impl Located {
     pub(super) fn read(&self, length: u32) -> Result<Record, StorageError> {
         let damaged = |what| StorageError::damaged(&self.file.path, what);
         let mut bytes = vec![0; RECORD_HEAD + size_of::<u64>() + length as usize];
-        let mut offset = self.place.position - self.file.position;
+        let mut offset = self.location.position - self.file.position;
         let mut rest = bytes.as_mut_slice();
         while !rest.is_empty() {
             let count = self.file.file.read_at(offset, rest)?;
@@ -133,7 +133,7 @@ impl Located {
             offset += count as u64;
             rest = &mut rest[count..];
         }
-        let stored = format::decode_record(&bytes, self.place.former);
+        let stored = format::decode_record(&bytes, self.location.previous_crc);
         let content = stored.and_then(|stored| Content::decode(stored.kind, stored.content));
         match content {
             Some(Content::Append { index, payload }) if index == self.index && payload.len() == length as usize => {
@@ -147,12 +147,12 @@ impl Located {
 
 /// The file name of the segment that begins at `position`.
 pub(super) fn name(position: u64) -> String {
-    format!("{position:020}{SEGMENT_ENDING}")
+    format!("{position:020}{SEGMENT_SUFFIX}")
 }
 
 /// Parses a segment's start position from its file name.
 pub(super) fn position_of(file_name: &str) -> Option<u64> {
-    let position = file_name.strip_suffix(SEGMENT_ENDING)?.parse().ok()?;
+    let position = file_name.strip_suffix(SEGMENT_SUFFIX)?.parse().ok()?;
     (name(position) == file_name).then_some(position)
 }
 

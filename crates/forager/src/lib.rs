@@ -1,11 +1,10 @@
 //! The forager: a worker that keeps a session with every queen, runs attempts, and journals their state.
 //!
 //! ```text
-//!  queens ── WebSocket ── sessions ─▶ event loop ▶ executor ── built-in tools
-//!                            ▲           │  │          │
-//!                            └───────────┘  ▼          └── keeper (a process of its own) ── programs
-//!                                    journal, epoch                 │
-//!                                          event loop ◀── ends ─────┘
+//!  queens ── WebSocket ── sessions ◀▶ event loop ◀▶ runner ─┬─ executor ── built-in tools
+//!                                         │                 └─ keeper (a process of its own) ── programs
+//!                                         ▼
+//!                               journal, epoch, logs
 //! ```
 //!
 //! The event loop (`event_loop`) owns all state. Each iteration reads input, decides, writes the journal, and only then

@@ -94,7 +94,7 @@ impl Env {
         self.spawn(async move {
             let _ = sender.send(future.await); // the caller may have stopped waiting
         });
-        receiver.await.expect("the task has ended with a value, unless it panicked or the process is going down")
+        receiver.await.expect("the task panicked, or the runtime is shutting down")
     }
 
     /// Runs blocking work on a thread that may block, and waits for its value.
@@ -104,7 +104,7 @@ impl Env {
         self.0.run_blocking(Box::new(move || {
             let _ = sender.send(work()); // the caller may have stopped waiting
         }));
-        receiver.await.expect("the work has ended with a value, unless it panicked or the process is going down")
+        receiver.await.expect("the blocking call panicked, or the runtime is shutting down")
     }
 }
 

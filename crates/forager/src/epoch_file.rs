@@ -41,7 +41,7 @@ impl EpochFile {
     /// Stores a higher epoch durably. It is overwritten in place, within one sector, which a disk writes atomically.
     /// Every failover waits for this write, and replacing the file would cost two more syncs.
     pub(crate) fn raise(&mut self, epoch: Epoch) -> Result<(), StorageError> {
-        assert!(epoch > self.seen, "an epoch only rises");
+        assert!(epoch > self.seen, "the epoch must increase");
         let kept = if planted(Bug::EpochInMemory) { Epoch(1) } else { epoch };
         if let Some(file) = &self.file {
             file.write_at(0, &encode(kept))?;
@@ -85,13 +85,13 @@ mod tests {
     #[test]
     fn an_epoch_survives_a_power_cut_right_after_it_was_raised() {
         let disk = MemoryDisk::new();
-        disk.create_folders(Path::new("/f")).expect("memory takes everything");
+        disk.create_folders(Path::new("/f")).expect("a memory disk accepts writes");
         let mut file = open(&disk).expect("there is none yet");
         assert_eq!(file.seen(), Epoch(0));
         for epoch in [7, 300] {
-            file.raise(Epoch(epoch)).expect("memory takes everything");
+            file.raise(Epoch(epoch)).expect("a memory disk accepts writes");
             disk.crash();
-            file = open(&disk).expect("it is whole");
+            file = open(&disk).expect("it is intact");
             assert_eq!(file.seen(), Epoch(epoch));
         }
     }

@@ -25,13 +25,13 @@ pub enum StartError {
     /// The epoch file is corrupt.
     #[error(
         "the forager's epoch file is damaged, so it cannot distinguish a deposed queen from the leader: wipe the data \
-         directory once the attempts of this forager are decided"
+         directory once the cluster has closed this forager's attempts"
     )]
     EpochDamaged,
     /// The journal or the epoch file is missing, although the other one shows that it existed.
     #[error(
-        "{} is missing, so this forager does not know what it ran or which queens were deposed: restore the data \
-         directory, or wipe it once the attempts of this forager are decided",
+        "{} is missing, so this forager has lost its record of attempts or leaders: restore the data \
+         directory, or wipe it once the cluster has closed this forager's attempts",
         missing.display()
     )]
     MemoryIncomplete {

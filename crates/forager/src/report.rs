@@ -80,7 +80,7 @@ impl Report {
     pub(crate) fn encode(reports: &[Self]) -> Vec<Vec<u8>> {
         let messages: Vec<ForagerMessage> = reports.iter().map(|report| report.message().clone()).collect();
         let frames = Codec::Binary.encode(&messages, LARGEST_FRAME_BYTES);
-        let frames = frames.expect("the end of an attempt is within its bounds").into_iter();
+        let frames = frames.expect("a final report fits into a frame").into_iter();
         frames.map(Frame::into_bytes).collect()
     }
 

@@ -47,10 +47,10 @@ mod tests {
         let data = Path::new("/f");
         for gone in ["journal", "epoch"] {
             let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-            used(&disk, data).expect("memory takes everything");
-            StoredState::open(&disk, data).expect("it is whole");
-            disk.remove(&data.join(gone)).expect("it is there");
-            let error = StoredState::open(&disk, data).err().expect("half of it is gone");
+            used(&disk, data).expect("a memory disk accepts writes");
+            StoredState::open(&disk, data).expect("it is intact");
+            disk.remove(&data.join(gone)).expect("it exists");
+            let error = StoredState::open(&disk, data).err().expect("one file is missing");
             assert!(matches!(&error, StartError::MemoryIncomplete { missing } if missing.ends_with(gone)), "{error}");
         }
     }
@@ -58,9 +58,9 @@ mod tests {
     #[test]
     fn restart_without_an_epoch_file_is_allowed_before_the_first_leader() {
         let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-        disk.create_folders(Path::new("/f")).expect("memory takes everything");
+        disk.create_folders(Path::new("/f")).expect("a memory disk accepts writes");
         for _ in 0..2 {
-            StoredState::open(&disk, Path::new("/f")).expect("there is nothing to miss");
+            StoredState::open(&disk, Path::new("/f")).expect("no file is expected yet");
         }
     }
 

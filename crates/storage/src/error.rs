@@ -24,7 +24,7 @@ pub enum StorageError {
     #[error(
         "{} is damaged: {what}; it will not be used. If it belongs to a queen, remove that queen from the cluster, \
          wipe its data directory, and join again under a new member id; if it belongs to a forager, wipe its data \
-         directory once its attempts are decided",
+         directory once the cluster has closed its attempts",
         path.display()
     )]
     Damaged {

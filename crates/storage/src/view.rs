@@ -196,7 +196,7 @@ fn check_size(item: &'static str, bytes: usize, limit: usize) -> Result<(), Stor
 }
 
 fn offset(index: u64, first: u64) -> usize {
-    usize::try_from(index - first).expect("a log in memory has no more records than fit into memory")
+    usize::try_from(index - first).expect("an offset into the view fits in usize")
 }
 
 fn length(payload: &Bytes) -> u32 {

@@ -97,9 +97,10 @@ impl Credentials {
 
         // API clients have no certificate. The Raft port and the forager route check the peer's identity themselves.
         let client_verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider());
-        let client_verifier = client_verifier.allow_unauthenticated().build().expect("there is a root");
+        let client_verifier =
+            client_verifier.allow_unauthenticated().build().expect("at least one root certificate is loaded");
         let server_verifier = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
-        let server_verifier = server_verifier.expect("there is a root");
+        let server_verifier = server_verifier.expect("at least one root certificate is loaded");
         let server = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let server = server.expect("ring supports TLS 1.3").with_client_cert_verifier(client_verifier.clone());
         let mut server = server.with_cert_resolver(own.clone());

@@ -269,7 +269,11 @@ impl AttemptTable {
         let held = self.running.len() + self.unstarted.len() + self.ended.len();
         [
             QueueLength { name: "attempts held", length: held, limit: MAX_ATTEMPTS },
-            QueueLength { name: "bytes not confirmed", length: self.ended_bytes, limit: MAX_UNCONFIRMED_BYTES },
+            QueueLength {
+                name: "bytes of unconfirmed reports",
+                length: self.ended_bytes,
+                limit: MAX_UNCONFIRMED_BYTES,
+            },
         ]
     }
 

@@ -10,7 +10,7 @@ const PATH: &str = "/f/history";
 
 fn disk() -> Arc<dyn Disk> {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    disk.create_folders(Path::new("/f")).expect("memory takes everything");
+    disk.create_folders(Path::new("/f")).expect("a memory disk accepts writes");
     disk
 }
 
@@ -56,7 +56,7 @@ fn outcomes_survive_a_restart_and_an_attempt_that_never_ran_is_left_out() {
     run(&mut history, 11, EffectClass::Irrevocable);
     let unstarted = start(&mut history, 12, EffectClass::Irrevocable);
     history.ended(&Report::cancelled(unstarted, false), 12);
-    history.commit().expect("memory takes everything");
+    history.commit().expect("a memory disk accepts writes");
     assert_eq!(read_all(&history, 12, 99).0.len(), 1, "only the running one is listed below `from`");
 
     let (attempts, since) = read_all(&open(&disk, Some(1), 50), 0, 99);
@@ -84,7 +84,7 @@ fn other_work_does_not_push_out_irrevocable_or_running_attempts() {
     run(&mut history, 1, EffectClass::Irrevocable);
     start(&mut history, 2, EffectClass::Pure);
     (10..12 + MAX_ENDED as u64).for_each(|fence| run(&mut history, fence, EffectClass::Pure));
-    history.commit().expect("memory takes everything");
+    history.commit().expect("a memory disk accepts writes");
     let (attempts, since) = read_all(&history, 0, u64::MAX);
     let fences: Vec<u64> = attempts.iter().map(|past| past.attempt.fence.0).collect();
     assert_eq!((&fences[..3], fences.len(), since), (&[1, 2, 12][..], MAX_ENDED + 2, [0, 11]));

@@ -16,12 +16,12 @@ fn attempt(fence: u64) -> AttemptRef {
 
 fn disk() -> MemoryDisk {
     let disk = MemoryDisk::new();
-    disk.create_folders(Path::new("/f")).expect("memory takes everything");
+    disk.create_folders(Path::new("/f")).expect("a memory disk accepts writes");
     disk
 }
 
 fn open(disk: &MemoryDisk) -> (Journal, JournalState) {
-    Journal::open(Arc::new(disk.clone()), Path::new(PATH)).expect("it is whole")
+    Journal::open(Arc::new(disk.clone()), Path::new(PATH)).expect("it is intact")
 }
 
 fn started(fence: u64, mark: u64) -> Record {
@@ -45,8 +45,8 @@ fn replay_restores_open_attempts_and_unconfirmed_reports() {
     let disk = disk();
     let (mut journal, nothing) = open(&disk);
     assert_eq!(nothing, JournalState::default());
-    all().iter().try_for_each(|record| journal.append(record)).expect("memory takes everything");
-    journal.commit().expect("memory takes everything");
+    all().iter().try_for_each(|record| journal.append(record)).expect("a memory disk accepts writes");
+    journal.commit().expect("a memory disk accepts writes");
     let (_, journaled) = open(&disk);
     assert_eq!(journaled.registered.map(|registered| registered.incarnation), Some(Incarnation(5)));
     let process = Some(ProcessMark { id: 300, started_ticks: 70_000 });
@@ -59,11 +59,11 @@ fn replay_restores_open_attempts_and_unconfirmed_reports() {
 fn only_synced_records_survive_a_power_cut() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
-    journal.append(&started(1, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
+    journal.append(&started(1, 0)).and_then(|()| journal.commit()).expect("a memory disk accepts writes");
     disk.crash();
     let (mut journal, journaled) = open(&disk);
     assert!(journaled.open.is_empty());
-    journal.append_synced(&started(2, 0)).and_then(|()| journal.commit()).expect("memory takes everything");
+    journal.append_synced(&started(2, 0)).and_then(|()| journal.commit()).expect("a memory disk accepts writes");
     disk.crash();
     assert_eq!(open(&disk).1.open.into_keys().collect::<Vec<_>>(), [attempt(2)]);
 }
@@ -72,12 +72,12 @@ fn only_synced_records_survive_a_power_cut() {
 fn compaction_keeps_only_the_given_records() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
-    all().iter().try_for_each(|record| journal.append(record)).expect("memory takes everything");
-    journal.commit().expect("memory takes everything");
+    all().iter().try_for_each(|record| journal.append(record)).expect("a memory disk accepts writes");
+    journal.commit().expect("a memory disk accepts writes");
     let kept = Record::Ended(vec![Report::cancelled(attempt(8), true)]);
-    journal.compact(std::iter::once(kept)).expect("memory takes everything");
-    journal.append(&started(9, 0)).expect("memory takes everything");
-    journal.commit().expect("memory takes everything");
+    journal.compact(std::iter::once(kept)).expect("a memory disk accepts writes");
+    journal.append(&started(9, 0)).expect("a memory disk accepts writes");
+    journal.commit().expect("a memory disk accepts writes");
     let (_, journaled) = open(&disk);
     assert_eq!(journaled.reports.into_keys().collect::<Vec<_>>(), [attempt(8)]);
     assert_eq!(journaled.open.into_keys().collect::<Vec<_>>(), [attempt(9)]);
@@ -90,10 +90,10 @@ fn compaction_is_due_once_the_journal_exceeds_its_size_threshold() {
     let large = Record::Ended(vec![Report::result(attempt(1), Outcome::Succeeded { result })]);
     for _ in 0..16 {
         assert!(!journal.wants_compaction());
-        journal.append(&large).and_then(|()| journal.commit()).expect("memory takes everything");
+        journal.append(&large).and_then(|()| journal.commit()).expect("a memory disk accepts writes");
     }
     assert!(journal.wants_compaction());
-    journal.compact(std::iter::once(large)).expect("memory takes everything");
+    journal.compact(std::iter::once(large)).expect("a memory disk accepts writes");
     assert!(!journal.wants_compaction());
 }
 
@@ -101,7 +101,7 @@ fn compaction_is_due_once_the_journal_exceeds_its_size_threshold() {
 fn journal_with_a_newer_version_is_refused() {
     let disk = disk();
     let (mut file, _) = JournalFile::open(Arc::new(disk.clone()), Path::new(PATH)).expect("it is empty");
-    file.append(&[2, 0, 7]).expect("memory takes everything");
+    file.append(&[2, 0, 7]).expect("a memory disk accepts writes");
     let error = Journal::open(Arc::new(disk), Path::new(PATH)).err().expect("version 2 is not known");
     assert!(matches!(error, StartError::JournalVersion));
 }
@@ -127,8 +127,8 @@ fn masked_results_keep_their_flag_through_restarts_and_compaction() {
     let reports: Vec<Report> = (1..).zip(flags).map(report).collect();
     let disk = disk();
     let (mut journal, _) = open(&disk);
-    reports.iter().try_for_each(|report| journal.append_report(report.clone())).expect("memory takes everything");
-    journal.commit().expect("memory takes everything");
+    reports.iter().try_for_each(|report| journal.append_report(report.clone())).expect("a memory disk accepts writes");
+    journal.commit().expect("a memory disk accepts writes");
     let (mut journal, journaled) = open(&disk);
     assert!(journaled.reports.values().map(Report::is_masked).eq(flags));
     journal.compact(journaled.reports.into_values().map(|report| Record::Ended(vec![report]))).expect("it fits");

@@ -137,14 +137,14 @@ impl KeeperClient {
         let (done, is_done) = oneshot::channel();
         self.submit(Command::Shutdown(done));
         if tokio::time::timeout(2 * EXIT_TIMEOUT, is_done).await.is_err() {
-            tracing::warn!("the keeper keeps running; it exits when it is idle");
+            tracing::warn!("the keeper did not exit in time; it will exit when it is idle");
         }
     }
 
     fn submit(&self, command: Command) {
         // The channel closes only with the runtime or after `shut_down`, so only a full one is an error.
         if let Err(mpsc::error::TrySendError::Full(_)) = self.commands.try_send(command) {
-            tracing::error!("a request to the keeper was not run; this is a bug");
+            tracing::error!("dropped a request to the keeper because its queue is full; this is a bug");
         }
     }
 }
@@ -283,7 +283,7 @@ impl Client {
             KeeperRequest::Start(start)
         };
         if let Err(error) = connection.channel.send(&request) {
-            let reason = format!("its arguments and environment could not be handed to the keeper: {error}");
+            let reason = format!("cannot send the arguments and environment to the keeper: {error}");
             return self.not_started(attempt, reason).await;
         }
         self.programs.insert(attempt, program);
@@ -302,7 +302,7 @@ impl Client {
 
     fn send(&mut self, request: &KeeperRequest) {
         if let Some(connection) = &mut self.connection {
-            connection.channel.send(request).expect("all but a start is far shorter than a frame may be");
+            connection.channel.send(request).expect("only a start request can exceed the frame limit");
         }
     }
 

@@ -112,7 +112,7 @@ mod tests {
     fn suspension_is_detected_once_and_small_drift_is_ignored() {
         let mut suspension = Suspension::since(ms(100), ms(40));
         assert!(!suspension.detect(ms(200), ms(140)));
-        assert!(!suspension.detect(ms(340), ms(240)), "40 ms are within what two readings may differ");
+        assert!(!suspension.detect(ms(340), ms(240)), "40 ms of drift are tolerated");
         assert!(suspension.detect(ms(500), ms(300)));
         assert!(!suspension.detect(ms(600), ms(400)));
     }

@@ -23,7 +23,7 @@ pub(super) fn send_with(
 ) -> io::Result<usize> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
-    assert!(ancillary.push(SendAncillaryMessage::ScmRights(&descriptors)), "there is space for them");
+    assert!(ancillary.push(SendAncillaryMessage::ScmRights(&descriptors)), "the buffer is sized for the descriptors");
     Ok(sendmsg(socket, &[IoSlice::new(frame)], &mut ancillary, SendFlags::NOSIGNAL)?)
 }
 
@@ -95,13 +95,13 @@ mod tests {
         drop(writes);
         let mut control = Control::new(theirs);
         let mut bytes = [0; 32];
-        assert_eq!(control.read(&mut bytes).expect("something came"), sent);
-        for descriptor in control.descriptors().expect("two came along") {
+        assert_eq!(control.read(&mut bytes).expect("data arrived"), sent);
+        for descriptor in control.descriptors().expect("two descriptors arrived") {
             std::fs::File::from(descriptor).write_all(b"!").expect("it is the pipe");
         }
         let mut written = String::new();
         reads.read_to_string(&mut written).expect("nobody else has the other end");
         assert_eq!(written, "!!");
-        assert!(control.descriptors().is_none(), "they are given once");
+        assert!(control.descriptors().is_none(), "descriptors are returned once");
     }
 }

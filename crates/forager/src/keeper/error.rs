@@ -50,7 +50,7 @@ pub enum KeeperError {
     },
     /// This many processes of earlier attempts were killed, but have not exited.
     #[error(
-        "{0} processes of former attempts were killed and still run: they belong to another user or are stuck in the kernel, for example on an unresponsive file system; start again when they are gone"
+        "{0} processes of earlier attempts survived SIGKILL: they belong to another user or are stuck in the kernel, for example on an unresponsive file system; start again when they are gone"
     )]
     Unkillable(usize),
 }

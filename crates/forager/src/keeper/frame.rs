@@ -109,7 +109,7 @@ mod tests {
         for (at, byte) in one.iter().enumerate() {
             assert!(frames.fill(&mut &[*byte][..]).expect("memory can be read"));
             let expected = [(8, "one"), (17, "two")].iter().find(|(whole, _)| *whole == at).map(|(_, text)| *text);
-            assert_eq!(frames.next::<String>().expect("it is sound").as_deref(), expected);
+            assert_eq!(frames.next::<String>().expect("it is valid").as_deref(), expected);
         }
         assert!(!frames.fill(&mut &[][..]).expect("memory can be read"));
     }
@@ -125,7 +125,10 @@ mod tests {
         assert!(matches!(refused(&[0, 0, 0, 0]), FrameError::Unknown), "no version");
         assert!(matches!(refused(&[2, 0, 0, 0, 2, 0]), FrameError::Unknown), "another version");
         assert!(matches!(refused(&[3, 0, 0, 0, 1, 0, 0]), FrameError::Unknown), "more than a message");
-        assert!(matches!(refused(&[6, 0, 0, 0, 1, 0xfd, 0xff, 0xff, 0xff, 0xff]), FrameError::Unknown), "a lie");
+        assert!(
+            matches!(refused(&[6, 0, 0, 0, 1, 0xfd, 0xff, 0xff, 0xff, 0xff]), FrameError::Unknown),
+            "a false length"
+        );
         assert!(matches!(encode(&"x".repeat(MAX_BYTES)), Err(FrameError::TooLong(_))));
     }
 }

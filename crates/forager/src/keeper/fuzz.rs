@@ -27,7 +27,7 @@ fn agrees<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8], mes
     while !rest.is_empty() {
         frames.fill(&mut rest).expect("memory can be read");
     }
-    assert_eq!(frames.next::<T>().expect("it is sound").as_ref(), Some(message));
+    assert_eq!(frames.next::<T>().expect("it is valid").as_ref(), Some(message));
     assert_eq!(read::<T>(&frame::encode(message).expect("it is no longer than it was")).as_ref(), Some(message));
 }
 

@@ -178,7 +178,7 @@ mod tests {
         for (message, frame) in messages.iter().zip(frames) {
             let mut frames = FrameBuffer::default();
             frames.fill(&mut &frame[..]).expect("memory can be read");
-            assert_eq!(&frames.next::<T>().expect("it is sound").expect("it is whole"), message);
+            assert_eq!(&frames.next::<T>().expect("it is valid").expect("it is intact"), message);
         }
     }
 

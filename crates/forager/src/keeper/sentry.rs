@@ -53,7 +53,7 @@ pub fn run_sentry() -> io::Result<()> {
     while let Some((program, guarded, deadlines)) = next(&mut control, &mut frames)? {
         control.set_blocking(false);
         let (exit, stopped) = if SystemClocks::boot_time() >= deadlines.stop_at {
-            (Exit::NotStarted("its lease expired before it started".to_owned()), true)
+            (Exit::NotStarted("the lease expired before the program started".to_owned()), true)
         } else {
             match setup.clone().and_then(|()| oom_score.raised(|| program.spawn())) {
                 Ok(program) => supervise(program, &mut control, &mut frames, &timer, guarded, deadlines),
@@ -86,7 +86,7 @@ fn supervise(
 fn become_subreaper() -> Result<(), String> {
     // Fails only if this process already leads a group, as when it is started from a shell.
     let _ = setsid();
-    set_child_subreaper(Some(getpid())).map_err(|error| format!("its sentry cannot become a child subreaper: {error}"))
+    set_child_subreaper(Some(getpid())).map_err(|error| format!("the sentry cannot become a child subreaper: {error}"))
 }
 
 /// Reads the next program, whether it is guarded, and its deadlines. Late deadlines for the previous one are ignored.

@@ -304,11 +304,11 @@ impl Server {
         let log = entry.log.clone();
         self.attempts.insert(attempt, entry);
         if self.attempts.len() > MAX_ATTEMPTS {
-            let reason = "its keeper holds too many attempts".to_owned();
+            let reason = "the keeper holds too many attempts".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, None)));
         }
         if start.guarded && self.env.boot_time() >= self.lease.stop_at {
-            let reason = "its lease expired before it started".to_owned();
+            let reason = "the lease expired before the program started".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, Some(StopCause::Interrupted))));
         }
         self.run(start, options, grace, log, deadlines);
@@ -403,7 +403,7 @@ impl Server {
 }
 
 fn send(forager: &mut Channel<KeeperRequest>, event: &KeeperEvent) {
-    forager.send(event).expect("an output and a log are far shorter than a frame may be");
+    forager.send(event).expect("outputs and logs are bounded below the frame limit");
 }
 
 #[cfg(test)]

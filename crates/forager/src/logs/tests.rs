@@ -59,7 +59,7 @@ fn age_and_a_lowered_limit_delete_logs_but_no_other_files() {
     assert_eq!(disk.list(dir).expect("it exists"), names, "later versions read these names");
     let others = ["1-2-3-4-5-6-7-8.bak", "notes"];
     for name in others {
-        disk.create(&dir.join(name)).expect("memory takes everything");
+        disk.create(&dir.join(name)).expect("a memory disk accepts writes");
     }
     assert_eq!(stored(&files, 10_002), [2, 3]);
     let mut files = open(&disk, Retention { max_bytes: BLOCK_BYTES, ..RETENTION });
@@ -77,7 +77,7 @@ fn memory_is_bounded_while_the_disk_hangs_and_drops_successes_first() {
     assert_eq!([0, 1, 2].map(|fence| unsaved.find(&attempt(fence)).is_some()), [true, false, true]);
     assert_eq!(unsaved.take_settled(), []);
     (1..=count).for_each(|fence| unsaved.push(entry(count + fence, Stage::Failed)));
-    assert_eq!(unsaved.take_settled(), [attempt(0)], "the keeper does not hold it for ever");
+    assert_eq!(unsaved.take_settled(), [attempt(0)], "the keeper may discard an evicted failure");
 }
 
 #[test]

@@ -69,7 +69,7 @@ impl Harness {
 
     pub(crate) fn on(disk: Arc<dyn Disk>, dir: &Path) -> Self {
         let data = dir.join("data");
-        std::fs::create_dir_all(data.join("work")).expect("a temporary folder takes everything");
+        std::fs::create_dir_all(data.join("work")).expect("the temporary directory is writable");
         let env = Env::new(SystemEnvironment::current());
         let (events, events_in) = mpsc::channel(8);
         // The keeper exits with the test process, so a failed test does not leave it behind.
@@ -109,18 +109,18 @@ impl Harness {
     pub(crate) async fn shut_down(self) {
         self.runner.keeper.shut_down().await;
         let work = self.data.join("work");
-        let left = || std::fs::read_dir(&work).expect("it is there").count();
+        let left = || std::fs::read_dir(&work).expect("it exists").count();
         let all_gone = async {
             while left() > 0 {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(TIMEOUT, all_gone).await.expect("working folders are removed in the end");
+        tokio::time::timeout(TIMEOUT, all_gone).await.expect("the working directories are removed");
     }
 
     async fn next(&self) -> AttemptEvent {
         let next = tokio::time::timeout(TIMEOUT, async { self.events_in.lock().await.recv().await }).await;
-        next.expect("something happens in time").expect("the trial is not over").1
+        next.expect("an event arrives in time").expect("the channel is open").1
     }
 }
 

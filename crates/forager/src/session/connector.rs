@@ -68,7 +68,7 @@ impl Context {
     }
 
     fn report_failure(&self, address: &QueenAddress, cause: String) {
-        tracing::debug!(queen = %address, %cause, "no session");
+        tracing::debug!(queen = %address, %cause, "connection failed");
         if let Some(causes) = self.reachability().failed(address.as_str(), cause, self.env.monotonic()) {
             tracing::warn!("cannot reach any queen, retrying: {causes}");
         }
@@ -182,7 +182,7 @@ async fn serve(connection: Connection, address: &QueenAddress, context: &Context
     let replacement = tokio::select! {
         biased;
         reason = pump(socket, Pump { session, level, watchdog: &watchdog, context }, queue, extension_queue) => {
-            tracing::debug!(queen = %address, %reason, "a session has ended");
+            tracing::debug!(queen = %address, %reason, "session closed");
             None
         }
         replacement = replace_when_stalled(&watchdog, address, context) => Some(replacement),

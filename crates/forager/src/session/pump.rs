@@ -27,10 +27,10 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CloseReason {
     /// The queen closed it.
-    #[error("the queen closed it")]
+    #[error("closed by the queen")]
     ByQueen,
     /// The event loop closed it, or has exited.
-    #[error("it is no longer needed")]
+    #[error("closed by the forager")]
     ByEventLoop,
     /// The read timeout expired.
     #[error("the queen stopped responding")]
@@ -153,7 +153,7 @@ async fn send(
         let frames = match encoded {
             Ok(frames) => frames,
             Err(error) => {
-                tracing::error!(%error, "a message was not sent, which is a bug");
+                tracing::error!(%error, "cannot encode a message; this is a bug");
                 return error.into();
             }
         };

@@ -34,7 +34,7 @@ async fn an_attempt_is_accepted_run_reported_and_forgotten() {
     assert_eq!(session.receive().await, accepted(10));
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session.send([assign(11, "echo", "[1]")]).await;
-    assert_eq!(session.receive().await, succeeded(11, "[1]"), "what takes no time is not accepted first");
+    assert_eq!(session.receive().await, succeeded(11, "[1]"), "an instant result needs no accept message");
     until(&forager, |status| status.unconfirmed == 2).await;
     session.send([confirmed(3, &[10, 11, 12])]).await;
     until(&forager, |status| status.unconfirmed == 0).await;
@@ -52,7 +52,7 @@ async fn repeated_assignment_does_not_start_the_attempt_again() {
     assert_eq!(session.receive().await, accepted(10));
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session.send([fixture.append(10, 300)]).await;
-    assert_eq!(session.receive().await, succeeded(10, "null"), "its end is told again");
+    assert_eq!(session.receive().await, succeeded(10, "null"), "the result is sent again");
     session.send([QueenMessage::from(confirmed(3, &[10])), fixture.append(10, 300).into()]).await;
     session.expect_silence().await;
     assert_eq!(fixture.ledger(), ["start", "end"]);
@@ -90,7 +90,11 @@ async fn unrunnable_attempt_is_rejected_with_a_reason_and_never_started() {
     received.sort_by_key(|message| format!("{message:?}"));
     assert_eq!(received, [cancelled(12, true), cancelled(14, true)]);
     session.send([fixture.append(15, 0)]).await;
-    assert_eq!(session.receive().await, rejected(15, RejectReason::NoSlot), "there is a slot, but it said no");
+    assert_eq!(
+        session.receive().await,
+        rejected(15, RejectReason::NoSlot),
+        "a rejected attempt stays rejected when a slot is free"
+    );
     assert!(fixture.ledger().is_empty());
 }
 
@@ -104,9 +108,13 @@ async fn prefetched_attempt_starts_when_a_slot_frees_or_is_returned_on_recall() 
     session.send([sleeper(10), sleeper(11), sleeper(12), sleeper(13)]).await;
     let mut received = [session.receive().await, session.receive().await];
     received.sort_by_key(|message| format!("{message:?}"));
-    assert_eq!(received, [accepted(10), rejected(13, RejectReason::NoSlot)], "one runs, two are kept");
+    assert_eq!(received, [accepted(10), rejected(13, RejectReason::NoSlot)], "one runs, two are queued");
     session.send([recall(&[10, 12])]).await;
-    assert_eq!(session.receive().await, Returned { attempts: vec![attempt(12)] }.into(), "what has begun goes on");
+    assert_eq!(
+        session.receive().await,
+        Returned { attempts: vec![attempt(12)] }.into(),
+        "a started attempt is not returned"
+    );
     session.send([cancel(10)]).await;
     let mut received = [session.receive().await, session.receive().await];
     received.sort_by_key(|message| format!("{message:?}"));
@@ -116,7 +124,11 @@ async fn prefetched_attempt_starts_when_a_slot_frees_or_is_returned_on_recall() 
     let mut payment = sleeper(14);
     Arc::make_mut(&mut payment.work).effects = EffectClass::Irrevocable;
     session.send([payment]).await;
-    assert_eq!(session.receive().await, rejected(14, RejectReason::NoSlot), "what is irrevocable is never kept");
+    assert_eq!(
+        session.receive().await,
+        rejected(14, RejectReason::NoSlot),
+        "an irrevocable attempt is never prefetched"
+    );
 }
 
 #[tokio::test]
@@ -164,7 +176,7 @@ async fn a_log_can_be_read_while_it_is_written_and_afterwards() {
             break;
         }
     }
-    std::fs::write(fixture.path("go"), "").expect("a temporary folder takes everything");
+    std::fs::write(fixture.path("go"), "").expect("the temporary directory is writable");
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session
         .send([LogRequest { request: 2, attempt: attempt(10) }, LogRequest { request: 3, attempt: attempt(11) }])

@@ -42,7 +42,7 @@ async fn programs_survive_a_forager_crash_and_the_next_forager_reports_their_res
     assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10)] }.into(), "it is not started again");
     session.send([LogRequest { request: 1, attempt: attempt(11) }]).await;
     assert_eq!(session.receive().await, Log { request: 1, found: true, text: "started\n".into() }.into());
-    std::fs::write(fixture.path("go"), "").expect("a temporary folder takes everything");
+    std::fs::write(fixture.path("go"), "").expect("the temporary directory is writable");
     let mut received = [session.receive().await, session.receive().await];
     received.sort_by_key(|message| format!("{message:?}"));
     assert_eq!(received, [succeeded(10, "10"), succeeded(11, "11")]);
@@ -65,7 +65,7 @@ async fn program_that_exits_without_a_forager_is_reported_once_per_restart_until
     session.receive().await;
     let program = pid_in(&fixture.path("pid")).await;
     kill(process).await;
-    std::fs::write(fixture.path("go"), "").expect("a temporary folder takes everything");
+    std::fs::write(fixture.path("go"), "").expect("the temporary directory is writable");
     is_gone(program).await;
 
     for epoch in [4, 5] {
@@ -83,7 +83,11 @@ async fn program_that_exits_without_a_forager_is_reported_once_per_restart_until
     }
     let forager = start(config).await;
     let (_session, hello) = queen.lead(6).await;
-    assert_eq!((hello.running.len(), hello.ended.len()), (0, 0), "it is forgotten, by the keeper too");
+    assert_eq!(
+        (hello.running.len(), hello.ended.len()),
+        (0, 0),
+        "the forager and the keeper have discarded the attempts"
+    );
     forager.stop();
     forager.wait().await.expect("it was asked to stop");
 }
@@ -102,20 +106,20 @@ async fn attempts_of_a_dead_keeper_are_interrupted_after_their_processes_are_kil
     let left = [pid_in(&fixture.path("program-10")).await, pid_in(&fixture.path("hidden-10")).await];
     kill(process).await;
     session.ends().await;
-    assert!(left.iter().all(|pid| is_alive(*pid)), "they run on");
+    assert!(left.iter().all(|pid| is_alive(*pid)), "the processes are still running");
     fixture.kill_keeper().await;
 
     let forager = start(config).await;
-    assert!(left.iter().all(|pid| !is_alive(*pid)), "also those that hide");
+    assert!(left.iter().all(|pid| !is_alive(*pid)), "hidden processes are killed too");
     let (mut session, hello) = queen.lead(4).await;
-    assert_eq!((hello.running.len(), hello.ended.len()), (0, 2), "what was built in died with its process");
+    assert_eq!((hello.running.len(), hello.ended.len()), (0, 2), "the built-in tool died with the forager");
     assert_eq!(session.receive().await, interrupted(10));
     assert_eq!(session.receive().await, interrupted(11));
     session.send([Assign { epoch: Epoch(4), incarnation: Incarnation(4), ..assign(12, "t", "null") }]).await;
     session.receive().await;
     let program = pid_in(&fixture.path("program-12")).await;
     fixture.kill_keeper().await;
-    assert_eq!(session.receive().await, interrupted(12), "a keeper that dies under its forager is noticed");
+    assert_eq!(session.receive().await, interrupted(12), "the forager detects the death of its keeper");
     assert!(!is_alive(program));
     session.send([Assign { epoch: Epoch(4), incarnation: Incarnation(4), ..assign(13, "t", "null") }]).await;
     session.receive().await;
@@ -165,7 +169,7 @@ async fn a_forager_that_cannot_write_stops_and_leaves_nothing_running() {
     disk.crash();
     session.send([assign(11, "noop", "null")]).await;
     session.ends().await;
-    let error = forager.wait().await.expect_err("what it must remember cannot be written");
+    let error = forager.wait().await.expect_err("the journal cannot be written");
     assert!(matches!(error, StopError::Storage(_)), "{error}");
     assert!(!is_alive(pid));
 }
@@ -184,7 +188,11 @@ mod long_check {
         session.receive().await;
         let first = pid_in(&fixture.path("10")).await;
         antfarm_testkit::pause(fixture.keeper());
-        assert_eq!(session.receive_granting(60_000).await, interrupted(10), "by the forager that waits for it");
+        assert_eq!(
+            session.receive_granting(60_000).await,
+            interrupted(10),
+            "the attached forager kills the hung keeper"
+        );
         assert!(!is_alive(first));
         session.send([assign(11, "t", "null")]).await;
         session.receive().await;
@@ -194,7 +202,7 @@ mod long_check {
         assert!(is_alive(second));
         antfarm_testkit::pause(fixture.keeper());
         let forager = start(config).await;
-        assert!(!is_alive(second), "or by the next forager that finds it so");
+        assert!(!is_alive(second), "the next forager kills a hung keeper at startup");
         assert_eq!(forager.status().running, 0);
     }
 }

@@ -73,7 +73,7 @@ async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts(
     assert_eq!(
         (hello.former, hello.rebooted, known),
         (Some(Incarnation(3)), true, 0),
-        "nothing that says: never started"
+        "after a reboot, an unlisted attempt may have started"
     );
 }
 
@@ -128,7 +128,7 @@ async fn ended_attempt_is_never_started_even_after_a_restart() {
     session.send([10, 11, 12, 13].map(|fence| of_epoch_4(fixture.append(fence, 0)))).await;
     session.send([of_epoch_4(assign(14, "echo", "[1]"))]).await;
     for reply in reply {
-        assert_eq!(session.receive().await, reply, "the answer is given again");
+        assert_eq!(session.receive().await, reply, "the recorded reply is repeated");
     }
     session.send([confirmed(4, &[10, 11, 12, 13, 14])]).await;
     until(&forager, |status| status.unconfirmed == 0).await;

@@ -49,9 +49,9 @@ async fn guarded_attempt_starts_with_the_lease_and_is_killed_when_it_expires() {
     let guarded = pid_in(&fixture.path("10")).await;
     let other = pid_in(&fixture.path("11")).await;
     while session.receive().await != interrupted(10) {}
-    assert!(!is_alive(guarded) && is_alive(other), "only what is guarded ends with the lease");
+    assert!(!is_alive(guarded) && is_alive(other), "only guarded attempts end with the lease");
     forager.stop();
-    assert_eq!(session.hello().await.running.len(), 1, "it says that it takes no more");
+    assert_eq!(session.hello().await.running.len(), 1, "the hello lists the attempt that still runs");
     assert_eq!(session.receive().await, interrupted(11));
     forager.wait().await.expect("it was asked to stop");
     assert!(!is_alive(other));
@@ -75,7 +75,7 @@ async fn irrevocable_attempt_needs_a_lease_to_start_but_survives_its_expiry() {
     until(&forager, |status| status.running == 2).await;
     let payment = pid_in(&fixture.path("10")).await;
     while session.receive().await != interrupted(11) {}
-    assert!(is_alive(payment), "the end of a lease ends only what is guarded");
+    assert!(is_alive(payment), "an irrevocable attempt outlives the lease");
     session.send([irrevocable(12)]).await;
     until(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
 }
@@ -89,7 +89,7 @@ async fn renewals_keep_a_guarded_attempt_running() {
     session.lead(3, Some(2_000)).await;
     session.send([fixture.append(10, 4_500)]).await;
     let end = loop {
-        match session.next().await.expect("the session goes on") {
+        match session.next().await.expect("the session stays open") {
             ForagerMessage::Heartbeat(heartbeat) => {
                 let ack = HeartbeatAck { lease_ms: Some(2_000), ..ack(heartbeat.sequence) };
                 session.send([ack]).await;
@@ -138,7 +138,9 @@ async fn messages_for_another_incarnation_are_ignored() {
     session.send([fixture.append(10, 0)]).await;
     until(&forager, |status| status.unstarted == 1).await;
     for other in [Some(Incarnation(4)), None] {
-        let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await else { panic!("it only beats") };
+        let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await else {
+            panic!("it sends only heartbeats")
+        };
         session.send([HeartbeatAck { incarnation: other, lease_ms: Some(60_000), ..ack(heartbeat.sequence) }]).await;
     }
     session.expect_silence().await;
@@ -167,7 +169,11 @@ async fn attempt_queued_for_an_old_incarnation_does_not_start_under_the_new_leas
     };
     session.send([HeartbeatAck { incarnation: next, lease_ms: Some(60_000), ..ack(sequence) }]).await;
     session.expect_silence().await;
-    assert_eq!((forager.status().unstarted, fixture.ledger().len()), (1, 0), "it was closed when that one was lost");
+    assert_eq!(
+        (forager.status().unstarted, fixture.ledger().len()),
+        (1, 0),
+        "the attempt was closed with the lost incarnation"
+    );
     session.send([Assign { incarnation: Incarnation(4), ..fixture.append(10, 0) }]).await;
     assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10)] }.into(), "there is a lease");
     assert_eq!(session.receive().await, succeeded(10, "null"));
@@ -181,7 +187,7 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     session.hello().await;
     session.lead(3, None).await;
     session.send([fixture.append(10, 0)]).await;
-    let Some(ForagerMessage::Heartbeat(first)) = session.next().await else { panic!("it beats at once") };
+    let Some(ForagerMessage::Heartbeat(first)) = session.next().await else { panic!("it sends a heartbeat at once") };
     // After twenty more heartbeats, a lease counted from the first one has already expired.
     for _ in 0..20 {
         assert!(matches!(session.next().await, Some(ForagerMessage::Heartbeat(_))));

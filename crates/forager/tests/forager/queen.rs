@@ -52,7 +52,7 @@ pub(crate) struct Session {
 
 impl Fixture {
     pub(crate) fn new() -> Self {
-        Self { dir: tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary folder") }
+        Self { dir: tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary directory") }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -86,7 +86,7 @@ impl Fixture {
 
     /// Like `config`, with a tool `t`: a shell script that gets the test's directory as `$1`.
     pub(crate) fn config_with(&self, queens: &[&Queen], script: &str) -> ForagerConfig {
-        std::fs::write(self.path("t"), script).expect("a temporary folder takes everything");
+        std::fs::write(self.path("t"), script).expect("the temporary directory is writable");
         let command = ["/bin/sh".to_owned(), self.text("t"), self.text("")].to_vec();
         let mut config = self.config(queens);
         config.tools.insert(name("t"), ToolProgram { command });
@@ -155,7 +155,7 @@ pub(crate) async fn kill(process: Runtime) {
 pub(crate) async fn until(forager: &ForagerHandle, is: impl FnMut(&Status) -> bool) {
     let mut watch = forager.watch();
     let waited = timeout(TIMEOUT, watch.wait_for(is)).await;
-    waited.unwrap_or_else(|_| panic!("it never came to that: {:?}", forager.status())).expect("it runs");
+    waited.unwrap_or_else(|_| panic!("timed out waiting for the status: {:?}", forager.status())).expect("it runs");
 }
 
 /// Waits until a file has a whole line, and reads it as a process id.
@@ -268,7 +268,7 @@ impl Queen {
 
     /// Accepts a connection and does not answer it.
     pub(crate) async fn accept(&mut self) -> antfarm_env::Stream {
-        timeout(TIMEOUT, self.listener.accept()).await.expect("a forager comes").expect("it listens").0
+        timeout(TIMEOUT, self.listener.accept()).await.expect("a forager connects").expect("it listens").0
     }
 
     async fn handshake(&mut self) -> Option<Session> {
@@ -285,7 +285,7 @@ impl Queen {
             }
             Ok(response)
         };
-        let socket = timeout(TIMEOUT, accept_hdr_async(stream, subprotocol)).await.expect("it greets");
+        let socket = timeout(TIMEOUT, accept_hdr_async(stream, subprotocol)).await.expect("the handshake succeeds");
         Some(Session { id: self.id, socket: socket.ok()?, received: VecDeque::new() })
     }
 
@@ -351,12 +351,12 @@ impl Session {
     /// The next message, including heartbeats. Returns `None` when the session ends.
     pub(crate) async fn next(&mut self) -> Option<ForagerMessage> {
         while self.received.is_empty() {
-            match timeout(TIMEOUT, self.socket.next()).await.expect("the forager says something") {
+            match timeout(TIMEOUT, self.socket.next()).await.expect("the forager sends a message") {
                 Some(Ok(Message::Binary(bytes))) => {
                     self.received.extend(Codec::Binary.decode::<ForagerMessage>(&bytes, FRAME_BYTES).expect("a frame"));
                 }
                 Some(Ok(Message::Close(_)) | Err(_)) | None => return None,
-                Some(Ok(other)) => panic!("no forager says {other:?}"),
+                Some(Ok(other)) => panic!("unexpected frame: {other:?}"),
             }
         }
         self.received.pop_front()
@@ -365,7 +365,7 @@ impl Session {
     /// The next message that is not a heartbeat.
     pub(crate) async fn receive(&mut self) -> ForagerMessage {
         loop {
-            match self.next().await.expect("the session goes on") {
+            match self.next().await.expect("the session stays open") {
                 ForagerMessage::Heartbeat(_) => {}
                 message => return message,
             }
@@ -375,7 +375,7 @@ impl Session {
     /// Like `receive`, but answers every heartbeat with a lease in epoch 3.
     pub(crate) async fn receive_granting(&mut self, lease_ms: u64) -> ForagerMessage {
         loop {
-            match self.next().await.expect("the session goes on") {
+            match self.next().await.expect("the session stays open") {
                 ForagerMessage::Heartbeat(Heartbeat { sequence, .. }) => {
                     let (epoch, incarnation) = (Some(Epoch(3)), Some(Incarnation(3)));
                     self.send([HeartbeatAck { epoch, incarnation, sequence, lease_ms: Some(lease_ms) }]).await;
@@ -395,7 +395,7 @@ impl Session {
     /// Asserts that the next two messages are heartbeats, so the forager has nothing else to send.
     pub(crate) async fn expect_silence(&mut self) {
         for _ in 0..2 {
-            let message = self.next().await.expect("the session goes on");
+            let message = self.next().await.expect("the session stays open");
             assert!(matches!(message, ForagerMessage::Heartbeat(_)), "{message:?}");
         }
     }

@@ -42,11 +42,11 @@ async fn unguarded_attempts_reuse_a_sentry_and_leave_no_processes_behind() {
     let mut sentries = Vec::new();
     for fence in 10..14 {
         let (sentry, left) = run(&mut session, fence, "p").await;
-        assert!(!is_alive(left), "its end was told before everything of it was gone");
+        assert!(!is_alive(left), "the attempt was reported while one of its processes remained");
         sentries.push(sentry);
     }
     sentries.dedup();
-    assert_eq!(sentries.len(), 1, "one sentry is enough for one after the other: {sentries:?}");
+    assert_eq!(sentries.len(), 1, "consecutive attempts share a sentry: {sentries:?}");
 }
 
 #[tokio::test]
@@ -57,7 +57,7 @@ async fn guarded_attempts_share_a_sentry_only_with_each_other() {
     let mut sentries = Vec::new();
     for (fence, tool) in [(10, "p"), (11, "t"), (12, "t"), (13, "p")] {
         let (sentry, left) = run(&mut session, fence, tool).await;
-        assert!(!is_alive(left), "its end was told before everything of it was gone");
+        assert!(!is_alive(left), "the attempt was reported while one of its processes remained");
         sentries.push(sentry);
     }
     let [first, second, third, fourth] = sentries[..] else { panic!("four have run") };

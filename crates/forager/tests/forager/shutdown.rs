@@ -24,7 +24,7 @@ async fn drained_forager_finishes_running_attempts_returns_the_rest_and_exits() 
     let rejected = ForagerMessage::from(Reject { attempt: attempt(12), reason: RejectReason::Draining });
     assert_eq!(session.receive().await, rejected);
     session.send([fixture.append(11, 0)]).await;
-    assert_eq!(session.receive().await, returned, "what was returned is not started");
+    assert_eq!(session.receive().await, returned, "a returned attempt is not started");
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session.send([QueenMessage::from(confirmed(3, &[10, 11, 12]))]).await;
     session.ends().await;
@@ -60,7 +60,7 @@ async fn handover_keeps_programs_running_and_interrupts_built_in_tools() {
     forager.hand_over();
     let hello = session.hello().await;
     assert!(hello.draining && hello.running.contains(&attempt(10)));
-    assert_eq!(session.receive().await, interrupted(11), "what is built in cannot be left to anybody");
+    assert_eq!(session.receive().await, interrupted(11), "a built-in tool cannot be handed over");
     session.ends().await;
     forager.wait().await.expect("it was asked to hand over");
     assert!(is_alive(pid) && fixture.has_keeper());
@@ -71,9 +71,9 @@ async fn handover_keeps_programs_running_and_interrupts_built_in_tools() {
     assert_eq!(session.receive().await, interrupted(11));
     forager.drain();
     assert!(session.hello().await.draining);
-    std::fs::write(fixture.path("go"), "").expect("a temporary folder takes everything");
+    std::fs::write(fixture.path("go"), "").expect("the temporary directory is writable");
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session.send([confirmed(4, &[10, 11])]).await;
     forager.wait().await.expect("it was drained");
-    assert!(!fixture.has_keeper(), "a drained forager takes its keeper with it");
+    assert!(!fixture.has_keeper(), "a drained forager shuts its keeper down");
 }

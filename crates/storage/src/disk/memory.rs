@@ -268,7 +268,7 @@ impl DiskFile for MemoryFile {
 }
 
 fn place(offset: u64) -> usize {
-    usize::try_from(offset).expect("a file in memory fits into memory")
+    usize::try_from(offset).expect("an offset into a memory file fits in usize")
 }
 
 struct MemoryLock {

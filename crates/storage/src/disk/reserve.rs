@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn the_reserve_is_allocated_when_there_is_room_and_released_when_the_disk_is_full() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let mut reserve = Reserve::new(Arc::new(SystemDisk), folder.path());
         let mut exists_at = |free_kib: u64| {
             let space = DiskSpace { total_bytes: 1 << 20, free_bytes: free_kib << 10 };

@@ -15,7 +15,7 @@ pub(crate) const QUEUE_BYTES: usize = 64 << 20;
 
 /// Describes a write queue that holds `bytes`, for monitoring.
 pub(crate) fn queue_length(bytes: usize) -> QueueLength {
-    QueueLength { name: "bytes for the log's writer", length: bytes, limit: QUEUE_BYTES }
+    QueueLength { name: "bytes queued for the log writer", length: bytes, limit: QUEUE_BYTES }
 }
 
 /// The readers' view of the log, and the changes that are not written yet.

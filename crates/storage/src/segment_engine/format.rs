@@ -113,7 +113,7 @@ impl GroupHead {
 /// Appends a record to `records`, chained to the previous checksum `previous_crc`, and returns the new checksum.
 pub(super) fn encode_record(records: &mut Vec<u8>, previous_crc: u32, kind: u8, content: &[&[u8]]) -> u32 {
     let length = content.iter().map(|part| part.len()).sum::<usize>();
-    let length = u32::try_from(length).expect("changes are checked when they are made");
+    let length = u32::try_from(length).expect("sizes are checked before a change is queued");
     let begin = records.len();
     records.extend_from_slice(&length.to_le_bytes());
     records.extend_from_slice(&[0; 4]);

@@ -33,7 +33,7 @@ impl Group {
 
     /// Returns the group padded to whole sectors, and its last record's checksum. `durable` goes into the header.
     pub(super) fn close(mut self, durable: u64) -> (Vec<u8>, u32) {
-        let length = u32::try_from(self.bytes.len() - GROUP_HEAD).expect("a group is closed long before");
+        let length = u32::try_from(self.bytes.len() - GROUP_HEAD).expect("a group is far smaller than 4 GiB");
         let head = GroupHead { position: self.position, durable, chain: self.chain, length };
         self.bytes[..GROUP_HEAD].copy_from_slice(&head.encode());
         self.bytes.resize(format::whole_sectors(self.bytes.len()), 0);

@@ -94,7 +94,8 @@ impl Locations {
     pub(super) fn located(&self, from: u64, to: u64) -> Vec<Located> {
         let located = |index| {
             let location = self.records[count(self.first, index)];
-            let (_, segment) = self.segments.range(..=location.position).next_back().expect("a place is in a segment");
+            let (_, segment) =
+                self.segments.range(..=location.position).next_back().expect("every location is in a segment");
             Located { index, location, file: Arc::clone(&segment.file) }
         };
         (from..to).map(located).collect()

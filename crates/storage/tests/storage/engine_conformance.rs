@@ -34,12 +34,12 @@ macro_rules! for_each_engine {
     ($($check:ident,)+) => {
         conformance!(memory, ((), super::MemoryEngine::new()), $($check,)+);
         conformance!(sled, {
-            let folder = tempfile::tempdir().expect("a temporary folder");
+            let folder = tempfile::tempdir().expect("a temporary directory");
             let engine = super::SledEngine::open(folder.path()).expect("a new folder opens");
             (folder, engine)
         }, $($check,)+);
         conformance!(segments, {
-            let folder = tempfile::tempdir().expect("a temporary folder");
+            let folder = tempfile::tempdir().expect("a temporary directory");
             let disk = super::Arc::new(super::SystemDisk);
             let engine = super::SegmentEngine::open(disk, folder.path()).expect("a new folder opens");
             (folder, engine)
@@ -218,7 +218,7 @@ fn callbacks_come_once_each_and_in_order(engine: &dyn LogEngine) {
         assert_eq!(receiver.recv_timeout(PATIENCE).unwrap(), (number, true));
     }
     drop(sender);
-    assert!(receiver.recv_timeout(PATIENCE).is_err(), "no callback comes twice");
+    assert!(receiver.recv_timeout(PATIENCE).is_err(), "each callback runs once");
 }
 
 fn log_bytes_follow_every_change(engine: &dyn LogEngine) {

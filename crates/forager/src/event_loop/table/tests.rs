@@ -35,7 +35,7 @@ fn slot_counts_guarded_count_and_digest_track_running_attempts() {
     let mut table = AttemptTable::default();
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
-    assert_eq!(table.taken(CostClass::Model), (1, 1), "held once, however often it came");
+    assert_eq!(table.taken(CostClass::Model), (1, 1), "a repeated assignment is queued once");
     let held = table.dequeue(&attempt(1)).expect("it was held");
     table.add_running(held, 0, Duration::ZERO);
     table.add_running(assign(2, EffectClass::Pure), 0, Duration::ZERO);

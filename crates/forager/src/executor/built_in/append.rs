@@ -57,7 +57,7 @@ pub(super) async fn append(job: &Job, context: &Context) -> Outcome {
         Err(failed) => return failed,
     };
     if !args.path.is_absolute() {
-        let message = format!("`path` must be absolute, and {} is not", args.path.display());
+        let message = format!("`path` must be absolute, but is {}", args.path.display());
         return failed(FailureKind::NotStarted, message);
     }
     if context.append_dirs.as_ref().is_some_and(|allowed| !is_below(&args.path, allowed)) {
@@ -147,7 +147,7 @@ fn write(job: &Job, context: &Context, path: &Path, event: &'static str) -> Resu
         forager: context.forager.as_str(),
         at: context.env.wall_ms(),
     };
-    let mut bytes = serde_json::to_vec(&line).expect("a line is plain JSON");
+    let mut bytes = serde_json::to_vec(&line).expect("a ledger line serializes");
     bytes.push(b'\n');
     context.disk.append(path)?.write(&bytes)
 }

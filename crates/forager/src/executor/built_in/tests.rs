@@ -26,7 +26,7 @@ fn failure(end: End) -> (FailureKind, String) {
 
 #[tokio::test]
 async fn built_in_tools_return_their_documented_outcomes() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let harness = Harness::new(dir.path());
     assert_eq!(harness.end(tool("noop"), assign(1, "[1]")).await, result("null"));
     assert_eq!(harness.end(tool("echo"), assign(1, "{\"a\": 1.50}")).await, result("{\"a\": 1.50}"));
@@ -46,7 +46,7 @@ async fn built_in_tools_return_their_documented_outcomes() {
 
 #[tokio::test]
 async fn sleep_spin_and_append_stop_when_cancelled() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let harness = Harness::new(dir.path());
     for name in ["sleep", "spin", "append"] {
         let ledger = dir.path().join("ledger");
@@ -57,7 +57,7 @@ async fn sleep_spin_and_append_stop_when_cancelled() {
 }
 
 fn ledger(disk: &MemoryDisk) -> Vec<(String, u64)> {
-    let bytes = antfarm_storage::Disk::read(disk, std::path::Path::new("/l/ledger")).expect("it is there");
+    let bytes = antfarm_storage::Disk::read(disk, std::path::Path::new("/l/ledger")).expect("it exists");
     let lines = std::str::from_utf8(&bytes).expect("JSON is UTF-8").lines();
     let lines = lines.map(|line| serde_json::from_str::<serde_json::Value>(line).expect("each line is JSON"));
     lines
@@ -67,9 +67,9 @@ fn ledger(disk: &MemoryDisk) -> Vec<(String, u64)> {
 
 #[tokio::test]
 async fn append_records_start_and_end_and_its_guard_refuses_a_stale_fence() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let disk = MemoryDisk::new();
-    antfarm_storage::Disk::create_folders(&disk, std::path::Path::new("/l")).expect("memory takes everything");
+    antfarm_storage::Disk::create_folders(&disk, std::path::Path::new("/l")).expect("a memory disk accepts writes");
     let harness = Harness::on(Arc::new(disk.clone()), dir.path());
     let args = "{\"path\": \"/l/ledger\", \"guard\": true}";
     assert_eq!(harness.end(tool("append"), assign(5, args)).await, result("null"));
@@ -82,5 +82,5 @@ async fn append_records_start_and_end_and_its_guard_refuses_a_stale_fence() {
     let lines: Vec<_> = ledger(&disk).into_iter().map(|(event, fence)| format!("{event} {fence}")).collect();
     assert_eq!(lines, ["start 5", "end 5", "start 4", "start 3", "end 3"]);
     let (kind, _) = failure(harness.end(tool("append"), assign(6, "{\"path\": \"ledger\"}")).await);
-    assert_eq!(kind, FailureKind::NotStarted, "a relative path means nothing");
+    assert_eq!(kind, FailureKind::NotStarted, "a relative path is refused");
 }

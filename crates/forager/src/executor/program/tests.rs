@@ -29,8 +29,8 @@ struct Script {
 
 impl Script {
     fn new(text: &str) -> Self {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        fs::write(dir.path().join("t"), text).expect("a temporary folder takes everything");
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        fs::write(dir.path().join("t"), text).expect("the temporary directory is writable");
         Self { harness: Harness::new(dir.path()), dir }
     }
 
@@ -87,7 +87,7 @@ async fn pid_in(path: &Path) -> u32 {
 async fn arguments_arrive_on_stdin_and_stdout_becomes_the_result() {
     assert_eq!(success("cat", "{\"a\": [1, 2]}").await, "{\"a\": [1, 2]}");
     assert_eq!(success("echo; echo ' [1.50] '", "null").await, "[1.50]", "white space around it is not part of it");
-    assert_eq!(success("true", "null").await, "null", "no output is no result");
+    assert_eq!(success("true", "null").await, "null", "empty output becomes null");
     let large = format!("\"{}\"", "x".repeat(300_000));
     assert_eq!(success("exit 0", &large).await, "null", "a program need not read its input");
     assert_eq!(success("exec <&-; echo 1", &large).await, "1", "nor keep it open");
@@ -100,7 +100,7 @@ async fn program_gets_the_attempt_variables_and_an_empty_directory() {
             "$ANTFARM_FENCE" "$ANTFARM_EPOCH" "$ANTFARM_IDEMPOTENCY_KEY" "$ANTFARM_DEADLINE_MS" "$ANTFARM_ARRAY_INDEX" "$1"
     "#;
     assert_eq!(success(script, "null").await, r#"["g","n","2","77","7","g@1/n/3","5000","3","one"]"#);
-    assert_eq!(success("ls -A | wc -l", "null").await, "0", "its working folder is empty and its own");
+    assert_eq!(success("ls -A | wc -l", "null").await, "0", "the working directory is empty");
 }
 
 #[tokio::test]

@@ -252,7 +252,7 @@ fn send_attach(
         Ok(()) => Ok(channel),
         Err(error) => {
             let source = io::Error::other(error);
-            Err(KeeperError::Kernel { what: "hand its environment to the keeper", source })
+            Err(KeeperError::Kernel { what: "send its environment to the keeper", source })
         }
     }
 }

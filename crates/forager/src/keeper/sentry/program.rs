@@ -29,8 +29,8 @@ pub(super) struct Program {
 impl Program {
     /// Spawns the program as a process group leader, and closes the sentry's pipe ends. The error is for the user.
     pub(super) fn spawn(self) -> Result<Pid, String> {
-        let Some((path, arguments)) = self.command.split_first() else { return Err("its command is empty".into()) };
-        let input = memory_file(&self.input).map_err(|error| format!("cannot prepare its arguments: {error}"))?;
+        let Some((path, arguments)) = self.command.split_first() else { return Err("the command is empty".into()) };
+        let input = memory_file(&self.input).map_err(|error| format!("cannot prepare the program's input: {error}"))?;
         let text = |text: CString| OsString::from_vec(text.into_bytes());
         let environment = self.environment.into_iter().map(|(name, value)| (text(name), text(value)));
         let [stdout, stderr] = self.pipes;
@@ -40,7 +40,7 @@ impl Program {
         let child = program.spawn().map_err(|error| describe_spawn_error(path, &self.dir, &error))?;
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         // The `Child` is not needed, because the sentry reaps all its children with `wait`.
-        pid.ok_or_else(|| "it has an invalid process id".into())
+        pid.ok_or_else(|| "the program has an invalid process id".into())
     }
 }
 

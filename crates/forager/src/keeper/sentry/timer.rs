@@ -57,6 +57,6 @@ mod tests {
         timer.set(Duration::ZERO);
         assert!(expires(&timer, 20));
         timer.set(Duration::from_hours(1));
-        assert!(!expires(&timer, 0), "what has run out before does not count");
+        assert!(!expires(&timer, 0), "an earlier expiry is cleared");
     }
 }

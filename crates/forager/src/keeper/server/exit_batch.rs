@@ -71,7 +71,11 @@ mod tests {
         exit_batch.add(attempt(1), ms(80), ms(1_000));
         assert_eq!(exit_batch.due_in(ms(1_000)), Some(ms(10)));
         exit_batch.add(attempt(2), Duration::from_hours(1), ms(1_001));
-        assert_eq!(exit_batch.due_in(ms(1_001)), Some(ms(9)), "who took long does not hold up who did not");
+        assert_eq!(
+            exit_batch.due_in(ms(1_001)),
+            Some(ms(9)),
+            "a long attempt does not delay the report of a short one"
+        );
         exit_batch.add(attempt(3), ms(8), ms(1_002));
         assert_eq!(exit_batch.due_in(ms(1_002)), Some(ms(1)));
         assert_eq!(exit_batch.due_in(ms(1_010)), Some(ms(0)));

@@ -122,12 +122,14 @@ async fn supervise_one(start: Start, context: Context, sentry: Option<Sentry>) -
 async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>) -> (ExitReport, Option<Sentry>) {
     let (pipes, ends) = match Pipes::open(context.options.rules.output == OutputFormat::Log) {
         Ok(pipes) => pipes,
-        Err(error) => return (ExitReport::not_started(format!("cannot create its pipes: {error}"), None), sentry),
+        Err(error) => {
+            return (ExitReport::not_started(format!("cannot create the program's pipes: {error}"), None), sentry);
+        }
     };
     let mut sentry = match sentry.map_or_else(|| spawn(&context, dir), Ok) {
         Ok(sentry) => sentry,
         Err(error) => {
-            return (ExitReport::not_started(format!("its sentry could not be started: {error}"), None), None);
+            return (ExitReport::not_started(format!("cannot start a sentry: {error}"), None), None);
         }
     };
     let secrets = start.environment.iter().filter(|(name, _)| context.options.secret_variables.contains(name));

@@ -92,7 +92,7 @@ fn keeper_stays_alive_until_its_results_are_acknowledged() {
     assert!(!server.is_done(), "it runs");
     server.report(attempt(), Report::Ended(ExitReport::not_started("it is a test".into(), None)));
     clocks.pass(100 * IDLE_TIMEOUT);
-    assert!(!server.is_done(), "its end is not told");
+    assert!(!server.is_done(), "its result is not acknowledged");
     server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
     assert!(!server.is_done());
     clocks.pass(IDLE_TIMEOUT);
@@ -102,14 +102,14 @@ fn keeper_stays_alive_until_its_results_are_acknowledged() {
 #[tokio::test]
 async fn attached_keeper_exits_only_on_request_and_with_no_running_program() {
     let (mut server, clocks) = server();
-    let (ours, _theirs) = UnixStream::pair().expect("a machine has sockets");
+    let (ours, _theirs) = UnixStream::pair().expect("a socket pair");
     server.attach(Channel::open(&Env::new(SystemEnvironment::current()), ours), Vec::new());
     clocks.pass(100 * IDLE_TIMEOUT);
     assert!(!server.is_done());
     server.handle_request(start(false));
     server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
     server.handle_request(KeeperRequest::Shutdown);
-    assert!(!server.is_done(), "what runs cannot be forgotten");
+    assert!(!server.is_done(), "a running attempt cannot be discarded");
     server.report(attempt(), Report::Ended(ExitReport::not_started("it is a test".into(), None)));
     assert!(server.is_done());
 }
@@ -121,13 +121,13 @@ fn guarded_attempt_needs_a_lease_and_no_attempt_starts_twice() {
     assert_eq!(ended(&server).and_then(|ended| ended.stopped), Some(StopCause::Interrupted));
     server.handle_request(lease(&server, Duration::from_secs(1)));
     server.handle_request(start(true));
-    assert!(ended(&server).is_some(), "what has ended is not started again");
+    assert!(ended(&server).is_some(), "an ended attempt is not started again");
     server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
     server.handle_request(start(true));
     assert!(ended(&server).is_none());
     clocks.pass(Duration::from_secs(1));
     server.handle_request(KeeperRequest::Forget { attempts: vec![attempt()] });
-    assert!(server.attempts.contains_key(&attempt()), "what runs cannot be forgotten");
+    assert!(server.attempts.contains_key(&attempt()), "a running attempt cannot be discarded");
 }
 
 #[test]
@@ -143,10 +143,7 @@ fn suspension_revokes_the_lease_until_the_next_grant() {
     assert_eq!((deadlines(&server), server.lease), (Deadlines::PAST, Deadlines::PAST));
     server.handle_request(lease(&server, Duration::from_hours(1)));
     server.check_suspension();
-    assert!(
-        deadlines(&server).stop_at > server.env.boot_time(),
-        "a sentry that was asked to end does not go on all the same"
-    );
+    assert!(deadlines(&server).stop_at > server.env.boot_time(), "a new grant extends the deadlines again");
 }
 
 #[test]
@@ -165,10 +162,10 @@ fn exit_report_is_delayed_only_if_others_run_and_no_stop_was_requested() {
     assert_eq!(end(&mut server, one), Some(Duration::from_millis(10)));
     clocks.pass(Duration::from_millis(10));
     server.send_exits();
-    assert_eq!(server.exit_batch.due_in(server.env.monotonic()), None, "it is told");
+    assert_eq!(server.exit_batch.due_in(server.env.monotonic()), None, "the report was sent");
     server.handle_request(KeeperRequest::Stop { attempt: two, grace_ms: 1_000, cause: StopCause::Cancelled });
-    assert_eq!(end(&mut server, two), None, "somebody waits for it");
-    assert_eq!(end(&mut server, three), None, "no other runs");
+    assert_eq!(end(&mut server, two), None, "a requested stop is reported at once");
+    assert_eq!(end(&mut server, three), None, "the last running attempt is reported at once");
 }
 
 #[test]

@@ -72,7 +72,7 @@ impl WorkDirs {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {} // left by a previous keeper
                 created => {
                     return created
-                        .map_err(|error| format!("cannot create its working directory {}: {error}", path.display()));
+                        .map_err(|error| format!("cannot create the working directory {}: {error}", path.display()));
                 }
             }
         }
@@ -138,18 +138,18 @@ mod tests {
 
     /// Whether a directory is reused after `touch`. Also checks that the next attempt's directory is empty and usable.
     async fn is_reused_after(touch: impl FnOnce(&Path)) -> bool {
-        let parent = tempfile::tempdir().expect("a temporary folder");
+        let parent = tempfile::tempdir().expect("a temporary directory");
         let work_dirs = WorkDirs::new(parent.path().to_owned());
-        let first = work_dirs.take().expect("it can be made");
+        let first = work_dirs.take().expect("it can be created");
         let path = first.path().to_owned();
         touch(&path);
         work_dirs.release(first).await;
-        let next = work_dirs.take().expect("it can be made");
-        let metadata = fs::symlink_metadata(next.path()).expect("it is there");
+        let next = work_dirs.take().expect("it can be created");
+        let metadata = fs::symlink_metadata(next.path()).expect("it exists");
         assert!(metadata.is_dir() && metadata.mode() & 0o700 == 0o700, "{metadata:?}");
         assert_eq!(fs::read_dir(next.path()).expect("it is a folder").count(), 0);
         let is_same = next.path() == path;
-        assert!(is_same || fs::symlink_metadata(path).is_err(), "what is not handed on is removed");
+        assert!(is_same || fs::symlink_metadata(path).is_err(), "a directory that is not reused is removed");
         is_same
     }
 
@@ -158,7 +158,7 @@ mod tests {
         assert!(is_reused_after(|_| {}).await);
         let touches: [fn(&Path); 6] = [
             |path| fs::write(path.join("file"), "left").expect("it can be written"),
-            |path| fs::create_dir_all(path.join("a/b")).expect("it can be made"),
+            |path| fs::create_dir_all(path.join("a/b")).expect("it can be created"),
             |path| fs::set_permissions(path, Permissions::from_mode(0o500)).expect("it is ours"),
             |path| fs::remove_dir(path).expect("it is empty"),
             |path| {
@@ -177,10 +177,10 @@ mod tests {
 
     #[tokio::test]
     async fn remove_spare_deletes_all_free_directories() {
-        let parent = tempfile::tempdir().expect("a temporary folder");
+        let parent = tempfile::tempdir().expect("a temporary directory");
         let left = || fs::read_dir(parent.path()).expect("it is a folder").count();
         let work_dirs = WorkDirs::new(parent.path().to_owned());
-        let [one, two] = [(); 2].map(|()| work_dirs.take().expect("it can be made"));
+        let [one, two] = [(); 2].map(|()| work_dirs.take().expect("it can be created"));
         work_dirs.release(one).await;
         work_dirs.release(two).await;
         assert_eq!(left(), 2);
@@ -190,10 +190,10 @@ mod tests {
 
     #[test]
     fn directories_of_a_previous_keeper_are_not_reused() {
-        let parent = tempfile::tempdir().expect("a temporary folder");
-        fs::create_dir_all(parent.path().join("1/old")).expect("it can be made");
+        let parent = tempfile::tempdir().expect("a temporary directory");
+        fs::create_dir_all(parent.path().join("1/old")).expect("it can be created");
         fs::write(parent.path().join("2"), "old").expect("it can be written");
-        let dir = WorkDirs::new(parent.path().to_owned()).take().expect("it can be made");
+        let dir = WorkDirs::new(parent.path().to_owned()).take().expect("it can be created");
         assert_eq!(dir.path(), parent.path().join("3"));
     }
 }

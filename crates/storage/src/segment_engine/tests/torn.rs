@@ -119,7 +119,7 @@ fn torn_tail_stays_ignored_after_restart() {
         assert_eq!(next, torn.contents_before.bounds.next() + round);
         append(&engine, next..next + 1).unwrap();
     }
-    assert_eq!(disk.read(&torn.path).unwrap(), left, "nothing that was written is changed");
+    assert_eq!(disk.read(&torn.path).unwrap(), left, "written bytes are unchanged");
 }
 
 #[test]

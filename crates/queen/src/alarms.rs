@@ -25,10 +25,10 @@ use crate::shared::Shared;
 
 /// The current alarms, as one queen knows them.
 #[derive(Default)]
-pub(crate) struct Alarms(Mutex<Board>);
+pub(crate) struct Alarms(Mutex<AlarmState>);
 
 #[derive(Default)]
-struct Board {
+struct AlarmState {
     own: Vec<Alarm>,
     all: Vec<Alarm>,
     peers: BTreeMap<MemberId, Peer>,
@@ -44,30 +44,30 @@ pub(crate) async fn run(shared: Shared) {
 impl Alarms {
     /// The alarms that this queen has raised.
     pub(crate) fn own(&self) -> Vec<Alarm> {
-        self.board().own.clone()
+        self.alarm_state().own.clone()
     }
 
     /// The alarms of this queen and of all members that it reaches.
     pub(crate) fn all(&self) -> Vec<Alarm> {
-        self.board().all.clone()
+        self.alarm_state().all.clone()
     }
 
     /// This queen's own `commit_stalled` alarm, if it is raised.
     pub(crate) fn stall(&self) -> Option<Alarm> {
-        self.board().own.iter().find(|alarm| alarm.name() == AlarmName::CommitStalled).cloned()
+        self.alarm_state().own.iter().find(|alarm| alarm.name() == AlarmName::CommitStalled).cloned()
     }
 
     /// Another member's version and its lag in entries, if it responded to the last poll.
     pub(crate) fn version_and_lag(&self, id: MemberId) -> Option<(String, u64)> {
-        let board = self.board();
-        let peer = board.peers.get(&id).filter(|peer| peer.silent_for.is_zero())?;
+        let alarm_state = self.alarm_state();
+        let peer = alarm_state.peers.get(&id).filter(|peer| peer.silent_for.is_zero())?;
         Some((peer.report.as_ref()?.status.version.clone(), peer.lag_entries))
     }
 
     /// The committed entries that this queen had not applied at the last polls.
     pub(crate) fn own_lag(&self) -> u64 {
-        let board = self.board();
-        board
+        let alarm_state = self.alarm_state();
+        alarm_state
             .peers
             .values()
             .filter(|peer| peer.silent_for.is_zero())
@@ -78,19 +78,19 @@ impl Alarms {
 
     /// For each cost class, the monotonic time at which its oldest ready instance began to wait.
     pub(crate) fn ready_since(&self) -> [Option<Duration>; CostClass::ALL.len()] {
-        self.board().ready_since
+        self.alarm_state().ready_since
     }
 
     /// Replaces this queen's alarms, merges in those of its peers, and logs the changes.
     fn publish(&self, own: Vec<Alarm>) {
-        let mut board = self.board();
-        let reports = board.peers.values().filter_map(|peer| peer.report.as_ref());
+        let mut alarm_state = self.alarm_state();
+        let reports = alarm_state.peers.values().filter_map(|peer| peer.report.as_ref());
         let mut all: Vec<_> = own.iter().chain(reports.flat_map(|report| &report.status.alarms)).cloned().collect();
         all.sort_by(|a, b| (key(a), !a.critical).cmp(&(key(b), !b.critical)));
         all.dedup_by(|a, b| key(a) == key(b));
-        board.own = own;
-        let before = std::mem::replace(&mut board.all, all.clone());
-        drop(board);
+        alarm_state.own = own;
+        let before = std::mem::replace(&mut alarm_state.all, all.clone());
+        drop(alarm_state);
         for alarm @ Alarm { name, member, critical, message } in &all {
             if !before.iter().any(|old| key(old) == key(alarm) && old.critical == *critical) {
                 tracing::warn!(name, member, critical, "alarm raised: {message}");
@@ -101,7 +101,7 @@ impl Alarms {
         }
     }
 
-    fn board(&self) -> MutexGuard<'_, Board> {
+    fn alarm_state(&self) -> MutexGuard<'_, AlarmState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

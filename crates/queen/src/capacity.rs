@@ -35,11 +35,11 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 pub(crate) struct Capacity {
     env: Env,
     replica: Replica,
-    ledger: Arc<Mutex<Ledger>>,
+    accounting: Arc<Mutex<Accounting>>,
 }
 
 #[derive(Default)]
-struct Ledger {
+struct Accounting {
     measured: Measurement,
     memory_bytes: Option<u64>,
     /// Each member's resources, and the replica's `applied_bytes` when they were requested.
@@ -82,7 +82,7 @@ pub(crate) struct Reservation {
 
 impl Capacity {
     pub(crate) fn new(env: Env, replica: Replica) -> Self {
-        Self { env, replica, ledger: Arc::default() }
+        Self { env, replica, accounting: Arc::default() }
     }
 
     /// Reserves room for a submission on all members.
@@ -96,21 +96,21 @@ impl Capacity {
     }
 
     fn reserve(&self, demand: Demand) -> Result<Reservation, Shortage> {
-        let mut ledger = self.ledger();
+        let mut accounting = self.accounting();
         let reserved = Demand {
-            state_bytes: ledger.reserved.state_bytes + demand.state_bytes,
-            log_bytes: ledger.reserved.log_bytes + demand.log_bytes,
+            state_bytes: accounting.reserved.state_bytes + demand.state_bytes,
+            log_bytes: accounting.reserved.log_bytes + demand.log_bytes,
         };
-        if let Some(shortage) = ledger.shortage(Pressure::RefuseSubmissions, reserved, self.applied_bytes()) {
+        if let Some(shortage) = accounting.shortage(Pressure::RefuseSubmissions, reserved, self.applied_bytes()) {
             return Err(shortage);
         }
-        ledger.reserved = reserved;
+        accounting.reserved = reserved;
         Ok(Reservation { capacity: self.clone(), demand })
     }
 
     /// The shortage that puts assignments on hold, if there is one.
     pub(crate) fn hold(&self) -> Option<Shortage> {
-        self.ledger().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
+        self.accounting().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
     }
 
     /// Whether this queen has the memory to parse a graph document.
@@ -120,27 +120,27 @@ impl Capacity {
 
     /// The memory that this process may use.
     pub(crate) fn memory_bytes(&self) -> Option<u64> {
-        self.ledger().memory_bytes
+        self.accounting().memory_bytes
     }
 
     /// The size of the state at the last measurement.
     pub(crate) fn state_bytes(&self) -> u64 {
-        self.ledger().measured.state_bytes
+        self.accounting().measured.state_bytes
     }
 
     /// The last report of a member.
     pub(crate) fn resources(&self, member: MemberId) -> Resources {
-        self.ledger().members.get(&member).map(|(resources, _)| *resources).unwrap_or_default()
+        self.accounting().members.get(&member).map(|(resources, _)| *resources).unwrap_or_default()
     }
 
     /// Records a report. `applied_bytes` must have been read before the report was requested.
     pub(crate) fn report(&self, member: MemberId, resources: Resources, applied_bytes: u64) {
-        self.ledger().members.insert(member, (resources, applied_bytes));
+        self.accounting().members.insert(member, (resources, applied_bytes));
     }
 
     /// Drops the report of a member that is unreachable or was removed, so that it cannot block the cluster.
     pub(crate) fn forget(&self, member: MemberId) {
-        self.ledger().members.remove(&member);
+        self.accounting().members.remove(&member);
     }
 
     pub(crate) fn applied_bytes(&self) -> u64 {
@@ -151,8 +151,8 @@ impl Capacity {
     async fn measure(&self, pause_factor: u32) {
         let started_at = self.env.monotonic();
         let (last, growth_bytes) = {
-            let ledger = self.ledger();
-            (ledger.measured, ledger.expanded_bytes + self.applied_bytes())
+            let accounting = self.accounting();
+            (accounting.measured, accounting.expanded_bytes + self.applied_bytes())
         };
         let is_current = (last.index, last.growth_bytes) == (*self.replica.applied().borrow(), growth_bytes);
         if is_current || started_at < last.started_at + (last.took * pause_factor).min(MAX_PAUSE) {
@@ -165,18 +165,18 @@ impl Capacity {
         };
         let (index, state_bytes) = self.env.blocking(measure).await;
         let took = self.env.monotonic().saturating_sub(started_at);
-        let mut ledger = self.ledger();
-        if index >= ledger.measured.index {
-            ledger.measured = Measurement { state_bytes, index, growth_bytes, started_at, took };
+        let mut accounting = self.accounting();
+        if index >= accounting.measured.index {
+            accounting.measured = Measurement { state_bytes, index, growth_bytes, started_at, took };
         }
     }
 
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+    fn accounting(&self) -> MutexGuard<'_, Accounting> {
+        self.accounting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Ledger {
+impl Accounting {
     /// The first resource whose pressure would reach `level` if `extra` were added.
     fn shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
         let growth = (applied_bytes + self.expanded_bytes).saturating_sub(self.measured.growth_bytes);
@@ -206,9 +206,9 @@ impl Shortage {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        let (mut ledger, Demand { state_bytes, log_bytes }) = (self.capacity.ledger(), self.demand);
-        ledger.reserved.state_bytes -= state_bytes;
-        ledger.reserved.log_bytes -= log_bytes;
-        ledger.expanded_bytes += state_bytes.saturating_sub(log_bytes);
+        let (mut accounting, Demand { state_bytes, log_bytes }) = (self.capacity.accounting(), self.demand);
+        accounting.reserved.state_bytes -= state_bytes;
+        accounting.reserved.log_bytes -= log_bytes;
+        accounting.expanded_bytes += state_bytes.saturating_sub(log_bytes);
     }
 }

@@ -18,11 +18,11 @@ use crate::history::Recorder;
 use crate::metrics::Metrics;
 
 pub(crate) use document::Published;
-pub(crate) use ring::Gone;
+pub(crate) use ring::Evicted;
 use ring::{Cursor, Ring};
 
 /// Number of events that are counted per acquisition of the state lock. One entry can have a million events.
-const EVENTS_AT_ONCE: usize = 1_024;
+const EVENTS_PER_LOCK: usize = 1_024;
 
 /// A cheap handle to the events of one queen.
 #[derive(Clone)]
@@ -63,7 +63,7 @@ impl Events {
     }
 
     /// Returns a reader of the events after `index`, which may be ahead of this queen.
-    pub(crate) fn after(&self, index: LogIndex) -> Result<EventReader, Gone> {
+    pub(crate) fn after(&self, index: LogIndex) -> Result<EventReader, Evicted> {
         let head = self.0.head.subscribe();
         let cursor = self.with_ring(|ring| ring.after(index))?;
         Ok(EventReader { events: self.clone(), head, cursor })
@@ -122,7 +122,7 @@ impl Events {
 
 impl EventReader {
     /// Waits for the next events. Returns the complete events of one or more entries, in order.
-    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<Published>>, Gone> {
+    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<Published>>, Evicted> {
         loop {
             self.head.borrow_and_update();
             let events = self.events.with_ring(|ring| ring.read(&mut self.cursor))?;
@@ -130,7 +130,7 @@ impl EventReader {
                 return Ok(events);
             }
             if self.head.changed().await.is_err() {
-                return Err(Gone { oldest: self.events.head() });
+                return Err(Evicted { oldest: self.events.head() });
             }
         }
     }
@@ -144,7 +144,7 @@ async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics:
             Ok((outcome, at, subjects)) => {
                 let leads = matches!(*leadership.borrow(), Leadership::Leading { .. });
                 let mut ready = ByClass::default();
-                for some in outcome.events.chunks(EVENTS_AT_ONCE) {
+                for some in outcome.events.chunks(EVENTS_PER_LOCK) {
                     replica.read(|state| {
                         ready = ByClass::new(|class| state.ready_count(class));
                         if leads {
@@ -186,8 +186,8 @@ mod tests {
         let events = Events::from(LogIndex(10));
         let mut reader = events.after(LogIndex(10)).expect("it is kept");
         let (read, ()) = tokio::join!(reader.next(), async { events.forget_before(LogIndex(50)) });
-        assert_eq!(read, Err(Gone { oldest: LogIndex(50) }));
-        assert_eq!(events.after(LogIndex(49)).err(), Some(Gone { oldest: LogIndex(50) }));
+        assert_eq!(read, Err(Evicted { oldest: LogIndex(50) }));
+        assert_eq!(events.after(LogIndex(49)).err(), Some(Evicted { oldest: LogIndex(50) }));
         assert!(events.after(LogIndex(50)).is_ok());
     }
 }

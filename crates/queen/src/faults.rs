@@ -44,12 +44,12 @@ struct Injected {
     kind: FaultKind,
     delay: Duration,
     /// Dropping it heals the fault. Its receiver is dropped when the fault ends.
-    keep: Option<oneshot::Sender<()>>,
+    heal_on_drop: Option<oneshot::Sender<()>>,
 }
 
 impl Injected {
     fn is_active(&self) -> bool {
-        self.keep.as_ref().is_some_and(|keep| !keep.is_closed())
+        self.heal_on_drop.as_ref().is_some_and(|heal_on_drop| !heal_on_drop.is_closed())
     }
 }
 
@@ -92,7 +92,7 @@ impl Faults {
         if latest.as_ref().map_or(number != 1, |last| last.is_active() || number != last.number + 1) {
             return None;
         }
-        let (start, (keep, healed)) = (Instant::now() + LEAD_TIME, oneshot::channel());
+        let (start, (heal_on_drop, healed)) = (Instant::now() + LEAD_TIME, oneshot::channel());
         let (gate, signals) = (self.gate(kind).cloned(), self.signals.0.clone());
         if let Some(gate) = &gate {
             gate.reset();
@@ -114,13 +114,13 @@ impl Faults {
             };
             tracing::info!(%drill, fault = kind.as_str(), "drill fault {ending}");
         });
-        let injected = Injected { drill, number, kind, delay: start - requested_at, keep: Some(keep) };
+        let injected = Injected { drill, number, kind, delay: start - requested_at, heal_on_drop: Some(heal_on_drop) };
         Some(self.view(latest.insert(injected)))
     }
 
     pub(crate) fn heal(&self, drill: DrillId) {
         if let Some(fault) = self.lock().as_mut().filter(|fault| fault.drill == drill) {
-            fault.keep = None;
+            fault.heal_on_drop = None;
         }
     }
 

@@ -140,13 +140,13 @@ impl Metrics {
         self.0.assigned.load(Ordering::Relaxed)
     }
 
-    /// Attempts were opened.
+    /// Counts new attempts.
     pub(crate) fn assigned(&self, class: CostClass, number: u64) {
         self.0.assigned.fetch_add(number, Ordering::Relaxed);
         self.0.assignments.with_label_values(&[class.as_str()]).inc_by(number);
     }
 
-    /// Instances have come to an end, or to `needs_decision`.
+    /// Counts instances that finished or reached `needs_decision`.
     pub(crate) fn ended(&self, state: InstanceState, number: u64) {
         self.0.results.with_label_values(&[state.as_str()]).inc_by(number);
     }
@@ -166,18 +166,18 @@ impl Metrics {
         self.0.schedule_runs.with_label_values(&[outcome]).inc_by(runs.times.count);
     }
 
-    /// A forager would not run attempts.
+    /// Counts attempts that a forager rejected.
     pub(crate) fn rejected(&self, reason: RejectReason, number: u64) {
         self.0.rejects.with_label_values(&[label::reject(reason)]).inc_by(number);
     }
 
-    /// An instance got another attempt after this one.
+    /// Counts an instance that was reissued after this attempt ended.
     pub(crate) fn reissued_after(&self, ending: Ending) {
         self.0.reissues.with_label_values(&[label::ending(ending)]).inc();
     }
 
-    /// An instance got another attempt beside the one of a forager that is not heard.
-    pub(crate) fn reissued_beside(&self) {
+    /// Counts an instance that was reissued while its attempt on an unresponsive forager was still open.
+    pub(crate) fn reissued_from_suspect(&self) {
         self.0.reissues.with_label_values(&["suspect"]).inc();
     }
 
@@ -186,12 +186,12 @@ impl Metrics {
         self.0.stale_messages.with_label_values(&[kind]).inc();
     }
 
-    /// An assignment was sent, so long after its instance had become ready.
+    /// Records the time from an instance becoming ready to its assignment being sent.
     pub(crate) fn assign_latency(&self, latency: Duration) {
         self.0.assign_latency.observe(latency.as_secs_f64());
     }
 
-    /// An entry was applied, so long after it was proposed.
+    /// Records the time from proposing an entry to applying it.
     pub(crate) fn commit_latency(&self, latency: Duration) {
         self.0.commit_latency.observe(latency.as_secs_f64());
     }

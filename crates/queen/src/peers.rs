@@ -70,7 +70,7 @@ impl Shared {
         path: &str,
         within: Duration,
     ) -> Option<hyper::Response<hyper::body::Incoming>> {
-        let asked = async {
+        let exchange = async {
             let mut sender = self.connect_to(address).await?;
             let request = Request::get(path).body(Body::empty()).ok()?;
             sender.send_request(readdressed(request, address)?).await.ok()
@@ -79,7 +79,7 @@ impl Shared {
         let member = *replica.members().borrow().iter().find(|(_, member)| member.http == address)?.0;
         tokio::select! {
             biased;
-            response = asked => response,
+            response = exchange => response,
             () = replica.peer_timeout(member, within) => None,
         }
     }

@@ -30,7 +30,7 @@ use crate::settings::ClusterSettings;
 use crate::shared::{Parts, Shared};
 
 /// How long a stopping leader tries to transfer leadership.
-const HAND_OVER: Duration = Duration::from_secs(2);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The subdirectory of the data directory that holds snapshots.
 const SNAPSHOTS: &str = "snapshots";
@@ -273,7 +273,7 @@ impl QueenHandle {
     /// Transfers leadership if this queen is the leader, then stops the queen.
     pub async fn stop(self) {
         if self.leads() {
-            let within = HAND_OVER + self.shared.replica.latency().failover();
+            let within = TRANSFER_TIMEOUT + self.shared.replica.latency().failover();
             match tokio::time::timeout(within, self.shared.replica.transfer(None)).await {
                 Ok(Ok(to)) => tracing::info!(member = to.0, "leadership transferred"),
                 Ok(Err(error)) => tracing::warn!(%error, "leadership transfer failed"),

@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(250);
 const SYNC_WINDOW: usize = 40;
 
 /// A new cluster replicates its settings within this time. One that has not is assumed to be at feature level 1.
-const REPLICATED_WITHIN: Duration = Duration::from_secs(5);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 struct Monitor {
@@ -49,8 +49,8 @@ impl Monitor {
     fn observe_members(&mut self, shared: &Shared, status: &ReplicaStatus) {
         let seen = &mut self.seen;
         (seen.peers, seen.work) = {
-            let board = shared.alarms.board();
-            (board.peers.clone(), board.work.clone())
+            let alarm_state = shared.alarms.alarm_state();
+            (alarm_state.peers.clone(), alarm_state.work.clone())
         };
         seen.regressed = shared.replica.log_regressions().iter().map(|one| (one.member, one.repaired)).collect();
         let before = std::mem::take(&mut seen.raft_silent_for);
@@ -121,7 +121,7 @@ impl Monitor {
             Some(_) | None => shared.settings.differences(),
         };
         count(&mut self.unreplicated_for, status.leader.is_some() && !shared.settings.is_replicated());
-        let is_level_1 = self.unreplicated_for >= REPLICATED_WITHIN;
+        let is_level_1 = self.unreplicated_for >= REPLICATION_TIMEOUT;
         self.seen.inactive_settings = if is_level_1 { shared.settings.needing_replication() } else { Vec::new() };
     }
 }

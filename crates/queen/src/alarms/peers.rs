@@ -36,7 +36,7 @@ pub(super) async fn run(shared: &Shared) {
     loop {
         let mut members = changes.borrow_and_update().clone();
         members.remove(&shared.config.id);
-        shared.alarms.board().peers.retain(|id, _| {
+        shared.alarms.alarm_state().peers.retain(|id, _| {
             if !members.contains_key(id) {
                 shared.capacity.forget(*id);
             }
@@ -63,7 +63,7 @@ async fn poll(shared: &Shared, id: MemberId, address: &str) {
         let report = shared.request_report(id, address, TIMEOUT).await;
         // Capped, so that a pause of this process does not count against the peer.
         let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
-        let mut peer = shared.alarms.board().peers.get(&id).cloned().unwrap_or_default();
+        let mut peer = shared.alarms.alarm_state().peers.get(&id).cloned().unwrap_or_default();
         let now = shared.env.monotonic();
         let is_back =
             report.is_some() && responded_at.replace(now).is_none_or(|at| now.saturating_sub(at) > 2 * INTERVAL);
@@ -83,7 +83,7 @@ async fn poll(shared: &Shared, id: MemberId, address: &str) {
                 shared.capacity.forget(id);
             }
         }
-        shared.alarms.board().peers.insert(id, peer);
+        shared.alarms.alarm_state().peers.insert(id, peer);
         if is_back && let Some(history) = shared.request_history(address, TIMEOUT).await {
             shared.history.merge(history);
         }

@@ -42,8 +42,8 @@ pub(super) async fn run(shared: &Shared) {
         });
         let (work, sampled) = work.await;
         ready_age = sampled;
-        let mut board = shared.alarms.board();
-        (board.work, board.ready_since) = (work, ready_age.since());
+        let mut alarm_state = shared.alarms.alarm_state();
+        (alarm_state.work, alarm_state.ready_since) = (work, ready_age.since());
     }
 }
 
@@ -51,7 +51,7 @@ fn examine(shared: &Shared, is_assigning: bool) -> Work {
     let liveness = shared.liveness.read().unwrap_or_else(PoisonError::into_inner).clone();
     let Some((liveness, now)) = liveness else { return Work::default() };
     let (policy, is_held) = (shared.settings.current().policy, shared.capacity.hold().is_some());
-    let before = shared.alarms.board().work.unassigned.clone();
+    let before = shared.alarms.alarm_state().work.unassigned.clone();
     shared.replica.read(|state| {
         let mut work = Work { undecided: undecided(state), ..Work::default() };
         let mut foragers = state.foragers();

@@ -150,9 +150,9 @@ fn bodies_with_a_transfer_and_what_members_answer() {
         .dense(|elements| format!("{{\"{}\":0}}", "x".repeat(elements)).into())
         .run(
             |bytes| {
-                let said = serde_json::from_slice::<LocalStatus>(bytes).is_ok()
+                let is_decoded = serde_json::from_slice::<LocalStatus>(bytes).is_ok()
                     || serde_json::from_slice::<antfarm_api::views::History>(bytes).is_ok();
-                (json::<TransferRequest>(bytes).is_ok() || said).then_some(())
+                (json::<TransferRequest>(bytes).is_ok() || is_decoded).then_some(())
             },
             |_, ()| (),
         );

@@ -55,7 +55,7 @@ impl Sampler {
         if now >= self.memory_due_at {
             self.memory_due_at = now + MEMORY_INTERVAL;
             let limit = shared.env.memory_limit();
-            capacity.ledger().memory_bytes = limit;
+            capacity.accounting().memory_bytes = limit;
         }
         let (usage, space) = (shared.replica.compaction().usage(), self.disk.space(&shared.config.data_dir));
         let default_limit = capacity.memory_bytes().map(watermarks::default_state_limit);

@@ -13,46 +13,46 @@ use super::{QueenConfig, QueenOptions, Size};
 const FRAME_OVERHEAD: Size = Size(64 << 10);
 
 /// Returns all errors in the configuration.
-pub(super) fn faults(config: &QueenConfig, options: &QueenOptions) -> Vec<String> {
-    let mut faults = options.errors().collect();
-    bounds(config, options, &mut faults);
-    times(config, &mut faults);
-    sizes(config, &mut faults);
-    members(config, &mut faults);
-    exposure(config, options, &mut faults);
-    faults
+pub(super) fn errors(config: &QueenConfig, options: &QueenOptions) -> Vec<String> {
+    let mut errors = options.errors().collect();
+    bounds(config, options, &mut errors);
+    times(config, &mut errors);
+    sizes(config, &mut errors);
+    members(config, &mut errors);
+    exposure(config, options, &mut errors);
+    errors
 }
 
-fn bounds(config: &QueenConfig, options: &QueenOptions, faults: &mut Vec<String>) {
+fn bounds(config: &QueenConfig, options: &QueenOptions, errors: &mut Vec<String>) {
     let (table, options) = (table(config), options.table());
     for setting in SETTINGS {
         let Some(value) = find(&table, setting.key).or(options.get(setting.key)) else { continue };
         let text = plain(value);
-        let (inside, least, most) = match setting.bounds {
+        let (inside, min, max) = match setting.bounds {
             Bounds::Free => continue,
-            Bounds::Span(least, most) => (within::<Span>(&text, least, most), least.to_owned(), most.to_owned()),
-            Bounds::Size(least, most) => (within::<Size>(&text, least, most), least.to_owned(), most.to_owned()),
-            Bounds::Number(least, most) => {
-                let (least, most) = (least.to_string(), most.to_string());
-                (within::<u64>(&text, &least, &most), least, most)
+            Bounds::Span(min, max) => (in_bounds::<Span>(&text, min, max), min.to_owned(), max.to_owned()),
+            Bounds::Size(min, max) => (in_bounds::<Size>(&text, min, max), min.to_owned(), max.to_owned()),
+            Bounds::Number(min, max) => {
+                let (min, max) = (min.to_string(), max.to_string());
+                (in_bounds::<u64>(&text, &min, &max), min, max)
             }
         };
         if !inside {
-            faults.push(format!("{} is {text}, but must be from {least} to {most}", setting.key));
+            errors.push(format!("{} is {text}, but must be from {min} to {max}", setting.key));
         }
     }
 }
 
-fn within<T: std::str::FromStr + PartialOrd>(text: &str, least: &str, most: &str) -> bool {
+fn in_bounds<T: std::str::FromStr + PartialOrd>(text: &str, min: &str, max: &str) -> bool {
     let read = |text: &str| text.parse::<T>().ok();
-    matches!((read(text), read(least), read(most)), (Some(value), Some(least), Some(most)) if least <= value && value <= most)
+    matches!((read(text), read(min), read(max)), (Some(value), Some(min), Some(max)) if min <= value && value <= max)
 }
 
-fn times(config: &QueenConfig, faults: &mut Vec<String>) {
+fn times(config: &QueenConfig, errors: &mut Vec<String>) {
     let (raft, lease) = (&config.raft, &config.lease);
-    let mut refuse = |wrong: bool, fault: String| {
+    let mut refuse = |wrong: bool, error: String| {
         if wrong {
-            faults.push(fault);
+            errors.push(error);
         }
     };
     refuse(
@@ -85,32 +85,32 @@ fn times(config: &QueenConfig, faults: &mut Vec<String>) {
     );
 }
 
-fn sizes(config: &QueenConfig, faults: &mut Vec<String>) {
+fn sizes(config: &QueenConfig, errors: &mut Vec<String>) {
     let limits = &config.limits;
     if limits.frame_bytes.0 < limits.entry_bytes.0.saturating_add(FRAME_OVERHEAD.0) {
-        faults.push(format!(
+        errors.push(format!(
             "limits.frame_bytes ({}) must be at least {FRAME_OVERHEAD} more than limits.entry_bytes ({}), or an entry does not fit in a frame",
             limits.frame_bytes, limits.entry_bytes
         ));
     }
     if limits.result_bytes.0.saturating_mul(2) > limits.entry_bytes.0 {
-        faults.push(format!(
+        errors.push(format!(
             "limits.result_bytes ({}) must be at most half of limits.entry_bytes ({}), or a result does not fit in an entry",
             limits.result_bytes, limits.entry_bytes
         ));
     }
 }
 
-fn members(config: &QueenConfig, faults: &mut Vec<String>) {
+fn members(config: &QueenConfig, errors: &mut Vec<String>) {
     let mut addresses = BTreeMap::new();
     let mut ids = BTreeSet::new();
     for member in &config.initial_members {
         if !ids.insert(member.id) {
-            faults.push(format!("initial_members lists member {} twice: ids must be unique", member.id));
+            errors.push(format!("initial_members lists member {} twice: ids must be unique", member.id));
         }
         for address in [&member.http, &member.raft] {
             if let Some(other) = addresses.insert(address.as_str(), member.id) {
-                faults.push(format!(
+                errors.push(format!(
                     "initial_members gives the address {address} to member {other} and to member {}: all http and raft addresses must be distinct",
                     member.id
                 ));
@@ -119,12 +119,12 @@ fn members(config: &QueenConfig, faults: &mut Vec<String>) {
     }
     match (config.initial_members.is_empty(), config.join.is_empty()) {
         (false, true) => {}
-        (true, false) => return join(config, faults),
+        (true, false) => return join(config, errors),
         (true, true) => {
-            return faults.push("set initial_members to create a cluster, or join to join an existing one".to_owned());
+            return errors.push("set initial_members to create a cluster, or join to join an existing one".to_owned());
         }
         (false, false) => {
-            return faults.push(
+            return errors.push(
                 "initial_members and join are mutually exclusive: use initial_members to create a cluster, \
                  and join to add a queen later"
                     .to_owned(),
@@ -132,29 +132,29 @@ fn members(config: &QueenConfig, faults: &mut Vec<String>) {
         }
     }
     let Some(own) = config.own() else {
-        faults.push(not_listed(&config.id));
+        errors.push(not_listed(&config.id));
         return;
     };
     let advertised =
         [("advertise_http", &config.advertise_http, &own.http), ("advertise_raft", &config.advertise_raft, &own.raft)];
     for (key, given, listed) in advertised {
         if let Some(given) = given.as_ref().filter(|given| *given != listed) {
-            faults.push(format!(
+            errors.push(format!(
                 "{key} is {given}, but initial_members lists {listed} for this queen: they must be equal"
             ));
         }
     }
 }
 
-fn join(config: &QueenConfig, faults: &mut Vec<String>) {
+fn join(config: &QueenConfig, errors: &mut Vec<String>) {
     for address in &config.join {
         if port(address).is_none() {
-            faults.push(format!(
+            errors.push(format!(
                 "join contains {address:?}, but must be a list of host:port, such as [\"10.0.0.1:7201\"]"
             ));
         }
         if *address == config.raft.address || config.advertise_raft.as_ref() == Some(address) {
-            faults.push(format!("join contains {address}, which is this queen's own address: list existing members"));
+            errors.push(format!("join contains {address}, which is this queen's own address: list existing members"));
         }
     }
 }
@@ -168,7 +168,7 @@ pub(super) fn not_listed(id: &dyn std::fmt::Display) -> String {
     format!("initial_members does not list this queen, whose id is {id}: add it, and use the same list on every queen")
 }
 
-fn exposure(config: &QueenConfig, options: &QueenOptions, faults: &mut Vec<String>) {
+fn exposure(config: &QueenConfig, options: &QueenOptions, errors: &mut Vec<String>) {
     let gap = if options.tls_cert.is_none() {
         Some("TLS is off")
     } else if options.tls_allow_plaintext {
@@ -178,9 +178,9 @@ fn exposure(config: &QueenConfig, options: &QueenOptions, faults: &mut Vec<Strin
     };
     for (key, address) in [("http", &config.http), ("raft.address", &config.raft.address)] {
         if port(address).is_none() {
-            faults.push(format!("{key} is {address:?}, but must be host:port, such as 127.0.0.1:7101"));
+            errors.push(format!("{key} is {address:?}, but must be host:port, such as 127.0.0.1:7101"));
         } else if let Some(gap) = gap.filter(|_| !config.insecure && !is_loopback(address)) {
-            faults.push(format!(
+            errors.push(format!(
                 "{key} is {address}, which is not a loopback address, and {gap}: use TLS and tokens (see `antfarm \
                  cluster init`), listen on 127.0.0.1, or set insecure = true (--insecure) on a trusted network"
             ));

@@ -25,7 +25,7 @@ impl QueenConfig {
         text: &str,
         overrides: &[(String, String)],
     ) -> Result<(Self, QueenOptions), InvalidConfig> {
-        let one = |fault: String| InvalidConfig(vec![fault]);
+        let one = |error: String| InvalidConfig(vec![error]);
         let mut table: Table = text.parse().map_err(|error: toml::de::Error| one(error.to_string()))?;
         unfold_raft(&mut table);
         for (key, value) in overrides {
@@ -36,8 +36,8 @@ impl QueenConfig {
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
         let options = QueenOptions::take(&mut table).map_err(mistyped)?;
         let config: Self = table.try_into().map_err(mistyped)?;
-        let faults = check::faults(&config, &options);
-        if faults.is_empty() { Ok((config, options)) } else { Err(InvalidConfig(faults)) }
+        let errors = check::errors(&config, &options);
+        if errors.is_empty() { Ok((config, options)) } else { Err(InvalidConfig(errors)) }
     }
 }
 
@@ -104,6 +104,6 @@ fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
 impl fmt::Display for InvalidConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("invalid configuration:")?;
-        self.0.iter().try_for_each(|fault| write!(f, "\n  {}", fault.replace('\n', "\n  ")))
+        self.0.iter().try_for_each(|error| write!(f, "\n  {}", error.replace('\n', "\n  ")))
     }
 }

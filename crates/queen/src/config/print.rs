@@ -85,8 +85,8 @@ fn limits(setting: &Setting, default: Option<&toml::Value>) -> String {
     let default = default.map(|value| format!("default {value}"));
     let bounds = match setting.bounds {
         Bounds::Free | Bounds::Number(_, u64::MAX) => None,
-        Bounds::Span(least, most) | Bounds::Size(least, most) => Some(format!("from {least} to {most}")),
-        Bounds::Number(least, most) => Some(format!("from {least} to {most}")),
+        Bounds::Span(min, max) | Bounds::Size(min, max) => Some(format!("from {min} to {max}")),
+        Bounds::Number(min, max) => Some(format!("from {min} to {max}")),
     };
     let parts: Vec<String> = default.into_iter().chain(bounds).collect();
     if parts.is_empty() { String::new() } else { format!(" ({})", parts.join("; ")) }

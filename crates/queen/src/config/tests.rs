@@ -21,7 +21,7 @@ fn parse(text: &str, overrides: &[(&str, &str)]) -> Result<QueenConfig, InvalidC
 }
 
 /// The errors in the minimal configuration with these overrides.
-fn faults(overrides: &[(&str, &str)]) -> Vec<String> {
+fn errors_with(overrides: &[(&str, &str)]) -> Vec<String> {
     parse(MINIMAL, overrides).map_or_else(|invalid| invalid.0, |_| Vec::new())
 }
 
@@ -62,8 +62,8 @@ fn listen_addresses_default_to_the_entry_in_initial_members() {
     assert_eq!(listens(&silent, &others), addresses("localhost:1", "localhost:2"));
     let table = format!("{silent}[raft]\nheartbeat = \"20ms\"\n");
     assert_eq!(listens(&table, &[]), addresses("127.0.0.1:7102", "127.0.0.1:7202"));
-    let stranger = parse(&silent, &[("id", "9")]).expect_err("nothing says where it listens").to_string();
-    assert!(stranger.contains("initial_members does not list this queen, whose id is 9"), "{stranger}");
+    let unlisted = parse(&silent, &[("id", "9")]).expect_err("nothing says where it listens").to_string();
+    assert!(unlisted.contains("initial_members does not list this queen, whose id is 9"), "{unlisted}");
 }
 
 #[test]
@@ -120,43 +120,43 @@ fn every_key_is_listed_among_the_settings() {
 #[test]
 fn unknown_keys_are_refused() {
     for key in ["colour", "raft.heart_beat", "limits.graphs", "scheduler.ticks"] {
-        let told = faults(&[(key, "1")]);
+        let errors = errors_with(&[(key, "1")]);
         let name = key.rsplit('.').next().expect("a key has a name");
-        assert!(told.len() == 1 && told[0].contains(name), "{key}: {told:?}");
+        assert!(errors.len() == 1 && errors[0].contains(name), "{key}: {errors:?}");
     }
 }
 
 #[test]
 fn out_of_range_errors_state_the_bounds() {
-    assert_eq!(faults(&[("scheduler.tick", "1ms")]), ["scheduler.tick is 1ms, but must be from 10ms to 10s"]);
-    assert_eq!(faults(&[("lease.drift_percent", "90")]), ["lease.drift_percent is 90, but must be from 0 to 50"]);
+    assert_eq!(errors_with(&[("scheduler.tick", "1ms")]), ["scheduler.tick is 1ms, but must be from 10ms to 10s"]);
+    assert_eq!(errors_with(&[("lease.drift_percent", "90")]), ["lease.drift_percent is 90, but must be from 0 to 50"]);
     assert_eq!(
-        faults(&[("limits.graph_bytes", "1GiB")]),
+        errors_with(&[("limits.graph_bytes", "1GiB")]),
         ["limits.graph_bytes is 1GiB, but must be from 1KiB to 128MiB"]
     );
 }
 
 #[test]
 fn all_conflicts_between_settings_are_reported_with_both_values() {
-    let told = faults(&[("raft.heartbeat", "100ms"), ("lease.ttl", "2s"), ("limits.result_bytes", "1MiB")]);
-    assert_eq!(told.len(), 3, "{told:?}");
+    let errors = errors_with(&[("raft.heartbeat", "100ms"), ("lease.ttl", "2s"), ("limits.result_bytes", "1MiB")]);
+    assert_eq!(errors.len(), 3, "{errors:?}");
     assert!(
-        told[0].starts_with("raft.election_timeout_min (150ms) must be at least three times raft.heartbeat (100ms)")
+        errors[0].starts_with("raft.election_timeout_min (150ms) must be at least three times raft.heartbeat (100ms)")
     );
-    assert!(told[1].starts_with("lease.ttl (2s) must be at least three times lease.heartbeat (1s)"));
-    assert!(told[2].starts_with("limits.result_bytes (1MiB) must be at most half of limits.entry_bytes (1MiB)"));
+    assert!(errors[1].starts_with("lease.ttl (2s) must be at least three times lease.heartbeat (1s)"));
+    assert!(errors[2].starts_with("limits.result_bytes (1MiB) must be at most half of limits.entry_bytes (1MiB)"));
 }
 
 #[test]
 fn initial_members_must_be_unique_and_match_this_queen() {
-    let members = |list: &str| faults(&[("initial_members", list)]);
-    let told = members(r#"[{id = 1, http = "a:1", raft = "a:2"}]"#);
-    assert!(told[0].starts_with("initial_members does not list this queen, whose id is 2"), "{told:?}");
-    let told = members(r#"[{id = 2, http = "a:1", raft = "a:1"}, {id = 2, http = "a:3", raft = "a:4"}]"#);
-    assert!(told[0].starts_with("initial_members gives the address a:1 to member 2 and to member 2"), "{told:?}");
-    assert!(told[1].starts_with("initial_members lists member 2 twice"), "{told:?}");
-    let told = faults(&[("advertise_http", "b:1")]);
-    assert!(told[0].starts_with("advertise_http is b:1, but initial_members lists 127.0.0.1:7102"), "{told:?}");
+    let members = |list: &str| errors_with(&[("initial_members", list)]);
+    let errors = members(r#"[{id = 1, http = "a:1", raft = "a:2"}]"#);
+    assert!(errors[0].starts_with("initial_members does not list this queen, whose id is 2"), "{errors:?}");
+    let errors = members(r#"[{id = 2, http = "a:1", raft = "a:1"}, {id = 2, http = "a:3", raft = "a:4"}]"#);
+    assert!(errors[0].starts_with("initial_members gives the address a:1 to member 2 and to member 2"), "{errors:?}");
+    assert!(errors[1].starts_with("initial_members lists member 2 twice"), "{errors:?}");
+    let errors = errors_with(&[("advertise_http", "b:1")]);
+    assert!(errors[0].starts_with("advertise_http is b:1, but initial_members lists 127.0.0.1:7102"), "{errors:?}");
 }
 
 #[test]
@@ -169,24 +169,25 @@ fn join_needs_addresses_of_other_queens_and_excludes_initial_members() {
     assert!(replica.initial_members.is_empty());
     assert_eq!(replica.join, ["127.0.0.1:7201"]);
     assert_eq!(QueenConfig::parse(&config.print(), &[]).as_ref(), Ok(&config));
-    let told = parse(&text, &[("join", "[\"nowhere\", \"127.0.0.1:7202\"]")]).expect_err("neither is another queen").0;
-    assert!(told[0].starts_with("join contains \"nowhere\", but must be a list of host:port"), "{told:?}");
-    assert!(told[1].starts_with("join contains 127.0.0.1:7202, which is this queen's own"), "{told:?}");
-    let told = parse(&MINIMAL[..from], &[]).expect_err("which cluster?").0;
-    assert_eq!(told, ["set initial_members to create a cluster, or join to join an existing one"]);
-    let told = faults(&[("join", "[\"127.0.0.1:7201\"]")]);
-    assert!(told[0].starts_with("initial_members and join are mutually exclusive"), "{told:?}");
+    let errors =
+        parse(&text, &[("join", "[\"nowhere\", \"127.0.0.1:7202\"]")]).expect_err("neither is another queen").0;
+    assert!(errors[0].starts_with("join contains \"nowhere\", but must be a list of host:port"), "{errors:?}");
+    assert!(errors[1].starts_with("join contains 127.0.0.1:7202, which is this queen's own"), "{errors:?}");
+    let errors = parse(&MINIMAL[..from], &[]).expect_err("which cluster?").0;
+    assert_eq!(errors, ["set initial_members to create a cluster, or join to join an existing one"]);
+    let errors = errors_with(&[("join", "[\"127.0.0.1:7201\"]")]);
+    assert!(errors[0].starts_with("initial_members and join are mutually exclusive"), "{errors:?}");
 }
 
 #[test]
 fn non_loopback_addresses_without_tls_require_insecure() {
     let open = [("http", "0.0.0.0:7102"), ("raft.address", "10.0.0.2:7202")];
-    let told = faults(&open);
-    assert_eq!(told.len(), 2, "{told:?}");
-    assert!(told.iter().all(|fault| fault.contains("insecure = true (--insecure)")), "{told:?}");
-    assert!(faults(&[open[0], open[1], ("insecure", "true")]).is_empty());
-    assert!(faults(&[("http", "localhost:7102"), ("raft", "[::1]:7202")]).is_empty());
-    assert!(faults(&[("http", "localhost")])[0].contains("must be host:port"));
+    let errors = errors_with(&open);
+    assert_eq!(errors.len(), 2, "{errors:?}");
+    assert!(errors.iter().all(|error| error.contains("insecure = true (--insecure)")), "{errors:?}");
+    assert!(errors_with(&[open[0], open[1], ("insecure", "true")]).is_empty());
+    assert!(errors_with(&[("http", "localhost:7102"), ("raft", "[::1]:7202")]).is_empty());
+    assert!(errors_with(&[("http", "localhost")])[0].contains("must be host:port"));
 }
 
 #[test]

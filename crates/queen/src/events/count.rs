@@ -20,7 +20,7 @@ pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
                 metrics.assigned(graph.shape().tool(instances.node).class, instances.len.into());
                 for instance in instances.iter().filter_map(|id| find(state, id)) {
                     if instance.open.len() > 1 {
-                        metrics.reissued_beside();
+                        metrics.reissued_from_suspect();
                     } else if let Some(former) = instance.closed.last() {
                         metrics.reissued_after(former.ending);
                     }

@@ -19,7 +19,7 @@ const READ_EVENTS: usize = 512;
 
 /// The requested events were evicted, or this queen never had them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Gone {
+pub(crate) struct Evicted {
     /// The lowest log index from which a reader can start.
     pub(crate) oldest: LogIndex,
 }
@@ -48,7 +48,7 @@ impl Ring {
         Self { events: VecDeque::new(), bytes: 0, first: 0, floor }
     }
 
-    /// Returns an empty ring in which every existing cursor fails with `Gone`.
+    /// Returns an empty ring in which every existing cursor fails with `Evicted`.
     pub(super) fn emptied(&self, floor: LogIndex) -> Self {
         Self { first: self.first + self.events.len() as u64 + 1, ..Self::new(floor) }
     }
@@ -77,18 +77,18 @@ impl Ring {
     }
 
     /// Returns a cursor at the first event after log index `index`.
-    pub(super) fn after(&self, index: LogIndex) -> Result<Cursor, Gone> {
+    pub(super) fn after(&self, index: LogIndex) -> Result<Cursor, Evicted> {
         if index < self.floor {
-            return Err(self.gone());
+            return Err(self.evicted());
         }
         let passed = self.events.partition_point(|event| event.index <= index);
         Ok(Cursor { next: self.first + passed as u64, after: index })
     }
 
     /// Returns the next events, in whole entries, and advances the cursor. The list is empty if there are none yet.
-    pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<Published>>, Gone> {
+    pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<Published>>, Evicted> {
         let skipped = cursor.next.checked_sub(self.first).and_then(|skipped| usize::try_from(skipped).ok());
-        let skipped = skipped.ok_or(self.gone())?;
+        let skipped = skipped.ok_or(self.evicted())?;
         let mut read: Vec<Arc<Published>> = Vec::new();
         for event in self.events.iter().skip(skipped) {
             if read.len() >= READ_EVENTS && read.last().is_some_and(|last| last.index != event.index) {
@@ -102,8 +102,8 @@ impl Ring {
         Ok(read)
     }
 
-    fn gone(&self) -> Gone {
-        Gone { oldest: self.floor }
+    fn evicted(&self) -> Evicted {
+        Evicted { oldest: self.floor }
     }
 }
 
@@ -126,7 +126,7 @@ mod tests {
         }
     }
 
-    fn texts(read: Result<Vec<Arc<Published>>, Gone>) -> Vec<String> {
+    fn texts(read: Result<Vec<Arc<Published>>, Evicted>) -> Vec<String> {
         let node = |event: &Arc<Published>| event.node.as_ref().map(|(node, _)| node.to_string());
         read.expect("nothing is gone").iter().filter_map(node).collect()
     }
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn a_position_before_the_first_event_is_gone() {
         let ring = Ring::new(LogIndex(10));
-        assert_eq!(ring.after(LogIndex(9)).err(), Some(Gone { oldest: LogIndex(10) }));
+        assert_eq!(ring.after(LogIndex(9)).err(), Some(Evicted { oldest: LogIndex(10) }));
         assert!(ring.after(LogIndex(10)).is_ok());
     }
 
@@ -168,7 +168,7 @@ mod tests {
             ring.push(LogIndex(index), vec![event(index, "x")]);
         }
         assert_eq!(ring.events.len(), MAX_EVENTS);
-        assert_eq!(ring.read(&mut slow), Err(Gone { oldest: LogIndex(10) }));
+        assert_eq!(ring.read(&mut slow), Err(Evicted { oldest: LogIndex(10) }));
         for index in [70_000, 70_001] {
             ring.push(LogIndex(index), vec![event(index, &"x".repeat(MAX_BYTES / 3 * 2))]);
         }
@@ -191,6 +191,6 @@ mod tests {
         let mut ring = Ring::new(LogIndex(0));
         let mut cursor = ring.after(LogIndex(0)).expect("it is kept");
         ring = ring.emptied(LogIndex(50));
-        assert_eq!(ring.read(&mut cursor), Err(Gone { oldest: LogIndex(50) }));
+        assert_eq!(ring.read(&mut cursor), Err(Evicted { oldest: LogIndex(50) }));
     }
 }

@@ -16,7 +16,7 @@ pub(crate) const fn ending(ending: Ending) -> &'static str {
     }
 }
 
-/// In which way, where there are several.
+/// The detail of an ending that has one, such as the kind of a failure.
 pub(crate) const fn manner(ending: Ending) -> Option<&'static str> {
     match ending {
         Ending::Failed(kind) => Some(failure(kind)),
@@ -31,7 +31,7 @@ pub(crate) const fn manner(ending: Ending) -> Option<&'static str> {
     }
 }
 
-/// Why a forager would not run an attempt.
+/// Why a forager rejected an attempt.
 pub(crate) const fn reject(reason: RejectReason) -> &'static str {
     reason.as_str()
 }

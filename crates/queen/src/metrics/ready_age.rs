@@ -37,7 +37,7 @@ impl ReadyAge {
         for (class, samples) in CostClass::ALL.into_iter().zip(&mut self.0) {
             samples.retain(|id, sample| attempts_if_ready(*id) == Some(sample.attempts));
             if samples.len() > MAX_SAMPLES {
-                thin_out(samples);
+                downsample(samples);
             }
             // The first instance keeps its age if the last one is paused or cancelled.
             for id in state.ready_fronts(class).take(MAX_QUEUES).chain(state.ready_backs(class).take(MAX_QUEUES)) {
@@ -55,7 +55,7 @@ impl ReadyAge {
 }
 
 /// Keeps the oldest sample and every second one after it.
-fn thin_out(samples: &mut BTreeMap<InstanceId, Sample>) {
+fn downsample(samples: &mut BTreeMap<InstanceId, Sample>) {
     let mut by_age: Vec<_> = std::mem::take(samples).into_iter().collect();
     by_age.sort_by_key(|(_, sample)| sample.seen_at);
     samples.extend(by_age.into_iter().step_by(2));

@@ -19,7 +19,7 @@ use super::{Batch, PermittedName, SessionEvent, SessionId, Transfer};
 use crate::shared::Shared;
 
 /// Timeout of a write to a peer that has stopped reading. The frame's transfer time is added to it.
-const WRITE_TIME: Duration = Duration::from_secs(5);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A session is closed after this many heartbeat intervals without any frame, even if its connection is still open.
 const SILENT_HEARTBEATS: u32 = 10;
@@ -51,8 +51,8 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
     let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
     let format = Format { codec, bytes, level: negotiate_level(shared.replica.max_level(), offer) };
     // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
-    let mut response =
-        upgrade.on_upgrade(async move |socket| shared.env.clone().spawn(carry(shared, socket, name, format, outdated)));
+    let mut response = upgrade
+        .on_upgrade(async move |socket| shared.env.clone().spawn(run_session(shared, socket, name, format, outdated)));
     response.headers_mut().extend(identity);
     response.headers_mut().insert(headers::LEVEL, format.level.0.into());
     response
@@ -68,7 +68,7 @@ struct Format {
 }
 
 /// Runs a session until either side closes it or its cluster headers become outdated.
-async fn carry(
+async fn run_session(
     shared: Shared,
     socket: WebSocket,
     name: PermittedName,
@@ -101,8 +101,8 @@ async fn receive(
     pongs: &watch::Sender<u64>,
     Format { codec, bytes, level }: Format,
 ) {
-    let patience = || shared.settings.current().policy.heartbeat.to_std() * SILENT_HEARTBEATS;
-    while let Ok(Some(Ok(message))) = tokio::time::timeout(patience(), stream.next()).await {
+    let silence_limit = || shared.settings.current().policy.heartbeat.to_std() * SILENT_HEARTBEATS;
+    while let Ok(Some(Ok(message))) = tokio::time::timeout(silence_limit(), stream.next()).await {
         let frame = match &message {
             Message::Text(text) => text.as_bytes(),
             Message::Binary(binary) => binary.as_ref(),
@@ -209,7 +209,7 @@ async fn send(
             let (end, total) = (offset + part.text.len(), part.total);
             sent_parts += 1;
             write(&mut sink, Frame::Text(Extension::ArgsPart(part).encode())).await?;
-            tokio::time::timeout(WRITE_TIME, sink.send(Message::Ping(sent_parts.to_string().into())))
+            tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::Ping(sent_parts.to_string().into())))
                 .await
                 .ok()?
                 .ok()?;
@@ -217,7 +217,7 @@ async fn send(
         }
     }
     let frame = CloseFrame { code: close_code::NORMAL, reason: "".into() };
-    tokio::time::timeout(WRITE_TIME, sink.send(Message::Close(Some(frame)))).await.ok()?.ok()
+    tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::Close(Some(frame)))).await.ok()?.ok()
 }
 
 /// Returns `None` if the session must close.
@@ -241,7 +241,7 @@ async fn write_batches(
 }
 
 async fn write(sink: &mut SplitSink<WebSocket, Message>, frame: Frame) -> Option<()> {
-    let timeout = WRITE_TIME + transfer_time(frame.as_bytes().len());
+    let timeout = WRITE_TIMEOUT + transfer_time(frame.as_bytes().len());
     let message = match frame {
         Frame::Text(text) => Message::text(text),
         Frame::Binary(binary) => Message::binary(binary),

@@ -49,7 +49,7 @@ pub(crate) fn hello(name: &str) -> Hello {
 impl Forager {
     /// Opens a session with the leader once its leadership is confirmed. An earlier hello would have to be resent.
     pub(crate) async fn connect(cluster: &Cluster) -> Self {
-        let in_office = async {
+        let leading = async {
             loop {
                 let leader = cluster.leader().await;
                 let (ack, _) = Self::connect_to(cluster, leader).await.beat().await;
@@ -59,7 +59,7 @@ impl Forager {
                 tick().await;
             }
         };
-        Self::connect_to(cluster, timeout(PATIENCE, in_office).await.expect("somebody takes office")).await
+        Self::connect_to(cluster, timeout(PATIENCE, leading).await.expect("a queen becomes leader")).await
     }
 
     /// Opens a session with a queen.

@@ -30,13 +30,13 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A forwarded request got no usable response.
-pub(crate) struct Lost {
+pub(crate) struct ForwardFailure {
     /// Whether the leader may have received the request and acted on it.
     pub(crate) may_have_arrived: bool,
 }
 
-const NOT_SENT: Lost = Lost { may_have_arrived: false };
-const SENT: Lost = Lost { may_have_arrived: true };
+const NOT_SENT: ForwardFailure = ForwardFailure { may_have_arrived: false };
+const SENT: ForwardFailure = ForwardFailure { may_have_arrived: true };
 
 impl Api {
     /// Forwards a request to the leader. If `repeats` is false, the request cannot be resent, so this keeps waiting
@@ -46,7 +46,7 @@ impl Api {
         leader: MemberId,
         mut request: Request,
         repeats: bool,
-    ) -> Result<Response, Lost> {
+    ) -> Result<Response, ForwardFailure> {
         let address = self.http_address(leader).ok_or(NOT_SENT)?;
         let own = HeaderValue::from(self.shared.config.id.0);
         request.headers_mut().insert(FORWARDED, own);
@@ -75,8 +75,8 @@ impl Api {
 
     async fn deposed(&self, leader: MemberId) {
         let mut leadership = self.shared.replica.leadership();
-        let still = Leadership::Following { leader: Some(leader) };
-        let _ = leadership.wait_for(|now| *now != still).await; // an error means that the replica stopped
+        let unchanged = Leadership::Following { leader: Some(leader) };
+        let _ = leadership.wait_for(|now| *now != unchanged).await; // an error means that the replica stopped
     }
 
     /// Returns when a health probe fails. A paused process keeps its connections open, so only a probe detects it.

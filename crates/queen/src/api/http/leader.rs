@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout};
 
-use super::forward::{FORWARDED, Lost};
+use super::forward::{FORWARDED, ForwardFailure};
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, concerns_one_copy};
 use crate::api::Api;
 
@@ -162,8 +162,10 @@ impl Api {
         loop {
             let response = match self.forward(leader, delivery.request(), delivery.resend != Resend::Never).await {
                 Ok(response) => response,
-                Err(Lost { may_have_arrived: true }) if delivery.resend == Resend::Never => return Some(lost_copy()),
-                Err(Lost { may_have_arrived }) => {
+                Err(ForwardFailure { may_have_arrived: true }) if delivery.resend == Resend::Never => {
+                    return Some(lost_copy());
+                }
+                Err(ForwardFailure { may_have_arrived }) => {
                     delivery.may_take_effect |=
                         may_have_arrived && ![Method::GET, Method::HEAD].contains(&delivery.parts.method);
                     delivery.silent_leader = Some(leader);

@@ -60,7 +60,7 @@ impl Api {
 
     /// Like [`propose_together`](Self::propose_together), for commands that every copy of a request may apply.
     pub(crate) async fn propose_unguarded(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
-        let mut asked = pin!(self.shared.proposal_queue.propose(commands));
+        let mut proposal = pin!(self.shared.proposal_queue.propose(commands));
         let mut deadline = Instant::now() + PROPOSE_TIMEOUT;
         let applied = self.shared.replica.applied();
         let mut last_applied = *applied.borrow();
@@ -70,7 +70,7 @@ impl Api {
             if std::mem::replace(&mut last_applied, now_applied) != now_applied {
                 deadline = Instant::now() + PROPOSE_TIMEOUT;
             }
-            match timeout(QUORUM_CHECK_INTERVAL, &mut asked).await {
+            match timeout(QUORUM_CHECK_INTERVAL, &mut proposal).await {
                 Ok(answers) => break answers?,
                 Err(_) if Instant::now() < deadline && self.shared.may_commit() => {}
                 Err(_) => return Err(Problem::outcome_unknown()),

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
-use crate::events::{EventReader, Gone, Published};
+use crate::events::{EventReader, Evicted, Published};
 
 /// Interval between keep-alive messages on an idle stream. Each carries the stream's position.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -64,7 +64,7 @@ pub(crate) async fn stream(
         ));
     }
     let since = since.map_or_else(|| api.shared.events.head(), LogIndex);
-    let reader = api.shared.events.after(since).map_err(|Gone { oldest }| {
+    let reader = api.shared.events.after(since).map_err(|Evicted { oldest }| {
         Problem::new(
             Kind::Gone,
             format!(
@@ -109,13 +109,13 @@ impl EventStream {
             let head = self.api.shared.events.head();
             match timeout_at(self.alive_at, self.reader.next()).await {
                 Ok(Ok(events)) => {
-                    let text = written(events.iter().map(AsRef::as_ref), self.graph.as_deref());
+                    let text = format_events(events.iter().map(AsRef::as_ref), self.graph.as_deref());
                     self.has_passed(events.last().map_or(head, |last| last.index));
                     if !text.is_empty() {
                         return Some(text);
                     }
                 }
-                Ok(Err(Gone { .. })) => return None,
+                Ok(Err(Evicted { .. })) => return None,
                 // No event has arrived since `head` was read, so the stream has covered everything up to it.
                 Err(_) => self.has_passed(head),
             }
@@ -135,7 +135,7 @@ impl EventStream {
 
 /// Formats events as server-sent events. Only the last event of a log entry carries the id, so a client that
 /// disconnects in the middle of an entry receives all of it again.
-fn written<'a>(events: impl Iterator<Item = &'a Published>, graph: Option<&str>) -> String {
+fn format_events<'a>(events: impl Iterator<Item = &'a Published>, graph: Option<&str>) -> String {
     let is_wanted =
         |event: &&Published| graph.is_none_or(|wanted| event.graph.as_ref().is_some_and(|id| id.as_str() == wanted));
     let mut text = String::new();
@@ -170,14 +170,17 @@ mod tests {
     fn only_the_last_event_of_an_entry_carries_its_id() {
         let events = [event(7, None), event(7, Some("g")), event(9, Some("h"))];
         let [tool, g, h] = events.each_ref().map(Published::json);
-        assert_eq!(written(events.iter(), None), format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n"));
+        assert_eq!(
+            format_events(events.iter(), None),
+            format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n")
+        );
         assert_eq!(tool, r#"{"index":7,"type":"tool","tool":"t"}"#);
     }
 
     #[test]
     fn a_graph_filter_drops_all_other_events() {
         let events = [event(7, Some("g")), event(7, Some("h")), event(8, None)];
-        assert_eq!(written(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", events[0].json()));
-        assert_eq!(written(events.iter(), Some("x")), "");
+        assert_eq!(format_events(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", events[0].json()));
+        assert_eq!(format_events(events.iter(), Some("x")), "");
     }
 }

@@ -28,7 +28,7 @@ pub(crate) async fn list(
     Params(page): Params<Page>,
 ) -> Result<Json<ForagerDetailsPage>, Problem> {
     let limit = page_limit(&page)?;
-    let hearing = api.published_liveness();
+    let liveness = api.published_liveness();
     let (foragers, next) = api.shared.replica.read(|state| {
         let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
@@ -40,7 +40,7 @@ pub(crate) async fn list(
         let mut foragers = all.filter(wanted);
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
-        Ok::<_, Problem>((shown.into_iter().map(|forager| details(state, forager, hearing.as_ref())).collect(), next))
+        Ok::<_, Problem>((shown.into_iter().map(|forager| details(state, forager, liveness.as_ref())).collect(), next))
     })?;
     Ok(Json(ForagerDetailsPage { foragers, next }))
 }
@@ -108,7 +108,7 @@ async fn change(
 
 impl Api {
     fn forager_view(&self, name: &str) -> Result<ForagerDetails, Problem> {
-        let hearing = self.published_liveness();
+        let liveness = self.published_liveness();
         self.shared.replica.read(|state| {
             let forager = find(state, name)?;
             let attempts = forager.attempts().take(MAX_ATTEMPTS).map(|(id, attempt)| {
@@ -123,7 +123,7 @@ impl Api {
                     cancelled: attempt.cancel.is_some(),
                 }
             });
-            let mut details = details(state, forager, hearing.as_ref());
+            let mut details = details(state, forager, liveness.as_ref());
             details.forager.attempts = Some(attempts.collect());
             Ok(details)
         })
@@ -146,8 +146,8 @@ fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
     })
 }
 
-fn details(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerDetails {
-    ForagerDetails { forager: view(state, forager, hearing), labels: label_map(state.forager_labels(forager.no)) }
+fn details(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerDetails {
+    ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) }
 }
 
 pub(crate) fn shown_state(state: &Scheduler, forager: &Forager) -> ForagerState {
@@ -162,10 +162,10 @@ fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
     RevokedForager { name: name.to_string(), revoked_at: rfc3339(*at), revoked_by: by.as_ref().map(Name::to_string) }
 }
 
-fn view(state: &Scheduler, forager: &Forager, hearing: Option<&(Liveness, Now)>) -> ForagerView {
-    let elapsed = hearing.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
+fn view(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerView {
+    let elapsed = liveness.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
     let standing = &forager.standing;
-    let contact = hearing.and_then(|(liveness, now)| Some((liveness.contacts.get(&forager.no)?, now)));
+    let contact = liveness.and_then(|(liveness, now)| Some((liveness.contacts.get(&forager.no)?, now)));
     let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
     ForagerView {
         name: forager.name.to_string(),

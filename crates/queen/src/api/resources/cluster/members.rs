@@ -17,7 +17,7 @@ use crate::api::http::problem::{Kind, Problem};
 /// Adds a learner, or promotes one to voter.
 pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes) -> Result<Response, Problem> {
     let MemberRequest { id, http, raft, voter } = json(&body)?;
-    let id = some_id(id)?;
+    let id = nonzero_id(id)?;
     let addresses = match (http, raft) {
         (Some(http), Some(raft)) => Some(Member { http: address("http", http)?, raft: address("raft", raft)? }),
         (None, None) if voter => None,
@@ -26,7 +26,7 @@ pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes)
     if voter {
         api.expect_at(id, addresses.as_ref())?;
         let changed = api.change(Change::Promote { id }).await?;
-        return api.answer(id, changed);
+        return api.changed_response(id, changed);
     }
     let Some(member) = addresses else {
         return Err(Problem::bad_request("http and raft are missing: give the queen's addresses (host:port)"));
@@ -37,7 +37,7 @@ pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes)
         .await
         .map_err(|foreign| Problem::conflict(foreign.to_string()))?;
     let changed = api.change(Change::Add { id, member }).await?;
-    api.answer(id, changed)
+    api.changed_response(id, changed)
 }
 
 /// Changes the addresses of a member.
@@ -96,7 +96,7 @@ impl Api {
     }
 
     /// Describes the member after a change that succeeded. Another request may have removed it since.
-    fn answer(&self, id: MemberId, changed: Changed) -> Result<Response, Problem> {
+    fn changed_response(&self, id: MemberId, changed: Changed) -> Result<Response, Problem> {
         let members = self.shared.replica.status().members;
         let status = members.get(&id).ok_or_else(|| Problem::request_applied(&ChangeError::WasRemoved(id)))?;
         let document = ChangedMember {
@@ -111,10 +111,10 @@ impl Api {
 }
 
 fn id_in_path(id: &str) -> Result<MemberId, Problem> {
-    some_id(id.parse().map_err(|_| Problem::not_found(format!("there is no member {id:?}: ids are numbers")))?)
+    nonzero_id(id.parse().map_err(|_| Problem::not_found(format!("there is no member {id:?}: ids are numbers")))?)
 }
 
-fn some_id(id: u64) -> Result<MemberId, Problem> {
+fn nonzero_id(id: u64) -> Result<MemberId, Problem> {
     if id == 0 { Err(Problem::bad_request("member ids begin at 1")) } else { Ok(MemberId(id)) }
 }
 

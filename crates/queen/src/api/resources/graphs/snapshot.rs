@@ -208,8 +208,8 @@ impl GraphSnapshot {
         let mut counts = CountsView::default();
         let number = self.graph.instance_count(place.node);
         (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
-        let least_far = STATE_PRECEDENCE.into_iter().find(|state| counts.of(state.to_api()) > 0);
-        (least_far.unwrap_or_default(), Some(counts))
+        let least_advanced = STATE_PRECEDENCE.into_iter().find(|state| counts.of(state.to_api()) > 0);
+        (least_advanced.unwrap_or_default(), Some(counts))
     }
 
     pub(crate) fn masked_results(&self) -> Option<MaskedResults> {

@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use super::resubmit::was_removed;
-use super::upload::turn;
+use super::upload::acquire_permit;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
@@ -137,9 +137,9 @@ impl Api {
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let turn = turn(&self.large_graphs).await?;
+        let permit = acquire_permit(&self.large_graphs).await?;
         // The turn ends with the reading, also when the client does not wait for it.
-        let read = move || (read(), drop(turn)).0;
+        let read = move || (read(), drop(permit)).0;
         Ok(self.shared.env.blocking(read).await)
     }
 }
@@ -239,9 +239,10 @@ fn entries<'t>(tree: &'t Tree<'_>) -> impl Iterator<Item = (&'t str, &'t Tree<'t
 }
 
 fn fault(node: &str, position: Option<(u32, u32)>, tool: &str, known: &[String]) -> Fault {
-    let meant = document::did_you_mean(tool, known.iter().map(String::as_str));
-    let message =
-        format!("the tool {tool} has no manifest: declare it with `antfarm tool apply`, or correct the name{meant}");
+    let suggestion = document::did_you_mean(tool, known.iter().map(String::as_str));
+    let message = format!(
+        "the tool {tool} has no manifest: declare it with `antfarm tool apply`, or correct the name{suggestion}"
+    );
     Fault { path: format!("nodes.{node}.tool"), position, message }
 }
 
@@ -266,17 +267,17 @@ mod tests {
 
     #[test]
     fn unknown_tools_are_told_with_the_other_faults_by_place() {
-        let told = faults("id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [c]}\n", false);
-        assert_eq!(told.len(), 2, "{told:?}");
-        assert!(told[0].starts_with("3:13: nodes.a.tool: the tool ecko has no manifest"), "{told:?}");
-        assert!(told[0].ends_with("correct the name; did you mean \"echo\"?"), "{told:?}");
-        assert!(told[1].starts_with("4:27: nodes.b.after[0]"), "{told:?}");
+        let errors = faults("id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [c]}\n", false);
+        assert_eq!(errors.len(), 2, "{errors:?}");
+        assert!(errors[0].starts_with("3:13: nodes.a.tool: the tool ecko has no manifest"), "{errors:?}");
+        assert!(errors[0].ends_with("correct the name; did you mean \"echo\"?"), "{errors:?}");
+        assert!(errors[1].starts_with("4:27: nodes.b.after[0]"), "{errors:?}");
     }
 
     #[test]
     fn unknown_tools_of_many_lines_are_told_too() {
-        let told = faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"x\"}\n", true);
-        assert_eq!(told.len(), 1, "{told:?}");
-        assert!(told[0].starts_with("nodes.a.tool: the tool x has no manifest"), "{told:?}");
+        let errors = faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"x\"}\n", true);
+        assert_eq!(errors.len(), 1, "{errors:?}");
+        assert!(errors[0].starts_with("nodes.a.tool: the tool x has no manifest"), "{errors:?}");
     }
 }

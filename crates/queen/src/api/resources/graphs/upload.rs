@@ -52,8 +52,8 @@ impl Api {
         if !planted(Bug::SubmittedTwice) && self.is_submitted(id, &parts).await? {
             return Ok(false);
         }
-        let room = match self.shared.capacity.admit(demand).await {
-            Ok(room) => room,
+        let reservation = match self.shared.capacity.admit(demand).await {
+            Ok(reservation) => reservation,
             Err(shortage) => {
                 // Before refusing, confirm leadership and catch up: this graph may be committed but not applied here.
                 self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
@@ -64,12 +64,12 @@ impl Api {
                 return Err(Problem::new(Kind::OutOfCapacity, detail));
             }
         };
-        let turn = if parts.len() > 1 { Some(turn(&self.uploads).await?) } else { None };
+        let permit = if parts.len() > 1 { Some(acquire_permit(&self.uploads).await?) } else { None };
         // The task outlives a client that disconnects, so its retry does not propose what is still in flight.
         let (api, (sender, outcome)) = (self.clone(), oneshot::channel());
         self.shared.env.spawn(async move {
             let _ = sender.send(api.propose_parts(upload, parts).await);
-            drop((room, turn, lock));
+            drop((reservation, permit, lock));
         });
         outcome.await.unwrap_or_else(|_| Err(Problem::outcome_unknown()))
     }
@@ -127,9 +127,9 @@ fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
 }
 
 /// Acquires a permit, or returns `overloaded` after `PERMIT_TIMEOUT`.
-pub(crate) async fn turn(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
-    match timeout(PERMIT_TIMEOUT, turns.clone().acquire_owned()).await {
-        Ok(Ok(turn)) => Ok(turn),
+pub(crate) async fn acquire_permit(permits: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
+    match timeout(PERMIT_TIMEOUT, permits.clone().acquire_owned()).await {
+        Ok(Ok(permit)) => Ok(permit),
         Ok(Err(_)) | Err(_) => {
             Err(Problem::overloaded("too many large graphs are waiting to be parsed: try again in a moment"))
         }

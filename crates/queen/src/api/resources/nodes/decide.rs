@@ -54,7 +54,7 @@ pub(crate) async fn post(
         fence: Fence(request.fence),
         verdict,
         by: api.decider(&request.by)?,
-        why: short("why", &request.why, "no reason was given")?,
+        why: bounded_text("why", &request.why, "no reason was given")?,
     };
     let reply = api.propose(Command::Decide(decision)).await?;
     let snapshot = api.snapshot(&id)?;
@@ -64,7 +64,7 @@ pub(crate) async fn post(
 impl Api {
     /// A client can claim any name, so the record also names its token.
     fn decider(&self, claimed: &str) -> Result<Arc<str>, Problem> {
-        let by = short("by", claimed, "somebody")?;
+        let by = bounded_text("by", claimed, "somebody")?;
         Ok(match &self.caller {
             Some(caller) if claimed.is_empty() => format!("token {}", caller.name).into(),
             Some(caller) => format!("{by} (token {})", caller.name).into(),
@@ -73,7 +73,7 @@ impl Api {
     }
 }
 
-fn short(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
+fn bounded_text(name: &str, text: &str, otherwise: &str) -> Result<Arc<str>, Problem> {
     match text.len() {
         0 => Ok(otherwise.into()),
         1..=MAX_TEXT_BYTES => Ok(text.into()),

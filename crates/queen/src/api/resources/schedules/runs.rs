@@ -65,17 +65,17 @@ pub(crate) async fn backfill(
 }
 
 fn past_times(calendar: &Calendar, request: &BackfillRequest, now: WallTime) -> Result<Vec<ScheduledTime>, Problem> {
-    const MOST: usize = ScheduleRecord::MAX_BACKFILL;
+    const MAX_TIMES: usize = ScheduleRecord::MAX_BACKFILL;
     let from = calendar.start_of(&request.from).map_err(|why| Problem::bad_request(format!("from: {why}")))?;
     let to = calendar.end_of(&request.to).map_err(|why| Problem::bad_request(format!("to: {why}")))?;
     if from > to {
         return Err(Problem::bad_request(format!("the range starts at {from}, after its end at {to}")));
     }
     let times = calendar.times_after(WallTime(from.0.saturating_sub(1))).take_while(|time| time.at <= to.min(now));
-    let times: Vec<ScheduledTime> = times.take(MOST + 1).collect();
-    if times.len() > MOST {
-        let last = times[MOST - 1].local_time();
-        return Err(Problem::bad_request(format!("a backfill has at most {MOST} times; end this one at {last}")));
+    let times: Vec<ScheduledTime> = times.take(MAX_TIMES + 1).collect();
+    if times.len() > MAX_TIMES {
+        let last = times[MAX_TIMES - 1].local_time();
+        return Err(Problem::bad_request(format!("a backfill has at most {MAX_TIMES} times; end this one at {last}")));
     }
     Ok(times)
 }

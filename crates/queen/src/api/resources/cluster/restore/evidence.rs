@@ -86,9 +86,10 @@ impl Evidence {
         });
         let instance = graph.and_then(|graph| graph.instance(id.node, id.index)).filter(|_| is_same_item);
         let closed = instance.and_then(|instance| instance.closed.iter().find(|closed| closed.fence == fence));
-        let is_news = fence >= self.first_lost || end.is_none() || closed.is_some_and(|it| it.ending == Ending::Lost);
+        let may_be_unrecorded =
+            fence >= self.first_lost || end.is_none() || closed.is_some_and(|it| it.ending == Ending::Lost);
         let (graph_id, node) = names(graph, id, start.as_ref());
-        if fence >= self.base || !is_news || self.only_graph.as_ref().is_some_and(|only| *only != graph_id) {
+        if fence >= self.base || !may_be_unrecorded || self.only_graph.as_ref().is_some_and(|only| *only != graph_id) {
             return;
         }
         let outcome = end.as_ref().map_or(Reported::Running, |end| reported(end.outcome));

@@ -9,17 +9,19 @@ use anyhow::Context;
 use super::core::linked;
 
 /// The number of nodes per graph, and their tool.
-const NODES_OF_ONE: u32 = 10_000;
-const NOBODYS_TOOL: &str = "nobodys";
+const NODES_PER_GRAPH: u32 = 10_000;
+const UNSERVED_TOOL: &str = "nobodys";
 
 /// Submits `nodes` nodes in total.
 pub(super) async fn submit(client: &Client, nodes: u32, console: &Console) -> anyhow::Result<()> {
-    let name = Name::new(NOBODYS_TOOL).context("it has the form of a name")?;
+    let name = Name::new(UNSERVED_TOOL).context("it has the form of a name")?;
     client.put_tool(&ManifestDocument::from(&Manifest::new(name, CostClass::Io))).await?;
-    for graph in 0..nodes.div_ceil(NODES_OF_ONE) {
-        let before = graph * NODES_OF_ONE;
+    for graph in 0..nodes.div_ceil(NODES_PER_GRAPH) {
+        let before = graph * NODES_PER_GRAPH;
         console.progress(&format!("{before} of {nodes} nodes submitted"));
-        client.submit(linked(graph, NODES_OF_ONE.min(nodes - before), NOBODYS_TOOL), "application/x-ndjson").await?;
+        client
+            .submit(linked(graph, NODES_PER_GRAPH.min(nodes - before), UNSERVED_TOOL), "application/x-ndjson")
+            .await?;
     }
     Ok(())
 }

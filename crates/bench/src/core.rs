@@ -1,7 +1,7 @@
 //! `antfarm bench core`: the cost of one assignment in the pure scheduler, as the state grows.
 
-mod farm;
 mod features;
+mod fixture;
 mod memory;
 mod snapshot;
 mod submission;
@@ -16,13 +16,13 @@ use clap::Args;
 use serde::Serialize;
 
 use super::range::Range;
-use farm::Size;
 use features::{Comparison, Features};
+use fixture::Size;
 pub(super) use memory::linked;
 use snapshot::Costs;
 
 /// The baseline size. Each series varies one of its dimensions.
-const BESIDE: Size = Size { nodes: 10_000, foragers: 8, graphs: 1, tools: 1, history: 0 };
+const BASELINE: Size = Size { nodes: 10_000, foragers: 8, graphs: 1, tools: 1, history: 0 };
 
 /// Measure the pure scheduler, in this process
 ///
@@ -79,18 +79,18 @@ impl Core {
         };
         let few = self.nodes / 100;
         let grown = [
-            ("nodes", sizes(1_000, self.nodes, |nodes| Size { nodes, ..BESIDE })),
-            ("foragers", sizes(3, few, |foragers| Size { foragers, ..BESIDE })),
+            ("nodes", sizes(1_000, self.nodes, |nodes| Size { nodes, ..BASELINE })),
+            ("foragers", sizes(3, few, |foragers| Size { foragers, ..BASELINE })),
             // Ten nodes per graph vary the graph count. With one node per graph, every assignment is its graph's first.
-            ("graphs", sizes(1, few, |graphs| Size { graphs, nodes: BESIDE.nodes.max(graphs * 10), ..BESIDE })),
-            ("graphs of one node", sizes(1_000, few, |graphs| Size { graphs, nodes: graphs, ..BESIDE })),
-            ("tools", sizes(1, few / 10, |tools| Size { tools, ..BESIDE })),
-            ("history", sizes(1_000, self.nodes, |history| Size { history, ..BESIDE })),
+            ("graphs", sizes(1, few, |graphs| Size { graphs, nodes: BASELINE.nodes.max(graphs * 10), ..BASELINE })),
+            ("graphs of one node", sizes(1_000, few, |graphs| Size { graphs, nodes: graphs, ..BASELINE })),
+            ("tools", sizes(1, few / 10, |tools| Size { tools, ..BASELINE })),
+            ("history", sizes(1_000, self.nodes, |history| Size { history, ..BASELINE })),
         ];
         for (what, sizes) in grown {
             for (number, size) in sizes {
                 console.progress(&format!("{what}: {number}"));
-                let costs: Vec<farm::Cost> = (0..self.runs).map(|_| farm::measure(size)).collect();
+                let costs: Vec<fixture::Cost> = (0..self.runs).map(|_| fixture::measure(size)).collect();
                 let assignment = Range::of(costs.iter().map(|cost| cost.assignment_ns));
                 let end = Range::of(costs.iter().map(|cost| cost.end_ns));
                 report.cost_ns.entry(what).or_default().insert(number, assignment);
@@ -178,14 +178,14 @@ mod tests {
     #[test]
     fn sizes_grow_tenfold_from_the_least_to_the_most() {
         let numbers =
-            |least, most| sizes(least, most, |nodes| Size { nodes, ..BESIDE }).into_iter().map(|(number, _)| number);
+            |least, most| sizes(least, most, |nodes| Size { nodes, ..BASELINE }).into_iter().map(|(number, _)| number);
         assert!(numbers(3, 10_000).eq([3, 10, 100, 1_000, 10_000]));
         assert!(numbers(1_000, 1_000).eq([1_000]));
     }
 
     #[test]
     fn a_small_farm_is_measured_and_all_its_assignments_finish() {
-        let cost = farm::measure(Size { nodes: 1_000, foragers: 3, graphs: 4, tools: 5, history: 500 });
+        let cost = fixture::measure(Size { nodes: 1_000, foragers: 3, graphs: 4, tools: 5, history: 500 });
         assert!(cost.assignment_ns > 0.0 && cost.end_ns > 0.0, "{cost:?}");
     }
 }

@@ -17,7 +17,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::backlog;
-use super::farm::{Farm, Shape, Target, Whole};
+use super::cluster::{Cluster, Healthy, Shape, Target};
 use super::fault::Mode;
 use super::fleet::Fleet;
 use super::load::Load;
@@ -35,16 +35,16 @@ const HELD: u32 = 16;
 const HELD_MS: u64 = 500;
 
 /// How long the cluster may take to recover.
-pub(super) const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The load runs for this long before the first fault.
 const WARM_UP: Duration = Duration::from_secs(2);
 
 /// The longest random delay before a fault, so that faults hit any phase of the cluster's timers.
-const ANY_MOMENT: Duration = Duration::from_millis(250);
+const MAX_JITTER: Duration = Duration::from_millis(250);
 
 /// The time within which a forager would be declared lost: a lease, its drift allowance and a tick.
-const LOST_WITHIN: Duration = Duration::from_secs(12);
+const LOSS_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Measure failover time
 ///
@@ -106,8 +106,8 @@ impl Failover {
         let report = runtime::block_on(self.measure(target, console))?;
         console.end_progress();
         console.result(&report, || report.text())?;
-        let is_sound = report.wrongly_lost == 0 && report.restarted == 0;
-        Ok(if is_sound { Exit::Done } else { Exit::Failed })
+        let passed = report.wrongly_lost == 0 && report.restarted == 0;
+        Ok(if passed { Exit::Done } else { Exit::Failed })
     }
 
     async fn measure(&self, target: &Target, console: &Console) -> anyhow::Result<Report> {
@@ -120,25 +120,25 @@ impl Failover {
             secure: self.secure,
             ..Shape::default()
         };
-        let mut farm = Farm::start(shape, &[], target).await?;
-        let first = farm.whole().await?;
-        let fleet = Fleet::start(&farm, self.fleet).await?;
-        backlog::submit(&farm.client, self.open, console).await?;
-        let load = Load::start(farm.client.clone(), RATE);
-        let writer = Writer::start(farm.client.clone(), Duration::ZERO, write);
+        let mut cluster = Cluster::start(shape, &[], target).await?;
+        let first = cluster.healthy().await?;
+        let fleet = Fleet::start(&cluster, self.fleet).await?;
+        backlog::submit(&cluster.client, self.open, console).await?;
+        let load = Load::start(cluster.client.clone(), RATE);
+        let writer = Writer::start(cluster.client.clone(), Duration::ZERO, write);
         sleep(WARM_UP).await;
-        let ledger = farm.file("ledger");
+        let ledger = cluster.file("ledger");
         let (mut times, mut gaps, mut follows) = (Vec::new(), Vec::new(), Vec::new());
         for trial in 1..=self.trials {
-            let (time, gap, followed) = self.trial(&mut farm, (&writer, &fleet), trial, &ledger).await?;
+            let (time, gap, followed) = self.trial(&mut cluster, (&writer, &fleet), trial, &ledger).await?;
             follows.extend(followed);
             times.push(time);
             gaps.push(gap);
             console.progress(&format!("{trial} of {}: {:.1} ms", self.trials, millis(time)));
         }
         drop((load, writer));
-        sleep(LOST_WITHIN).await;
-        let last = farm.whole().await?;
+        sleep(LOSS_TIMEOUT).await;
+        let last = cluster.healthy().await?;
         let report = Report {
             mode: self.mode,
             trials: self.trials,
@@ -154,7 +154,7 @@ impl Failover {
             runs: times.into_iter().map(millis).collect(),
         };
         fleet.stop().await;
-        farm.stop().await;
+        cluster.stop().await;
         Ok(report)
     }
 
@@ -162,7 +162,7 @@ impl Failover {
     /// whole fleet followed the new leader.
     async fn trial(
         &self,
-        farm: &mut Farm,
+        cluster: &mut Cluster,
         (writer, fleet): (&Writer, &Fleet),
         trial: u32,
         ledger: &Path,
@@ -173,18 +173,18 @@ impl Failover {
                 "tool": "append", "array": {"count": HELD}, "args": {"path": ledger, "ms": HELD_MS},
             }},
         });
-        let Whole { leader, term, .. } = farm.whole().await?;
-        let submitted = farm.client.submit(held.to_string(), "application/json").await?;
-        sleep(farm.env.jitter(ANY_MOMENT)).await;
-        let at = self.mode.strike(farm, leader).await?;
-        let sighting = timeout(RECOVERS_WITHIN, farm.sightings.above(term)).await;
+        let Healthy { leader, term, .. } = cluster.healthy().await?;
+        let submitted = cluster.client.submit(held.to_string(), "application/json").await?;
+        sleep(cluster.env.jitter(MAX_JITTER)).await;
+        let at = self.mode.inject(cluster, leader).await?;
+        let sighting = timeout(RECOVERY_TIMEOUT, cluster.sightings.above(term)).await;
         let sighting = sighting.context("no forager received an assignment from a new leader")?;
-        let followed = timeout(RECOVERS_WITHIN, fleet.above(term)).await.context("a forager found no new leader")?;
-        self.mode.mend(farm, leader).await?;
-        let acked = timeout(RECOVERS_WITHIN, writer.acked_after(sighting.at)).await;
+        let followed = timeout(RECOVERY_TIMEOUT, fleet.above(term)).await.context("a forager found no new leader")?;
+        self.mode.heal(cluster, leader).await?;
+        let acked = timeout(RECOVERY_TIMEOUT, writer.acked_after(sighting.at)).await;
         acked.context("no queen acknowledged a write")?;
         let gap = longest_gap(&writer.writes(), &(at..SystemClocks::monotonic())).unwrap_or_default();
-        let ended = farm.client.watch_submitted(submitted).ended().await?;
+        let ended = cluster.client.watch_submitted(submitted).ended().await?;
         ensure!(ended.state == "succeeded", "graph {} is {}", ended.id, ended.state);
         Ok((
             sighting.at.saturating_sub(at),

@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use rustix::process::Signal;
 use serde::Serialize;
 
-use super::farm::Farm;
+use super::cluster::Cluster;
 
 /// What is done to the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
@@ -37,26 +37,26 @@ impl Mode {
     }
 
     /// Injects the fault into the leader, and returns the time on `CLOCK_MONOTONIC`.
-    pub(super) async fn strike(self, farm: &Farm, leader: u64) -> anyhow::Result<Duration> {
+    pub(super) async fn inject(self, cluster: &Cluster, leader: u64) -> anyhow::Result<Duration> {
         let at = SystemClocks::monotonic();
         match self {
-            Self::Kill => farm.signal(leader, Signal::KILL)?,
-            Self::Pause => farm.signal(leader, Signal::STOP)?,
-            Self::Isolate => farm.isolate(Some(leader))?,
-            Self::Stop => farm.signal(leader, Signal::TERM)?,
+            Self::Kill => cluster.signal(leader, Signal::KILL)?,
+            Self::Pause => cluster.signal(leader, Signal::STOP)?,
+            Self::Isolate => cluster.isolate(Some(leader))?,
+            Self::Stop => cluster.signal(leader, Signal::TERM)?,
             Self::Transfer => {
-                farm.client.transfer(None).await?;
+                cluster.client.transfer(None).await?;
             }
         }
         Ok(at)
     }
 
     /// Repairs the fault.
-    pub(super) async fn mend(self, farm: &mut Farm, leader: u64) -> anyhow::Result<()> {
+    pub(super) async fn heal(self, cluster: &mut Cluster, leader: u64) -> anyhow::Result<()> {
         match self {
-            Self::Kill | Self::Stop => farm.restart(leader).await,
-            Self::Pause => farm.signal(leader, Signal::CONT),
-            Self::Isolate => farm.isolate(None),
+            Self::Kill | Self::Stop => cluster.restart(leader).await,
+            Self::Pause => cluster.signal(leader, Signal::CONT),
+            Self::Isolate => cluster.isolate(None),
             Self::Transfer => Ok(()),
         }
     }

@@ -13,12 +13,12 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use super::farm::Farm;
+use super::cluster::Cluster;
 
 /// Each forager syncs a file at every election. Real ones have their own disks, and do not delay the queens' syncs.
 const IN_MEMORY: &str = "/dev/shm";
 
-const REGISTERS_WITHIN: Duration = Duration::from_secs(30);
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Fleet {
     /// Each with its first incarnation.
@@ -28,22 +28,23 @@ pub(super) struct Fleet {
 
 impl Fleet {
     /// Returns when all are registered.
-    pub(super) async fn start(farm: &Farm, count: u16) -> anyhow::Result<Self> {
+    pub(super) async fn start(cluster: &Cluster, count: u16) -> anyhow::Result<Self> {
         let parent = if Path::new(IN_MEMORY).is_dir() { IN_MEMORY.into() } else { std::env::temp_dir() };
         let directory = tempfile::Builder::new().prefix("antfarm-fleet-").tempdir_in(parent)?;
         let maximum = getrlimit(Resource::Nofile).maximum;
         let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // a small fleet fits without it
-        let queens = farm.client.servers().iter().map(|server| server.parse());
+        let queens = cluster.client.servers().iter().map(|server| server.parse());
         let queens: Vec<QueenAddress> = queens.collect::<Result<_, _>>()?;
         let host = Host::this(KeeperCommand::this_program())?;
         let mut foragers = Vec::new();
         for name in (1..=count).map(|number| format!("idle-{number}")) {
             let config = ForagerConfig::new(Name::new(&name)?, queens.clone(), directory.path().join(&name));
             let start =
-                Forager::start(farm.env.clone(), Arc::new(SystemDisk), Net::new(TcpNetwork), host.clone(), config);
+                Forager::start(cluster.env.clone(), Arc::new(SystemDisk), Net::new(TcpNetwork), host.clone(), config);
             let forager = start.await.with_context(|| format!("cannot start {name}"))?;
             let mut status = forager.watch();
-            let registered = timeout(REGISTERS_WITHIN, status.wait_for(|status| status.incarnation.is_some())).await;
+            let registered =
+                timeout(REGISTRATION_TIMEOUT, status.wait_for(|status| status.incarnation.is_some())).await;
             let registered =
                 registered.with_context(|| format!("{name} did not register; is `ulimit -Hn` too low?"))?;
             foragers.push((forager, registered?.incarnation));

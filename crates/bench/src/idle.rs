@@ -10,8 +10,8 @@ use clap::Args;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
+use super::cluster::{Cluster, Shape, Target};
 use super::cpu::CpuTimes;
-use super::farm::{Farm, Shape, Target};
 use super::usage::resident_kib;
 
 /// The cluster settles for this long first.
@@ -66,20 +66,20 @@ impl Idle {
             log: Some(logging::LOG),
             ..Shape::default()
         };
-        let farm = Farm::start(shape, &[], target).await?;
-        let leader = farm.whole().await?.leader;
+        let cluster = Cluster::start(shape, &[], target).await?;
+        let leader = cluster.healthy().await?.leader;
         sleep(SETTLE).await;
         let (before, began) = (CpuTimes::now()?, Instant::now());
         sleep(Duration::from_secs(self.seconds.into())).await;
         let (after, took) = (CpuTimes::now()?, began.elapsed().as_secs_f64());
-        let queens = (1..).zip(farm.queen_pids()).map(|(member, pid)| {
+        let queens = (1..).zip(cluster.queen_pids()).map(|(member, pid)| {
             let used = after.of(pid).saturating_sub(before.of(pid)).as_secs_f64();
             let resident_mib = f64::from(resident_kib(pid)?) / 1_024.0;
             Ok(Queen { leads: member == leader, cpu_percent: used * 100.0 / took, resident_mib })
         });
         let mut queens = queens.collect::<anyhow::Result<Vec<_>>>()?;
         queens.sort_by_key(|queen| !queen.leads);
-        farm.stop().await;
+        cluster.stop().await;
         Ok(queens)
     }
 }

@@ -12,7 +12,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::range::Range;
-use crate::farm::Target;
+use crate::cluster::Target;
 use percentiles::Percentiles;
 use stages::Stages;
 pub(crate) use trial::round_trip;

@@ -8,10 +8,10 @@
 
 mod apply;
 mod backlog;
+mod cluster;
 mod core;
 mod cpu;
 mod failover;
-mod farm;
 mod fault;
 mod fleet;
 mod idle;
@@ -34,8 +34,8 @@ use clap::{Args, Subcommand};
 
 use self::core::Core;
 use apply::Apply;
+use cluster::Target;
 use failover::Failover;
-use farm::Target;
 use idle::Idle;
 use latency::Latency;
 use scale::Scale;

@@ -13,7 +13,7 @@ use tokio::time::{MissedTickBehavior, interval};
 const STEPS: u32 = 20;
 
 /// The most submissions in flight. When they pile up, as during an election, the load waits.
-const UNDER_WAY: usize = 256;
+const MAX_IN_FLIGHT: usize = 256;
 
 /// A background load that runs until it is dropped.
 pub(super) struct Load(JoinHandle<()>);
@@ -27,7 +27,7 @@ impl Load {
 
     /// Starts a load of `graphs_per_second` graphs per second. `nodes` builds each from its sequence number.
     pub(super) fn of(client: Client, graphs_per_second: u32, nodes: impl Fn(u64) -> Value + Send + 'static) -> Self {
-        Self(tokio::spawn(keep_up(client, graphs_per_second, nodes)))
+        Self(tokio::spawn(submit_at_rate(client, graphs_per_second, nodes)))
     }
 }
 
@@ -37,13 +37,13 @@ impl Drop for Load {
     }
 }
 
-async fn keep_up(client: Client, graphs_per_second: u32, nodes: impl Fn(u64) -> Value) {
-    let under_way = Arc::new(Semaphore::new(UNDER_WAY));
+async fn submit_at_rate(client: Client, graphs_per_second: u32, nodes: impl Fn(u64) -> Value) {
+    let in_flight = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
     let mut step = interval(Duration::from_secs(1) / graphs_per_second);
     step.set_missed_tick_behavior(MissedTickBehavior::Burst);
     for number in 0_u64.. {
         step.tick().await;
-        let Ok(permit) = under_way.clone().acquire_owned().await else { return };
+        let Ok(permit) = in_flight.clone().acquire_owned().await else { return };
         let client = client.clone();
         let graph = json!({"id": format!("load-{number}"), "nodes": nodes(number)});
         tokio::spawn(async move {

@@ -19,11 +19,11 @@ const PIECE_BYTES: usize = 64 << 10;
 const MAX_DELAYED_PIECES: usize = 256;
 
 /// The most bytes that are read to find the sender in a hello message.
-const MOST_OF_GREETING: usize = 4 << 10;
+const MAX_HELLO_BYTES: usize = 4 << 10;
 
 /// The bytes of a hello before the cluster name: the frame's length and checksum, the payload's kind and version, the
 /// magic number, and the protocol version, which fits in one byte.
-const BEFORE_NAME: usize = 8 + 3 + 8 + 1;
+const NAME_OFFSET: usize = 8 + 3 + 8 + 1;
 
 /// The relays of a cluster. Dropping it ends all connections through them.
 pub(super) struct Relays {
@@ -62,13 +62,13 @@ async fn relay(
         while connections.try_join_next().is_some() {}
         let (listens, isolated) = (listens.clone(), isolated.clone());
         connections.spawn(async move {
-            let _ = carry(stream, member, &listens, delay, isolated).await; // any error closes both sides
+            let _ = forward(stream, member, &listens, delay, isolated).await; // any error closes both sides
         });
     }
 }
 
 /// Forwards a connection until either side closes it.
-async fn carry(
+async fn forward(
     mut from: TcpStream,
     to: u64,
     listens: &str,
@@ -78,7 +78,7 @@ async fn carry(
     from.set_nodelay(true)?;
     let mut greeting = Vec::new();
     let sender = loop {
-        if from.read_buf(&mut greeting).await? == 0 || greeting.len() > MOST_OF_GREETING {
+        if from.read_buf(&mut greeting).await? == 0 || greeting.len() > MAX_HELLO_BYTES {
             return Ok(());
         }
         if let Some(sender) = sender(&greeting) {
@@ -136,8 +136,8 @@ impl Gate {
     /// Waits until traffic may pass. Never returns if the relays are dropped first.
     async fn open(&mut self) {
         let between = self.between;
-        let hear_each_other = |isolated: &Option<u64>| isolated.is_none_or(|member| !between.contains(&member));
-        let is_over = self.isolated.wait_for(hear_each_other).await.is_err();
+        let are_connected = |isolated: &Option<u64>| isolated.is_none_or(|member| !between.contains(&member));
+        let is_over = self.isolated.wait_for(are_connected).await.is_err();
         if is_over {
             std::future::pending::<()>().await;
         }
@@ -146,8 +146,8 @@ impl Gate {
 
 /// The sender's member id in a hello, once it has arrived. In clusters this small, it is one byte.
 fn sender(greeting: &[u8]) -> Option<u64> {
-    let name_length = usize::from(*greeting.get(BEFORE_NAME)?);
-    greeting.get(BEFORE_NAME + 1 + name_length).map(|member| u64::from(*member))
+    let name_length = usize::from(*greeting.get(NAME_OFFSET)?);
+    greeting.get(NAME_OFFSET + 1 + name_length).map(|member| u64::from(*member))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::time::{Instant, interval, sleep, timeout};
 
 use super::backlog;
-use super::farm::{Farm, Shape, Target};
+use super::cluster::{Cluster, Shape, Target};
 use super::load::Load;
 use super::range::Range;
 use super::usage::{metrics, resident_kib, value};
@@ -26,13 +26,13 @@ const RATE: u32 = 2_000;
 /// The graphs that fill the log: their node count, the argument bytes per node, and the interval between them.
 const FILLING_NODES: u32 = 4;
 const FILLING_BYTES: usize = 60_000;
-const FILL_EVERY: Duration = Duration::from_millis(20);
+const FILL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The time limit for the snapshots, and for each restart.
-const DONE_WITHIN: Duration = Duration::from_mins(5);
+const COMPLETION_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The interval between readiness polls of a restarted queen.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Measure the cost of many open nodes
 ///
@@ -69,25 +69,27 @@ impl Scale {
 
     async fn measure(&self, target: &Target, console: &Console) -> anyhow::Result<Report> {
         let shape = Shape { queens: 3, foragers: 3, slots: 32, log: Some(logging::LOG), ..Shape::default() };
-        let mut farm = Farm::start(shape, &[], target).await?;
-        let first = farm.whole().await?;
-        backlog::submit(&farm.client, self.open, console).await?;
-        let counted = of_each(&farm, "antfarm_state_bytes").await?;
-        let resident = farm.queen_pids().into_iter().map(|pid| Ok(f64::from(resident_kib(pid)?) * 1_024.0));
+        let mut cluster = Cluster::start(shape, &[], target).await?;
+        let first = cluster.healthy().await?;
+        backlog::submit(&cluster.client, self.open, console).await?;
+        let counted = of_each(&cluster, "antfarm_state_bytes").await?;
+        let resident = cluster.queen_pids().into_iter().map(|pid| Ok(f64::from(resident_kib(pid)?) * 1_024.0));
         let resident = resident.collect::<anyhow::Result<_>>()?;
 
         console.progress("filling the log until every queen has written a snapshot");
-        timeout(DONE_WITHIN, cause_snapshots(&farm)).await.context("a queen wrote no snapshot")??;
-        let longest = of_each(&farm, "antfarm_apply_longest_seconds").await?;
-        let elections = farm.whole().await?.term - first.term;
+        timeout(COMPLETION_TIMEOUT, cause_snapshots(&cluster)).await.context("a queen wrote no snapshot")??;
+        let longest = of_each(&cluster, "antfarm_apply_longest_seconds").await?;
+        let elections = cluster.healthy().await?.term - first.term;
 
         let mut restarts = Vec::new();
         for queen in 1..=u64::from(shape.queens) {
             console.progress(&format!("killing and restarting queen {queen}"));
-            let took = timeout(DONE_WITHIN, restart(&mut farm, queen)).await.context("a queen did not restart")??;
+            let took = timeout(COMPLETION_TIMEOUT, restart(&mut cluster, queen))
+                .await
+                .context("a queen did not restart")??;
             restarts.push(took.as_secs_f64());
         }
-        farm.stop().await;
+        cluster.stop().await;
         let per_node = |bytes: Vec<f64>| Range::of(bytes.iter().map(|bytes| bytes / f64::from(self.open)));
         Ok(Report {
             open: self.open,
@@ -122,9 +124,9 @@ impl Report {
 }
 
 /// The value of a metric on each queen.
-async fn of_each(farm: &Farm, metric: &str) -> anyhow::Result<Vec<f64>> {
+async fn of_each(cluster: &Cluster, metric: &str) -> anyhow::Result<Vec<f64>> {
     let mut values = Vec::new();
-    for client in farm.each() {
+    for client in cluster.each() {
         values.push(value(&metrics(client).await?, metric)?);
     }
     Ok(values)
@@ -132,32 +134,32 @@ async fn of_each(farm: &Farm, metric: &str) -> anyhow::Result<Vec<f64>> {
 
 /// Grows the log, but not the state, until every queen has written two more snapshots. The first may have started
 /// earlier.
-async fn cause_snapshots(farm: &Farm) -> anyhow::Result<()> {
-    let written = || of_each(farm, "antfarm_snapshot_seconds_count");
+async fn cause_snapshots(cluster: &Cluster) -> anyhow::Result<()> {
+    let written = || of_each(cluster, "antfarm_snapshot_seconds_count");
     let before = written().await?;
-    let _load = Load::start(farm.client.clone(), RATE);
+    let _load = Load::start(cluster.client.clone(), RATE);
     let node = |number| (format!("n{number}"), json!({"tool": "noop", "args": "x".repeat(FILLING_BYTES)}));
     let nodes: serde_json::Map<_, _> = (0..FILLING_NODES).map(node).collect();
-    let (mut step, mut number) = (interval(FILL_EVERY), 0);
+    let (mut step, mut number) = (interval(FILL_INTERVAL), 0);
     while written().await?.iter().zip(&before).any(|(now, before)| now - before < 2.0) {
         step.tick().await;
         number += 1;
         let graph = json!({"id": format!("filling-{number}"), "nodes": nodes});
-        let submitted = farm.client.submit(graph.to_string(), "application/json").await?;
-        let ended = farm.client.watch_submitted(submitted).ended().await?;
-        farm.client.delete_graph(&ended.id).await?;
+        let submitted = cluster.client.submit(graph.to_string(), "application/json").await?;
+        let ended = cluster.client.watch_submitted(submitted).ended().await?;
+        cluster.client.delete_graph(&ended.id).await?;
     }
     Ok(())
 }
 
 /// Kills a queen, and returns the time until its replacement process is ready.
-async fn restart(farm: &mut Farm, queen: u64) -> anyhow::Result<Duration> {
-    farm.whole().await?;
-    let (client, began) = (farm.client_of(queen)?, Instant::now());
-    farm.signal(queen, Signal::KILL)?;
-    farm.restart(queen).await?;
+async fn restart(cluster: &mut Cluster, queen: u64) -> anyhow::Result<Duration> {
+    cluster.healthy().await?;
+    let (client, began) = (cluster.client_of(queen)?, Instant::now());
+    cluster.signal(queen, Signal::KILL)?;
+    cluster.restart(queen).await?;
     while client.ask(&Ask::read("/readyz")).await.is_err() {
-        sleep(LOOK_AGAIN).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(began.elapsed())
 }

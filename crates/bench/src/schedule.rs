@@ -11,13 +11,13 @@ use antfarm_cli_support::runtime;
 use antfarm_forager::MAX_SLOTS;
 use clap::Args;
 
-use crate::farm::Target;
+use crate::cluster::Target;
 use report::Report;
 use trial::Trial;
 pub(crate) use work::{PROGRAM, Pattern};
 
 /// The largest prefetch, as a multiple of a forager's slots. More would measure buffering instead of dispatch.
-const MOST_PREFETCH: u32 = 2;
+const MAX_PREFETCH_FACTOR: u32 = 2;
 
 /// Measure throughput in nodes per second
 ///
@@ -58,9 +58,9 @@ pub(crate) struct Schedule {
 
 impl Schedule {
     pub(crate) fn run(&self, target: &Target, console: &Console) -> anyhow::Result<Exit> {
-        if let Some(prefetch) = self.prefetch.filter(|prefetch| *prefetch > MOST_PREFETCH * self.slots) {
+        if let Some(prefetch) = self.prefetch.filter(|prefetch| *prefetch > MAX_PREFETCH_FACTOR * self.slots) {
             return Err(Stop::usage(format!(
-                "--prefetch {prefetch} with --slots {}: it must be at most {MOST_PREFETCH} times the slots",
+                "--prefetch {prefetch} with --slots {}: it must be at most {MAX_PREFETCH_FACTOR} times the slots",
                 self.slots
             )));
         }

@@ -18,8 +18,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::failover::{RECOVERS_WITHIN, registered_again};
-use crate::farm::{Farm, Shape, Target};
+use crate::cluster::{Cluster, Shape, Target};
+use crate::failover::{RECOVERY_TIMEOUT, registered_again};
 use crate::fault::Mode;
 use crate::latency::round_trip;
 use crate::load::Load;
@@ -80,43 +80,45 @@ impl Soak {
         let slots = antfarm_forager::DEFAULT_SLOTS;
         let shape = Shape { queens: 3, foragers: 3, slots, retention: Some(RETENTION), ..Shape::default() };
         let tools = Pattern::Guarded.tools()?;
-        let mut farm = Farm::start(shape, &tools, target).await?;
-        let first = farm.whole().await?;
+        let mut cluster = Cluster::start(shape, &tools, target).await?;
+        let first = cluster.healthy().await?;
         for tool in &tools {
-            farm.client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
+            cluster.client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
         }
-        let load = Load::of(farm.client.clone(), GRAPHS_PER_SECOND, mixed_work);
+        let load = Load::of(cluster.client.clone(), GRAPHS_PER_SECOND, mixed_work);
         let mut rounds = Vec::new();
         for (number, fault) in (1..=self.rounds).zip(FAULTS.into_iter().cycle()) {
             console.progress(&format!("round {number} of {}", self.rounds));
-            rounds.push(self.round(&farm, number).await?);
-            let before = farm.whole().await?;
-            fault.strike(&farm, before.leader).await?;
-            timeout(RECOVERS_WITHIN, farm.sightings.above(before.term)).await.context("no new leader assigned work")?;
-            fault.mend(&mut farm, before.leader).await?;
-            farm.whole().await?;
+            rounds.push(self.round(&cluster, number).await?);
+            let before = cluster.healthy().await?;
+            fault.inject(&cluster, before.leader).await?;
+            timeout(RECOVERY_TIMEOUT, cluster.sightings.above(before.term))
+                .await
+                .context("no new leader assigned work")?;
+            fault.heal(&mut cluster, before.leader).await?;
+            cluster.healthy().await?;
         }
         drop(load);
-        let last = farm.whole().await?;
+        let last = cluster.healthy().await?;
         ensure!(registered_again(&first.foragers, &last.foragers) == 0, "a forager was wrongly declared lost");
-        farm.stop().await;
+        cluster.stop().await;
         Ok(Report { rounds, terms: last.term - first.term })
     }
 
-    async fn round(&self, farm: &Farm, number: u32) -> anyhow::Result<Round> {
+    async fn round(&self, cluster: &Cluster, number: u32) -> anyhow::Result<Round> {
         let (end, mut trips) = (Instant::now() + Duration::from_secs(self.seconds.into()), Vec::new());
         while Instant::now() < end {
-            trips.push(round_trip(&farm.client, &format!("probe-{number}-{}", trips.len())).await?);
+            trips.push(round_trip(&cluster.client, &format!("probe-{number}-{}", trips.len())).await?);
             sleep(PROBE_INTERVAL).await;
         }
         let largest =
             |pids: Vec<i32>| pids.into_iter().try_fold(0, |most, pid| anyhow::Ok(resident_kib(pid)?.max(most)));
-        let all = farm.queen_pids().into_iter().chain(farm.forager_pids());
+        let all = cluster.queen_pids().into_iter().chain(cluster.forager_pids());
         let descriptors = all.filter_map(|pid| Some(fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count())).max();
         Ok(Round {
-            queen_kib: largest(farm.queen_pids())?,
-            forager_kib: largest(farm.forager_pids())?,
-            disk_kib: disk_bytes(farm.directory()) >> 10,
+            queen_kib: largest(cluster.queen_pids())?,
+            forager_kib: largest(cluster.forager_pids())?,
+            disk_kib: disk_bytes(cluster.directory()) >> 10,
             descriptors: descriptors.context("cannot count descriptors")?,
             latency: Spread::of(&trips).context("no probe was submitted")?,
         })

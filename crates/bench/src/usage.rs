@@ -6,8 +6,8 @@ use std::time::Duration;
 use antfarm_client::{Ask, Client};
 use anyhow::Context;
 
+use super::cluster::Cluster;
 use super::cpu::CpuTimes;
-use super::farm::Farm;
 
 /// Resource use since the processes started, or between two samples.
 #[derive(Debug, Clone, Copy)]
@@ -24,14 +24,14 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    pub(super) async fn now(farm: &Farm) -> anyhow::Result<Self> {
+    pub(super) async fn now(cluster: &Cluster) -> anyhow::Result<Self> {
         let times = CpuTimes::now()?;
         let of = |pids: Vec<i32>| pids.into_iter().map(|pid| times.of(pid)).sum::<Duration>();
-        let (queens, foragers) = (of(farm.queen_pids()), of(farm.forager_pids()));
+        let (queens, foragers) = (of(cluster.queen_pids()), of(cluster.forager_pids()));
         // The daemons are children of this process, so subtract their time.
         let client = times.of(std::process::id().cast_signed()).saturating_sub(queens + foragers);
         let (mut fsyncs, mut fsynced_bytes) = (0.0, 0.0);
-        for client in farm.each() {
+        for client in cluster.each() {
             let page = metrics(client).await?;
             fsyncs += value(&page, "antfarm_fsync_seconds_count")?;
             fsynced_bytes += value(&page, "antfarm_fsync_bytes_total")?;

@@ -13,19 +13,19 @@ use crate::exit::{Exit, Stop};
 use crate::runtime;
 
 /// How long to wait for a first response before printing a notice.
-const SILENCE: Duration = Duration::from_secs(1);
+const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs a command that needs a cluster.
 pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
     runtime::block_on(async {
         let client = client(global, &global.server)?;
         let mut end = pin!(command(client.clone()));
-        if let Ok(end) = timeout(SILENCE, &mut end).await {
+        if let Ok(end) = timeout(NOTICE_DELAY, &mut end).await {
             return end.map_err(|error| no_cluster(error, &client));
         }
         if !client.has_answered() {
             let text = format!("no response yet from {}; retrying for {}", queens(&client), global.timeout);
-            Console::new(global.json, global.quiet).say(&text);
+            Console::new(global.json, global.quiet).info(&text);
         }
         end.await.map_err(|error| no_cluster(error, &client))
     })

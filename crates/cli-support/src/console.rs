@@ -13,10 +13,10 @@ use serde::Serialize;
 use crate::escape;
 
 /// The minimum interval between progress updates on a terminal.
-const OVERWRITTEN_EVERY: Duration = Duration::from_millis(100);
+const TERMINAL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The minimum interval between progress lines elsewhere.
-const PLAIN_EVERY: Duration = Duration::from_secs(2);
+const PLAIN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A command's output streams. Clones share their state.
 #[derive(Clone)]
@@ -87,8 +87,8 @@ impl Console {
 
     fn write(&self, text: &str) -> anyhow::Result<()> {
         let progress = self.lock_progress();
-        let stands = self.0.is_terminal && !progress.is_empty();
-        if stands {
+        let is_visible = self.0.is_terminal && !progress.is_empty();
+        if is_visible {
             let _ = write!(io::stderr().lock(), "\r\x1b[K"); // both streams may be the same terminal
         }
         let mut out = io::stdout().lock();
@@ -97,28 +97,28 @@ impl Console {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.0.is_closed.store(true, Ordering::Relaxed),
             Err(error) => return Err(error).context("cannot write to standard output"),
         }
-        if stands {
+        if is_visible {
             let _ = write!(io::stderr().lock(), "{progress}");
         }
         Ok(())
     }
 
     /// Prints a status message to standard error, unless `--quiet` is set.
-    pub fn say(&self, text: &str) {
+    pub fn info(&self, text: &str) {
         if !self.0.quiet {
-            self.tell(text);
+            self.notice(text);
         }
     }
 
     /// Prints suggested next steps, unless `--json` or `--quiet` is set.
     pub fn hint(&self, lines: &str) {
         if !lines.is_empty() && !self.0.json {
-            self.say(lines.trim_end());
+            self.info(lines.trim_end());
         }
     }
 
     /// Prints a message to standard error, even with `--quiet`.
-    pub fn tell(&self, text: &str) {
+    pub fn notice(&self, text: &str) {
         let text = escape::text(text);
         let mut progress = self.lock_progress();
         let mut err = io::stderr().lock();
@@ -136,7 +136,7 @@ impl Console {
 
     /// The minimum interval between progress updates.
     pub fn progress_every(&self) -> Duration {
-        if self.0.is_terminal { OVERWRITTEN_EVERY } else { PLAIN_EVERY }
+        if self.0.is_terminal { TERMINAL_INTERVAL } else { PLAIN_INTERVAL }
     }
 
     /// Shows progress: in place on a terminal, and otherwise as a new line.

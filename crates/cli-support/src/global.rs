@@ -8,30 +8,30 @@ use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
 /// The help heading for these options.
-const EVERYWHERE: &str = "Global options";
+const HEADING: &str = "Global options";
 
 /// What every command that talks to a cluster needs to know.
 #[derive(Debug, Clone, Args)]
 pub struct Global {
     /// Queen addresses; one is enough, and more give redundancy
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
+    #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
     #[arg(default_value = "http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103")]
     pub server: Vec<String>,
     /// CA certificates (PEM) for https addresses [default: the system's]
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_CA", value_name = "FILE")]
+    #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_CA", value_name = "FILE")]
     #[arg(value_parser = OsStringValueParser::new().try_map(ca_file))]
     pub ca: Option<PathBuf>,
     /// API token; prefer the variable, because other users can read a command line
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "ANTFARM_TOKEN", hide_env_values = true)]
+    #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_TOKEN", hide_env_values = true)]
     pub token: Option<TokenSecret>,
     /// Write results as JSON: one document, or one per line for streams
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
+    #[arg(long, global = true, help_heading = HEADING)]
     pub json: bool,
     /// Do not print progress
-    #[arg(long, short, global = true, help_heading = EVERYWHERE)]
+    #[arg(long, short, global = true, help_heading = HEADING)]
     pub quiet: bool,
     /// Give up if no leader responds within this time
-    #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "TIME", default_value = "10s")]
+    #[arg(long, global = true, help_heading = HEADING, value_name = "TIME", default_value = "10s")]
     pub timeout: Span,
 }
 

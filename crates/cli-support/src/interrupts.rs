@@ -16,7 +16,7 @@ pub async fn unless_interrupted<T>(console: &Console, words: &str, wait: impl Fu
         end = wait => end,
         Ok(()) = tokio::signal::ctrl_c() => {
             console.end_progress();
-            console.tell(words);
+            console.notice(words);
             std::process::exit(INTERRUPTED)
         }
     }

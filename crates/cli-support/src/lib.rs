@@ -1,6 +1,7 @@
 //! Code shared by the `antfarm` binary and its `bench` and `drill` subcommands. It is internal to them and has no stable API.
 
 pub mod cluster_dir;
+mod compat;
 pub mod connection;
 pub mod console;
 pub mod escape;

@@ -96,7 +96,7 @@ impl ConfigText {
         if self.overrides.is_empty() {
             return Ok(self.text.clone());
         }
-        let mut table: Table = self.text.parse().map_err(|why: toml::de::Error| self.faulty(&why))?;
+        let mut table: Table = self.text.parse().map_err(|why: toml::de::Error| self.invalid_error(&why))?;
         for (key, value) in &self.overrides {
             set(&mut table, key, value).map_err(|why| Stop::usage(format!("--set {key}={value}: {why}")))?;
         }
@@ -112,20 +112,23 @@ impl ConfigText {
 
     /// Reads a queen's configuration, and checks its TLS files.
     pub(crate) fn queen(&self) -> anyhow::Result<(QueenConfig, QueenOptions)> {
-        let (mut config, mut options) = QueenConfig::parse_with_options(&self.text, &self.overrides)
-            .map_err(|why| self.faulty(&InvalidConfig(why.0.iter().map(|error| self.locate(error)).collect())))?;
+        let (mut config, mut options) =
+            QueenConfig::parse_with_options(&self.text, &self.overrides).map_err(|why| {
+                self.invalid_error(&InvalidConfig(why.0.iter().map(|error| self.locate(error)).collect()))
+            })?;
         // Unlike the other paths, a queen's `data_dir` is relative to the working directory.
-        home::expand("data_dir", &mut config.data_dir, Path::new("")).map_err(|why| self.faulty(&self.locate(&why)))?;
+        home::expand("data_dir", &mut config.data_dir, Path::new(""))
+            .map_err(|why| self.invalid_error(&self.locate(&why)))?;
         let files =
             [("tls.ca", &mut options.tls_ca), ("tls.cert", &mut options.tls_cert), ("tls.key", &mut options.tls_key)];
         for (key, path) in files.into_iter().filter_map(|(key, path)| Some((key, path.as_mut()?))) {
-            home::expand(key, path, &self.directory()).map_err(|why| self.faulty(&self.locate(&why)))?;
+            home::expand(key, path, &self.directory()).map_err(|why| self.invalid_error(&self.locate(&why)))?;
         }
         let options = options.resolved_in(&self.directory());
         if let Some(files) = options.tls_files() {
             files
                 .check(Some(config.cluster_id.as_str()), &Identity::Queen(config.id.0))
-                .map_err(|why| self.faulty(&why))?;
+                .map_err(|why| self.invalid_error(&why))?;
         }
         Ok((config, options))
     }
@@ -135,32 +138,33 @@ impl ConfigText {
         let text = self.overridden()?;
         let misplaced: Vec<_> = ForagerConfig::misplaced_keys(&text).iter().map(|error| self.locate(error)).collect();
         if !misplaced.is_empty() {
-            return Err(self.faulty(&ConfigError::Toml(misplaced.join("\n"))));
+            return Err(self.invalid_error(&ConfigError::Toml(misplaced.join("\n"))));
         }
         let (mut config, mut options) =
             ForagerConfig::parse_with_options(&text).map_err(|why| self.invalid_forager(why))?;
-        expand_home(&mut config, &mut options, &self.directory()).map_err(|why| self.faulty(&self.locate(&why)))?;
+        expand_home(&mut config, &mut options, &self.directory())
+            .map_err(|why| self.invalid_error(&self.locate(&why)))?;
         let (config, options) = (config.resolved_in(&self.directory()), options.resolved_in(&self.directory()));
         config.check_with_options(&options).map_err(|why| self.invalid_forager(why))?;
         if let Some(files) = options.tls_files() {
             let (cluster, identity) =
                 (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));
-            files.check(cluster, &identity).map_err(|why| self.faulty(&why))?;
+            files.check(cluster, &identity).map_err(|why| self.invalid_error(&why))?;
         }
         Ok((config, options))
     }
 
     fn invalid_forager(&self, error: ConfigError) -> anyhow::Error {
-        let ConfigError::Toml(mut why) = error else { return self.faulty(&self.locate(&error.to_string())) };
+        let ConfigError::Toml(mut why) = error else { return self.invalid_error(&self.locate(&error.to_string())) };
         // With overrides, the parser's lines are those of a rewritten text. The error is in the file or in an override.
-        if !self.overrides.is_empty() && why.contains(toml_lines::LOCATED) {
+        if !self.overrides.is_empty() && why.contains(toml_lines::LOCATED_PREFIX) {
             let message = why.trim_end().lines().last().unwrap_or_default();
             why = match ForagerConfig::parse_with_options(&self.text) {
                 Err(ConfigError::Toml(in_file)) if in_file.contains(message) => in_file,
                 Ok(_) | Err(_) => format!("--set: {message}"),
             };
         }
-        self.faulty(&ConfigError::Toml(self.locate(&why)))
+        self.invalid_error(&ConfigError::Toml(self.locate(&why)))
     }
 
     /// Adds the line of the key that an error or warning names.
@@ -169,7 +173,7 @@ impl ConfigText {
     }
 
     /// The error for an invalid configuration.
-    pub(crate) fn faulty(&self, why: &dyn std::fmt::Display) -> anyhow::Error {
+    pub(crate) fn invalid_error(&self, why: &dyn std::fmt::Display) -> anyhow::Error {
         Stop::usage(format!("{}: {why}", self.name))
     }
 }

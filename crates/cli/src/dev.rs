@@ -5,7 +5,7 @@
 //!                └── antfarm forager run × 3   however `dev` exits, the pipe closes and the child exits too
 //! ```
 
-mod announcement;
+mod banner;
 mod exec;
 mod leader;
 mod scheduling;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
-use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
+use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::SHELL_TOOL;
 use anyhow::Context;
@@ -33,7 +33,7 @@ use crate::input::run_args::RunArgs;
 use crate::input::tools_file::{self, Tool};
 use crate::interrupts::Interrupts;
 
-use announcement::Cluster;
+use banner::Cluster;
 use scheduling::{SchedulingArgs, check_requires};
 
 /// Run a local cluster for development
@@ -98,7 +98,7 @@ impl Dev {
         // Read the files first, so that their errors are reported without waiting for a cluster.
         let tools = self.tools.as_deref().map(tools_file::read).transpose()?.unwrap_or_default();
         if let Some(file) = &self.tools {
-            programs::can_be_run(&file.display().to_string(), &tools)?;
+            programs::is_runnable(&file.display().to_string(), &tools)?;
         }
         if self.exec.is_empty() && self.run.is_set() {
             return Err(Stop::usage("--param and --unique require --exec"));
@@ -156,7 +156,7 @@ impl Dev {
     ) -> anyhow::Result<Exit> {
         let env = Env::new(SystemEnvironment::current());
         let interrupts = Interrupts::listen()?;
-        let around = Surroundings {
+        let supervision = Supervision {
             pids: Pids::default(),
             console: console.clone(),
             quiet: false,
@@ -169,13 +169,13 @@ impl Dev {
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }
-        let queens = Group::start(queen_specs.clone(), !self.no_restart, &around)?;
-        let foragers = Group::start(forager_specs.clone(), !self.no_restart, &around)?;
-        let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &around.pids };
+        let queens = Group::start(queen_specs.clone(), !self.no_restart, &supervision)?;
+        let foragers = Group::start(forager_specs.clone(), !self.no_restart, &supervision)?;
+        let cluster = Cluster { layout, queens: &queen_specs, foragers: &forager_specs, pids: &supervision.pids };
         cluster.announce(console, self.exec.is_empty())?;
-        console.say("Ctrl-C stops the cluster");
+        console.info("Ctrl-C stops the cluster");
         let client = layout.client(global)?;
-        let leaders = tokio::spawn(leader::announce(client.clone(), around.clone()));
+        let leaders = tokio::spawn(leader::announce(client.clone(), supervision.clone()));
         let work = async {
             exec::apply_tools(&client, tools, &queen_specs, console).await?;
             if submissions.is_empty() {
@@ -185,18 +185,18 @@ impl Dev {
                 exec::run(&client, submissions, console).await
             }
         };
-        let fate = tokio::select! {
-            fate = work => fate,
+        let exit = tokio::select! {
+            exit = work => exit,
             () = interrupts.reach(1) => {
                 console.end_progress();
-                console.say("stopping; press Ctrl-C again to stop immediately");
+                console.info("stopping; press Ctrl-C again to stop immediately");
                 Ok(if self.exec.is_empty() { Exit::Done } else { Exit::Failed })
             }
         };
         leaders.abort();
         foragers.stop().await;
         queens.stop().await;
-        fate
+        exit
     }
 }
 

@@ -10,7 +10,7 @@
 //!
 //! - A fence is admitted only under the lock of its key, and only if the record has no higher one.
 //! - [`Fences::enter`] makes the record durable before it admits a fence, so no crash or power cut loses one.
-//! - The lock belongs to the open file, which a command inherits ([`KeyLock::hand_down`]). It lasts exactly until the
+//! - The lock belongs to the open file, which a command inherits ([`KeyLock::keep_across_exec`]). It lasts exactly until the
 //!   last process closes the file, and no other fence for that key is admitted meanwhile.
 //! - An invalid record is an error. It is never treated as a missing one.
 
@@ -41,7 +41,7 @@ pub(crate) enum FenceError {
     #[error(
         "{} is not a fence directory: it has no file {}. Nothing was admitted. If a disk belongs there, mount it; to \
          create a new one, run: antfarm fence --init --dir {}",
-        folder.display(), folder::MARK, folder.display()
+        folder.display(), folder::MARKER, folder.display()
     )]
     NoFences {
         /// The folder.

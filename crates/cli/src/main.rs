@@ -48,7 +48,7 @@ fn main() -> ExitCode {
         }
         Err(error) => {
             console.end_progress();
-            console.tell(&format!("antfarm: {}", exit::describe(&error)));
+            console.notice(&format!("antfarm: {}", exit::describe(&error)));
             Exit::of(&error).into()
         }
     }

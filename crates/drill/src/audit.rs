@@ -18,7 +18,7 @@ use crate::wait::{self, now};
 const CONCURRENCY: usize = 8;
 
 /// Which attempts may rightly be reissued, because their lease ended.
-pub(crate) enum Excuse {
+pub(crate) enum AllowedReissues {
     None,
     Forager(String),
     /// After an outage that was long enough for any lease to end.
@@ -29,15 +29,15 @@ pub(crate) enum Excuse {
 pub(crate) async fn audit(
     session: &Session<'_>,
     trial: &str,
-    excuse: &Excuse,
+    excuse: &AllowedReissues,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
     let writes = (0..outcome.writes.len()).map(|number| write_id(trial, number));
-    let fates = stream::iter(writes.chain([hold_id(trial)])).map(async |id| {
+    let states = stream::iter(writes.chain([hold_id(trial)])).map(async |id| {
         let state = final_state(&session.queens.client, &id, session).await?;
         anyhow::Ok((id, state))
     });
-    let fates = fates.buffered(CONCURRENCY).try_collect::<Vec<_>>().await;
+    let states = states.buffered(CONCURRENCY).try_collect::<Vec<_>>().await;
     outcome.sightings = session.canaries.sightings.since(outcome.time.start);
     check_epochs(outcome);
     // Once the drill has expired, the leader cancels and removes its graphs, which would look like lost writes.
@@ -46,7 +46,7 @@ pub(crate) async fn audit(
     ledger.restarts().iter().for_each(|restart| check_restart(restart, excuse, outcome));
     let started: BTreeSet<&str> = ledger.starts().map(|start| start.graph.as_str()).collect();
     let may_be_retired = session.queens.setting("retention.finished")? < now().saturating_sub(outcome.time.start);
-    for (id, state) in fates? {
+    for (id, state) in states? {
         let (kind, problem) = match (state, started.contains(id.as_str())) {
             (Some(GraphState::Succeeded), true) => continue,
             (None, true) if may_be_retired => continue,
@@ -88,12 +88,12 @@ fn check_epochs(outcome: &mut Outcome) {
     }
 }
 
-fn check_restart(restart: &Restart, excuse: &Excuse, outcome: &mut Outcome) {
+fn check_restart(restart: &Restart, excuse: &AllowedReissues, outcome: &mut Outcome) {
     let Restart { instance, previous_forager, fences: (previous, fence), overlaps } = restart;
     let is_excused = match excuse {
-        Excuse::None => false,
-        Excuse::Forager(name) => name == previous_forager,
-        Excuse::All => true,
+        AllowedReissues::None => false,
+        AllowedReissues::Forager(name) => name == previous_forager,
+        AllowedReissues::All => true,
     };
     let problem = if *overlaps {
         "while its previous attempt was still running"
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn only_a_fenced_restart_after_the_lease_ended_is_a_reissue() {
-        let is_duplicate = |fences, overlaps, excuse: Excuse| {
+        let is_duplicate = |fences, overlaps, excuse: AllowedReissues| {
             let mut outcome = Outcome::new(Scenario::LoseForager, 1, Duration::ZERO);
             let restart = Restart { instance: "g/n".to_owned(), previous_forager: "a".to_owned(), fences, overlaps };
             check_restart(&restart, &excuse, &mut outcome);
@@ -126,11 +126,13 @@ mod tests {
             outcome.reissued == 0
         };
         assert!(
-            !is_duplicate((1, 2), false, Excuse::Forager("a".to_owned())) && !is_duplicate((1, 2), false, Excuse::All)
+            !is_duplicate((1, 2), false, AllowedReissues::Forager("a".to_owned()))
+                && !is_duplicate((1, 2), false, AllowedReissues::All)
         );
         assert!(
-            is_duplicate((1, 2), false, Excuse::Forager("b".to_owned())) && is_duplicate((1, 2), false, Excuse::None)
+            is_duplicate((1, 2), false, AllowedReissues::Forager("b".to_owned()))
+                && is_duplicate((1, 2), false, AllowedReissues::None)
         );
-        assert!(is_duplicate((1, 2), true, Excuse::All) && is_duplicate((2, 2), false, Excuse::All));
+        assert!(is_duplicate((1, 2), true, AllowedReissues::All) && is_duplicate((2, 2), false, AllowedReissues::All));
     }
 }

@@ -41,7 +41,7 @@ impl Survey {
             if status.applied_index < applied {
                 return Err(format!("queen {member} has not caught up"));
             }
-            complaint(status, &BTreeSet::new(), None).map_or(Ok(()), Err)?;
+            problem(status, &BTreeSet::new(), None).map_or(Ok(()), Err)?;
         }
         Ok(Healthy { queens, leader })
     }
@@ -55,13 +55,13 @@ impl Survey {
             Ok(status) if status.process != before.queens[seat].process => {
                 Some(format!("queen {} restarted", status.member))
             }
-            Ok(status) => complaint(status, &excused, Some(drill)),
+            Ok(status) => problem(status, &excused, Some(drill)),
         })
     }
 }
 
 /// An alarm or a missing forager, except alarms about `excused` members and the canaries of `drill`.
-fn complaint(status: &DrillStatus, excused: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
+fn problem(status: &DrillStatus, excused: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
     let alarm = status.alarms.iter().find(|alarm| alarm.member.is_none_or(|member| !excused.contains(&member)));
     let missing = status.missing_foragers.iter().find(|name| drill.is_none_or(|drill| !drill.owns(name)));
     let alarm = alarm.map(|alarm| format!("alarm {}: {}", alarm.name, alarm.message));

@@ -7,7 +7,7 @@ use antfarm_cli_support::console::Console;
 use antfarm_cli_support::interrupts::Interrupts;
 use antfarm_cli_support::local_cluster::child::Spec;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
-use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Surroundings};
+use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_client::Client;
 use antfarm_env::Env;
 use antfarm_model::MemberId;
@@ -41,9 +41,9 @@ impl Local {
         let layout = Layout { dir, queens: QUEENS, engine, ..Layout::default() };
         let layout = layout.on_free_ports(env)?;
         let (specs, pids) = (layout.write_queens(env)?, Pids::default());
-        let around =
-            Surroundings { pids: pids.clone(), console: console.clone(), quiet: true, interrupts: interrupts.clone() };
-        let group = Group::start(specs.clone(), true, &around)?;
+        let supervision =
+            Supervision { pids: pids.clone(), console: console.clone(), quiet: true, interrupts: interrupts.clone() };
+        let group = Group::start(specs.clone(), true, &supervision)?;
         Ok(Self { client: layout.client(global)?, specs, pids, group, _directory: directory })
     }
 

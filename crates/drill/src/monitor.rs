@@ -15,7 +15,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const MIN_SURVEY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A problem that lasts this long is a real fault.
-const REAL_AFTER: Duration = Duration::from_secs(1);
+const REAL_FAULT_AFTER: Duration = Duration::from_secs(1);
 
 pub(crate) struct Monitor {
     /// The state of each queen when the drill last stopped disturbing it.
@@ -53,7 +53,7 @@ impl Monitor {
             let (began, survey) = (now(), queens.survey_within(timeout).await);
             match survey.real_fault(&self.baseline.borrow(), &self.victims.borrow(), drill) {
                 None => since = None,
-                Some(fault) if began.saturating_sub(*since.get_or_insert(began)) >= REAL_AFTER => return fault,
+                Some(fault) if began.saturating_sub(*since.get_or_insert(began)) >= REAL_FAULT_AFTER => return fault,
                 Some(_) => {}
             }
         }

@@ -72,16 +72,16 @@ impl Plan {
             Stop::refused(format!("the cluster is not healthy: {}; see `antfarm cluster status`", error.root_cause()))
         })?;
         let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();
-        match self.drills.iter().find_map(|step| Some((step.name, obstacle(step.name, &healthy, voters)?))) {
-            Some((scenario, obstacle)) => {
-                Err(Stop::refused(format!("cannot run {scenario}: {obstacle}. Nothing was changed")))
+        match self.drills.iter().find_map(|step| Some((step.name, unmet_requirement(step.name, &healthy, voters)?))) {
+            Some((scenario, unmet_requirement)) => {
+                Err(Stop::refused(format!("cannot run {scenario}: {unmet_requirement}. Nothing was changed")))
             }
             None => Ok(healthy),
         }
     }
 }
 
-fn obstacle(scenario: Scenario, healthy: &Healthy, voters: usize) -> Option<String> {
+fn unmet_requirement(scenario: Scenario, healthy: &Healthy, voters: usize) -> Option<String> {
     if voters < scenario.min_voters() {
         return Some(format!(
             "it needs {} voting queens, and the cluster has {voters}; name only drills that `antfarm drill list` allows for it",

@@ -41,8 +41,9 @@ impl Queens {
         }
         let urls: Vec<String> =
             cluster.cluster.members.iter().map(|member| format!("{}{}", client.scheme(), member.http)).collect();
-        let impatient = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
-        let each = urls.chunks(1).map(|url| connection::client(&impatient, url)).collect::<anyhow::Result<_>>()?;
+        let with_short_timeout = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
+        let each =
+            urls.chunks(1).map(|url| connection::client(&with_short_timeout, url)).collect::<anyhow::Result<_>>()?;
         Ok(Self { client: connection::client(global, &urls)?, cluster, global: global.clone(), each })
     }
 

@@ -103,11 +103,11 @@ impl RunArgs {
         let text = plan.describe(cluster);
         if self.dry_run {
             console.result(&json!({"dry_run": true, "drills": plan.drills}), || text)?;
-            console.say("dry run: the plan can run; nothing was changed or written");
+            console.info("dry run: the plan can run; nothing was changed or written");
         } else if self.yes || self.local {
-            console.say(&text);
+            console.info(&text);
         } else {
-            console.tell(&text);
+            console.notice(&text);
         }
         Ok(self.dry_run)
     }
@@ -161,7 +161,7 @@ impl RunArgs {
         if let Some(path) = &self.report {
             std::fs::write(path, report.page().to_string())
                 .with_context(|| format!("cannot write {}", path.display()))?;
-            console.say(&format!("report written to {}", path.display()));
+            console.info(&format!("report written to {}", path.display()));
         }
         Ok(if report.passed { Exit::Done } else { Exit::Failed })
     }
@@ -184,7 +184,7 @@ fn check_writable(path: &Path) -> anyhow::Result<()> {
 }
 
 async fn confirm(console: &Console) -> anyhow::Result<()> {
-    console.tell("Clients will see writes pause during each failover. Run this plan? [y/N]");
+    console.notice("Clients will see writes pause during each failover. Run this plan? [y/N]");
     let answer = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await?;
     match answer.and_then(Result::ok).map(|line| line.trim().to_lowercase()).as_deref() {
         Some("y" | "yes") => Ok(()),

@@ -104,7 +104,7 @@ impl<'a> Session<'a> {
             };
             let (outcome, ended) = trial.run().await;
             self.console.end_progress();
-            self.console.say(&format!("{title}: {}", outcome.line()));
+            self.console.info(&format!("{title}: {}", outcome.line()));
             let is_unsafe = outcome.is_unsafe();
             outcomes.push(outcome);
             match ended {
@@ -127,7 +127,7 @@ impl<'a> Session<'a> {
         let stop = |reason: String| {
             if self.stop.borrow().is_none() {
                 self.console.end_progress();
-                self.console.tell(&format!("{reason}; healing and cleaning up, which can take several seconds"));
+                self.console.notice(&format!("{reason}; healing and cleaning up, which can take several seconds"));
                 self.stop.send_replace(Some(reason));
             }
         };

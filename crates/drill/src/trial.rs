@@ -12,7 +12,7 @@ use anyhow::{Context, anyhow, ensure};
 use serde_json::{Map, json};
 use tokio::time::{sleep, timeout};
 
-use crate::audit::{Excuse, audit};
+use crate::audit::{AllowedReissues, audit};
 use crate::canaries::FORAGERS;
 use crate::health::Healthy;
 use crate::ledger::Ledger;
@@ -44,7 +44,7 @@ pub(crate) struct Trial<'a> {
     pub(crate) before: Healthy,
     pub(crate) writer: Writer,
     pub(crate) outcome: Outcome,
-    pub(crate) excuse: Excuse,
+    pub(crate) excuse: AllowedReissues,
     title: String,
     hold: HoldFile,
 }
@@ -100,7 +100,7 @@ impl<'a> Trial<'a> {
         sleep(WRITE_PAUSE + session.env.jitter(JITTER)).await;
         let before = queens.healthy("the cluster did not become healthy", plan.recovery).await?;
         outcome.leaders.push((before.term(), before.leader_id()));
-        Ok(Self { session, name, before, writer, outcome, excuse: Excuse::None, title, hold })
+        Ok(Self { session, name, before, writer, outcome, excuse: AllowedReissues::None, title, hold })
     }
 
     /// Runs the trial. The outcome keeps its measurements even if the trial ends with an error.
@@ -126,10 +126,10 @@ impl<'a> Trial<'a> {
         drop(hold);
         // A long outage, or a stall of this host, ends the canaries' leases by design.
         let silence = outcome.longest_silence();
-        let is_outage = matches!(excuse, Excuse::None) && silence >= before.fault_duration();
+        let is_outage = matches!(excuse, AllowedReissues::None) && silence >= before.fault_duration();
         let audited = async {
             session.canaries.start()?; // a killed one must report its attempts
-            audit(session, &name, &if is_outage { Excuse::All } else { excuse }, &mut outcome).await?;
+            audit(session, &name, &if is_outage { AllowedReissues::All } else { excuse }, &mut outcome).await?;
             let lost_leases = is_outage && outcome.reissued > 0 && outcome.scenario != Scenario::Manual;
             ensure!(!lost_leases, "the canaries lost their leases while no write succeeded for {silence:.1?}");
             Ok(())

@@ -12,7 +12,7 @@ pub fn binary() -> &'static Path {
         Some(path) => Some(PathBuf::from(path)),
         None => build(),
     });
-    binary.as_deref().expect("the binary does not build; mend it, or set ANTFARM_BIN to test one that does")
+    binary.as_deref().expect("the binary does not build; fix it, or set ANTFARM_BIN to test one that does")
 }
 
 /// Builds the binary. Returns `None` if that fails; cargo has then printed the errors.
@@ -20,12 +20,12 @@ fn build() -> Option<PathBuf> {
     // Tests run as TARGET/PROFILE/deps/NAME-HASH, other programs as TARGET/PROFILE/NAME.
     let program = std::env::current_exe().expect("a process knows its program");
     let mut folders = program.ancestors().skip(1).skip_while(|folder| folder.ends_with("deps"));
-    let profile_folder = folders.next().expect("a program stands in the folder of its profile");
+    let profile_folder = folders.next().expect("an executable is in the directory of its profile");
     let profile = match profile_folder.file_name().and_then(|name| name.to_str()) {
         Some("debug") | None => "dev",
         Some(profile) => profile,
     };
-    let target = profile_folder.parent().expect("a profile stands in the target folder");
+    let target = profile_folder.parent().expect("a profile is in the target directory");
     // Naming the workspace and a test target selects the features of `cargo test`, including those of dev-dependencies,
     // so nothing is compiled twice. Release profiles abort on panic and share nothing with tests.
     let test_target: &[&str] = if profile == "dev" { &["--test", "tidy"] } else { &[] };

@@ -20,13 +20,13 @@ use serde_json::Value;
 pub use spec::ClusterSpec;
 
 /// The timeout for a cluster to become ready.
-const UP_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The timeout for finding a leader, long enough for a loaded machine.
-const LEADER_WITHIN: Duration = Duration::from_secs(20);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long to wait for a keeper's sentries to exit after the keeper is killed.
-const ENDS_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A cluster of real processes. Dropping it kills them and removes their files.
 #[derive(Debug)]
@@ -89,7 +89,7 @@ impl Drop for Forager {
         keeper_of(&self.data).into_iter().for_each(kill);
         // Resume sentries that the test paused, so that they kill their programs and exit.
         sentries_of(&self.data).into_iter().for_each(resume);
-        for _ in 0..ENDS_WITHIN.as_millis() / PAUSE.as_millis() {
+        for _ in 0..EXIT_TIMEOUT.as_millis() / PAUSE.as_millis() {
             if sentries_of(&self.data).is_empty() {
                 break;
             }
@@ -181,9 +181,9 @@ impl Cluster {
     /// Starts all processes, and waits until every queen is ready and every forager has a session with the leader.
     fn launch(&self) {
         self.daemons().for_each(Daemon::spawn);
-        wait_until("a leader with all foragers", UP_WITHIN, || {
+        wait_until("a leader with all foragers", START_TIMEOUT, || {
             for daemon in self.daemons() {
-                assert!(daemon.runs(), "{} ended by itself\n{}", daemon.name(), daemon.log());
+                assert!(daemon.runs(), "{} exited unexpectedly\n{}", daemon.name(), daemon.log());
             }
             for queen in &self.queens {
                 let answer = queen.http.get("/readyz")?;
@@ -261,10 +261,10 @@ impl Cluster {
 
     /// Waits for a leader and returns it.
     pub fn leader(&self) -> &Queen {
-        wait_until("a queen that leads", LEADER_WITHIN, || {
+        wait_until("a queen that leads", LEADER_TIMEOUT, || {
             // A deposed leader may not have noticed yet.
             let leaders = self.queens.iter().filter(|queen| queen.leads());
-            leaders.max_by_key(|queen| queen.epoch()).context("none says that it leads")
+            leaders.max_by_key(|queen| queen.epoch()).context("no queen reports that it leads")
         })
     }
 
@@ -281,9 +281,9 @@ impl Cluster {
 
     /// Waits until a queen other than `former` leads, and returns it.
     pub fn leader_other_than(&self, former: &Queen) -> &Queen {
-        wait_until(&format!("another leader than queen-{}", former.id), LEADER_WITHIN, || {
+        wait_until(&format!("a leader other than queen-{}", former.id), LEADER_TIMEOUT, || {
             let others = self.queens.iter().filter(|queen| queen.id != former.id);
-            others.into_iter().find(|queen| queen.leads()).context("none says that it leads")
+            others.into_iter().find(|queen| queen.leads()).context("no queen reports that it leads")
         })
     }
 
@@ -321,7 +321,7 @@ impl Cluster {
     ///
     /// Returns the last 503 if no leader emerges in time, and an error if no queen answers.
     pub fn request(&self, send: impl Fn(Http) -> anyhow::Result<Answer>) -> anyhow::Result<Answer> {
-        let deadline = Instant::now() + LEADER_WITHIN;
+        let deadline = Instant::now() + LEADER_TIMEOUT;
         loop {
             let running = self.queens.iter().filter(|queen| queen.runs());
             let mut unavailable = None;
@@ -347,7 +347,7 @@ impl Cluster {
     /// Submits a graph (JSON) over HTTP, retrying during an election, and asserts that it was accepted.
     pub fn submit(&self, graph: &Value) {
         let mut tries = 0;
-        let answer = wait_until("a leader's answer to a submission", LEADER_WITHIN, || {
+        let answer = wait_until("a leader's answer to a submission", LEADER_TIMEOUT, || {
             tries += 1;
             let answer = self.leader().http.post("/v1/graphs", &graph.to_string())?;
             ensure!(answer.status != 503, "{}", answer.body);
@@ -374,7 +374,7 @@ impl Cluster {
 
     /// Waits until all running queens have the same applied index, and asserts that their state digests are equal.
     pub fn agrees(&self) {
-        wait_until("equal digests of all queens", LEADER_WITHIN, || {
+        wait_until("equal digests of all queens", LEADER_TIMEOUT, || {
             let statuses: Vec<Value> =
                 self.queens.iter().filter(|queen| queen.runs()).map(Queen::status).collect::<anyhow::Result<_>>()?;
             let of = |status: &Value| (status["applied_index"].clone(), status["state_digest"].clone());

@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::{binary, processes, seed, temp_root, wait};
 
 /// The default timeout of a command.
-const WITHIN: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A builder for an `antfarm` command.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl Command {
             .env_remove("ANTFARM_TOKEN")
             .env_remove("ANTFARM_CA");
         command.env("TMPDIR", temp_root());
-        Self { command, within: WITHIN }
+        Self { command, within: TIMEOUT }
     }
 
     /// Sets an environment variable.
@@ -85,7 +85,7 @@ impl Command {
     /// Supplies `text` as standard input.
     #[must_use]
     pub fn stdin(mut self, text: &str) -> Self {
-        let mut file = tempfile::tempfile_in(temp_root()).expect("a temporary file can be made");
+        let mut file = tempfile::tempfile_in(temp_root()).expect("a temporary file can be created");
         file.write_all(text.as_bytes()).and_then(|()| file.rewind()).expect("it can be written");
         self.command.stdin(file);
         self
@@ -100,7 +100,7 @@ impl Command {
 
     /// Starts the command in its own process group.
     pub fn start(mut self) -> Running {
-        let file = || tempfile::tempfile_in(temp_root()).expect("a temporary file can be made");
+        let file = || tempfile::tempfile_in(temp_root()).expect("a temporary file can be created");
         let (stdout, stderr) = (file(), file());
         let copy = |file: &File| file.try_clone().expect("a file can be opened twice");
         self.command.stdout(copy(&stdout)).stderr(copy(&stderr)).process_group(0);
@@ -138,20 +138,20 @@ impl Running {
 
     /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
-        self.child.kill().expect("an own child can be killed");
-        self.child.wait().expect("an own child can be waited for");
+        self.child.kill().expect("a child process can be killed");
+        self.child.wait().expect("a child process can be waited for");
     }
 
     /// Waits for the command to exit. Panics if it exceeds its timeout.
     pub fn finish(mut self) -> Finished {
         let begun = Instant::now();
         let status = loop {
-            if let Some(status) = self.child.try_wait().expect("an own child can be waited for") {
+            if let Some(status) = self.child.try_wait().expect("a child process can be waited for") {
                 break status;
             }
             if Instant::now() >= self.deadline {
                 let (shown, out, err) = (self.shown.clone(), self.stdout(), self.stderr());
-                panic!("`antfarm {shown}` did not end in time; ANTFARM_SEED={}\n{out}\n{err}", seed());
+                panic!("`antfarm {shown}` did not exit in time; ANTFARM_SEED={}\n{out}\n{err}", seed());
             }
             std::thread::sleep(wait::PAUSE);
         };

@@ -11,10 +11,10 @@ use rustix::process::Signal;
 use crate::{Http, Process, processes, wait_until};
 
 /// The timeout for a started queen to answer HTTP requests.
-const LISTEN_WITHIN: Duration = Duration::from_mins(1);
+const LISTEN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The timeout for a graceful stop, including draining.
-const STOP_WITHIN: Duration = Duration::from_mins(1);
+const STOP_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A queen or forager process. Dropping it kills the process.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Daemon {
     pub fn start(&self) {
         self.spawn();
         if let Some(http) = self.http {
-            wait_until(&format!("{} to listen", self.name()), LISTEN_WITHIN, || {
+            wait_until(&format!("{} to listen", self.name()), LISTEN_TIMEOUT, || {
                 if self.runs() { http.get("/healthz").map(drop) } else { Ok(()) }
             });
         }
@@ -122,7 +122,7 @@ impl Daemon {
 
     fn stop_by(&self, signal: Signal) -> ExitStatus {
         processes::signal(self.pid(), signal);
-        wait_until(&format!("{} to stop after {signal:?}", self.name()), STOP_WITHIN, || {
+        wait_until(&format!("{} to stop after {signal:?}", self.name()), STOP_TIMEOUT, || {
             self.process.try_wait()?.context("it is still running")
         })
     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::Http;
 
 /// The timeout for the next event. Keep-alive comments do not extend it.
-const EVENT_WITHIN: Duration = Duration::from_secs(30);
+const EVENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An open stream of events. Each event is a JSON document.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Events {
             return Err(NoEvents { status, problem }.into());
         }
         let kind = headers.get("content-type").map_or("", String::as_str);
-        ensure!(kind.starts_with("text/event-stream"), "no event stream but {kind:?}");
+        ensure!(kind.starts_with("text/event-stream"), "expected an event stream, got {kind:?}");
         Ok(Self { reader, last_id: id })
     }
 
@@ -83,11 +83,14 @@ impl Events {
     /// Waits for the next event. [`Events::last_id`] reaches a log entry's index once all its events are read.
     pub fn next_event(&mut self) -> anyhow::Result<Value> {
         let mut text = String::new();
-        let deadline = Instant::now() + EVENT_WITHIN;
+        let deadline = Instant::now() + EVENT_TIMEOUT;
         loop {
-            ensure!(Instant::now() < deadline, "no event came in {EVENT_WITHIN:?}, and the stream goes on");
+            ensure!(Instant::now() < deadline, "no event within {EVENT_TIMEOUT:?}; the stream is still open");
             let mut line = String::new();
-            ensure!(self.reader.read_line(&mut line).context("no event comes")? > 0, "the event stream ended");
+            ensure!(
+                self.reader.read_line(&mut line).context("cannot read the event stream")? > 0,
+                "the event stream ended"
+            );
             let line = line.trim_end_matches(['\r', '\n']);
             match line.split_once(": ") {
                 Some(("id", id)) => self.last_id = id.parse()?,
@@ -96,6 +99,6 @@ impl Events {
                 Some(_) | None => {} // a keep-alive comment, or an unused field
             }
         }
-        serde_json::from_str(&text).with_context(|| format!("no JSON: {text}"))
+        serde_json::from_str(&text).with_context(|| format!("invalid JSON: {text}"))
     }
 }

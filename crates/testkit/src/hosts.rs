@@ -54,7 +54,7 @@ impl Hosts {
     /// Checks whether hosts can be created here, and returns the reason if not. The result is cached.
     pub fn available() -> Result<(), String> {
         static TRIAL: OnceLock<Result<(), String>> = OnceLock::new();
-        TRIAL.get_or_init(|| trial().map_err(|why| format!("{why:#}"))).clone()
+        TRIAL.get_or_init(|| probe().map_err(|why| format!("{why:#}"))).clone()
     }
 
     /// Creates fully connected machines with these names, at 10.0.0.1, 10.0.0.2 and so on.
@@ -62,7 +62,7 @@ impl Hosts {
     /// Panics if hosts cannot be created; see [`Hosts::available`].
     pub fn new(names: &[&str]) -> Self {
         leftovers::sweep();
-        Self::build(names).unwrap_or_else(|why| panic!("no hosts can be made: {why:#}"))
+        Self::build(names).unwrap_or_else(|why| panic!("cannot create hosts: {why:#}"))
     }
 
     /// Like `new`, but if hosts cannot be created, returns `None` and prints why, bypassing the test output capture.
@@ -73,8 +73,8 @@ impl Hosts {
             Err(why) => {
                 let test = std::thread::current().name().unwrap_or("a test").to_owned();
                 // A single write, so that other tests' output cannot interleave with it.
-                let told = format!("\nSKIPPED {test}: no hosts can be made here: {why}\n");
-                let _ = std::io::stderr().write_all(told.as_bytes());
+                let notice = format!("\nSKIPPED {test}: cannot create hosts: {why}\n");
+                let _ = std::io::stderr().write_all(notice.as_bytes());
                 None
             }
         }
@@ -152,9 +152,9 @@ impl Hosts {
     /// The number of packets dropped or reset so far. A test can use it to check that a fault had an effect.
     pub fn dropped(&self) -> u64 {
         let _changing = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
-        let standing = self.machines.iter().map(|machine| rules::dropped(&machine.namespace));
-        let standing: u64 = standing.map(|count| count.expect("rules can be listed")).sum();
-        self.dropped.load(Ordering::Relaxed) + standing
+        let current = self.machines.iter().map(|machine| rules::dropped(&machine.namespace));
+        let current: u64 = current.map(|count| count.expect("rules can be listed")).sum();
+        self.dropped.load(Ordering::Relaxed) + current
     }
 
     fn machine(&self, name: &str) -> &Machine {
@@ -164,8 +164,8 @@ impl Hosts {
 }
 
 /// Tries creating hosts, running a program and changing rules, to find out whether they work here.
-fn trial() -> anyhow::Result<()> {
-    ensure!(rustix::process::geteuid().is_root(), "network namespaces are for root, and this is another user");
+fn probe() -> anyhow::Result<()> {
+    ensure!(rustix::process::geteuid().is_root(), "network namespaces need root");
     let hosts = Hosts::build(&["left", "right"])?;
     system::run(&mut hosts.command("left", "true")).context("no program can be run in a network namespace")?;
     rules::drop_all_from(&hosts.machine("left").namespace, hosts.address("right"))?;

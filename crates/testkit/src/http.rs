@@ -10,22 +10,22 @@ use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
 /// The timeout for connecting to a queen on loopback.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The default read timeout. It is longer than any wait that tests request from a queen.
-const READ_WITHIN: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum size of a response body, in bytes.
-const MAX_ANSWER: usize = 256 << 20;
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
 /// The timeout for reading a whole response body.
-const BODY_WITHIN: Duration = Duration::from_mins(1);
+const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// An HTTP client for one queen.
 #[derive(Debug, Clone, Copy)]
 pub struct Http {
     address: SocketAddr,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// An HTTP response.
@@ -42,13 +42,13 @@ pub struct Answer {
 impl Http {
     /// Creates a client for the queen at `address`.
     pub fn at(address: SocketAddr) -> Self {
-        Self { address, patience: READ_WITHIN }
+        Self { address, timeout: READ_TIMEOUT }
     }
 
     /// Sets the read timeout. It also caps the timeout for connecting.
     #[must_use]
-    pub fn within(self, patience: Duration) -> Self {
-        Self { patience, ..self }
+    pub fn within(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
     }
 
     /// `host:port`.
@@ -63,25 +63,25 @@ impl Http {
 
     /// Sends a GET request. Any HTTP status is `Ok`; only the lack of a valid response is an error.
     pub fn get(self, path: &str) -> anyhow::Result<Answer> {
-        self.ask("GET", path, "")
+        self.request("GET", path, "")
     }
 
     /// Sends a POST request with a JSON body.
     pub fn post(self, path: &str, body: &str) -> anyhow::Result<Answer> {
-        self.ask("POST", path, body)
+        self.request("POST", path, body)
     }
 
     /// Sends a PUT request with a JSON body.
     pub fn put(self, path: &str, body: &str) -> anyhow::Result<Answer> {
-        self.ask("PUT", path, body)
+        self.request("PUT", path, body)
     }
 
     /// Sends a DELETE request.
     pub fn delete(self, path: &str) -> anyhow::Result<Answer> {
-        self.ask("DELETE", path, "")
+        self.request("DELETE", path, "")
     }
 
-    fn ask(self, method: &str, path: &str, body: &str) -> anyhow::Result<Answer> {
+    fn request(self, method: &str, path: &str, body: &str) -> anyhow::Result<Answer> {
         let (status, headers, reader) = self.open(method, path, &[], body)?;
         let body = read_body(reader).with_context(|| format!("{method} {path} at {}", self.address))?;
         Ok(Answer { status, headers, body })
@@ -95,9 +95,9 @@ impl Http {
         headers: &[(&str, &str)],
         body: &str,
     ) -> anyhow::Result<(u16, BTreeMap<String, String>, BufReader<TcpStream>)> {
-        let mut stream = TcpStream::connect_timeout(&self.address, CONNECT_WITHIN.min(self.patience))
+        let mut stream = TcpStream::connect_timeout(&self.address, CONNECT_TIMEOUT.min(self.timeout))
             .with_context(|| format!("{} cannot be reached", self.address))?;
-        stream.set_read_timeout(Some(self.patience))?;
+        stream.set_read_timeout(Some(self.timeout))?;
         let host = self.address;
         let mut request = format!("{method} {path} HTTP/1.0\r\nhost: {host}\r\ncontent-type: application/json\r\n");
         write!(request, "content-length: {}\r\n", body.len())?;
@@ -116,33 +116,33 @@ impl Http {
 fn read_head(reader: &mut impl BufRead) -> anyhow::Result<(u16, BTreeMap<String, String>)> {
     let mut line = String::new();
     reader.read_line(&mut line)?;
-    let status = line.split(' ').nth(1).with_context(|| format!("no status line: {line:?}"))?.parse()?;
+    let status = line.split(' ').nth(1).with_context(|| format!("invalid status line: {line:?}"))?.parse()?;
     let mut headers = BTreeMap::new();
     loop {
         line.clear();
-        ensure!(reader.read_line(&mut line)? > 0, "the answer broke off in its head");
+        ensure!(reader.read_line(&mut line)? > 0, "the response ended inside its headers");
         match line.trim_end().split_once(": ") {
             Some((name, value)) => headers.insert(name.to_ascii_lowercase(), value.to_owned()),
             None if line.trim_end().is_empty() => return Ok((status, headers)),
-            None => bail!("no header: {line:?}"),
+            None => bail!("invalid header: {line:?}"),
         };
     }
 }
 
 /// Reads to the end of the stream, with a deadline because some responses, such as event streams, never end.
 fn read_body(mut reader: BufReader<TcpStream>) -> anyhow::Result<String> {
-    let deadline = Instant::now() + BODY_WITHIN;
+    let deadline = Instant::now() + BODY_TIMEOUT;
     let mut body = Vec::new();
     loop {
-        let read = reader.fill_buf().context("the answer broke off")?;
+        let read = reader.fill_buf().context("cannot read the response body")?;
         if read.is_empty() {
             return Ok(String::from_utf8(body)?);
         }
         body.extend_from_slice(read);
         let length = read.len();
         reader.consume(length);
-        ensure!(body.len() <= MAX_ANSWER, "the answer has more than {MAX_ANSWER} bytes");
-        ensure!(Instant::now() < deadline, "the answer does not end");
+        ensure!(body.len() <= MAX_RESPONSE_BYTES, "the response has more than {MAX_RESPONSE_BYTES} bytes");
+        ensure!(Instant::now() < deadline, "timed out reading the response body");
     }
 }
 

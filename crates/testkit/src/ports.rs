@@ -20,7 +20,7 @@ const BLOCKS: usize = 1_200;
 const RAFT_OFFSET: u16 = 100;
 
 /// The timeout for finding a free block.
-const WITHIN: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The number of queens that a cluster starts with.
 pub(crate) const MAX_QUEENS: u16 = 3;
@@ -39,7 +39,7 @@ impl Ports {
     /// Reserves a block whose ports are all free.
     pub fn take() -> Self {
         let mut random = Random::new(random_seed());
-        wait_until("a free block of ports", WITHIN, || {
+        wait_until("a free block of ports", TIMEOUT, || {
             let block = random.in_range(0..BLOCKS);
             let base = FIRST + STRIDE * u16::try_from(block)?;
             let lock = Lock::try_take(&format!("ports-{base}")).context("another test has the block")?;

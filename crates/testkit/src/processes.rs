@@ -11,7 +11,7 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, se
 use crate::wait_until;
 
 /// The timeout for a signal to take effect.
-const SIGNAL_WITHIN: Duration = Duration::from_secs(30);
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether a process with this pid runs. A zombie does not, unless only its main thread has exited.
 pub fn is_alive(pid: i32) -> bool {
@@ -59,7 +59,7 @@ pub fn sentries_of(data: &Path) -> Vec<i32> {
 /// Sends SIGSTOP, and waits until all threads of the process have stopped.
 pub fn pause(pid: i32) {
     signal(pid, Signal::STOP);
-    wait_until("a process to stand still", SIGNAL_WITHIN, || {
+    wait_until("a process to stop", SIGNAL_TIMEOUT, || {
         for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
             let state = state(thread?.file_name().to_string_lossy().parse()?).context("a thread is gone")?;
             ensure!(state == 'T', "a thread is in state {state}");

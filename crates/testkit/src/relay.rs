@@ -18,17 +18,17 @@ const VERSION: &[u8] = b" HTTP/1.1\r\n";
 #[derive(Debug)]
 pub struct Relay {
     address: SocketAddr,
-    passed: Arc<Passed>,
+    traffic: Arc<Traffic>,
     accepts: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct Passed {
+struct Traffic {
     asked: Mutex<Vec<String>>,
     /// The number of open event streams.
     streams: Mutex<usize>,
     connections: Mutex<Vec<TcpStream>>,
-    is_over: AtomicBool,
+    is_closed: AtomicBool,
 }
 
 impl Relay {
@@ -36,12 +36,12 @@ impl Relay {
     pub fn before(queen: Http) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
         let address = listener.local_addr().expect("it is bound");
-        let passed = Arc::<Passed>::default();
+        let traffic = Arc::<Traffic>::default();
         let accepts = thread::spawn({
-            let passed = passed.clone();
-            move || accept(&listener, queen.address(), &passed)
+            let traffic = traffic.clone();
+            move || accept(&listener, queen.address(), &traffic)
         });
-        Self { address, passed, accepts: Some(accepts) }
+        Self { address, traffic, accepts: Some(accepts) }
     }
 
     /// `http://host:port`.
@@ -51,56 +51,56 @@ impl Relay {
 
     /// The requests so far, each in the form `GET /v1/graphs/nightly`.
     pub fn asked(&self) -> Vec<String> {
-        lock(&self.passed.asked).clone()
+        lock(&self.traffic.asked).clone()
     }
 
     /// Whether an event stream is open through it.
     pub fn streams(&self) -> bool {
-        *lock(&self.passed.streams) > 0
+        *lock(&self.traffic.streams) > 0
     }
 }
 
 impl Drop for Relay {
     fn drop(&mut self) {
-        self.passed.is_over.store(true, Ordering::SeqCst);
+        self.traffic.is_closed.store(true, Ordering::SeqCst);
         let _ = TcpStream::connect(self.address); // wakes the thread that accepts
         if let Some(accepts) = self.accepts.take() {
             let _ = accepts.join(); // any panic has already been printed
         }
-        for connection in lock(&self.passed.connections).drain(..) {
+        for connection in lock(&self.traffic.connections).drain(..) {
             let _ = connection.shutdown(Shutdown::Both); // it may be closed already
         }
     }
 }
 
-fn accept(listener: &TcpListener, queen: SocketAddr, passed: &Arc<Passed>) {
+fn accept(listener: &TcpListener, queen: SocketAddr, traffic: &Arc<Traffic>) {
     for client in listener.incoming() {
-        if passed.is_over.load(Ordering::SeqCst) {
+        if traffic.is_closed.load(Ordering::SeqCst) {
             return;
         }
         // If the queen refuses the connection, close the client's.
         let (Ok(client), Ok(queen)) = (client, TcpStream::connect(queen)) else { continue };
         let copy = |stream: &TcpStream| stream.try_clone().expect("a socket can be opened twice");
-        lock(&passed.connections).extend([copy(&client), copy(&queen)]);
-        let (far_client, far_queen, passed) = (copy(&client), copy(&queen), passed.clone());
+        lock(&traffic.connections).extend([copy(&client), copy(&queen)]);
+        let (far_client, far_queen, traffic) = (copy(&client), copy(&queen), traffic.clone());
         let wants_events = Arc::<AtomicBool>::default();
         thread::spawn({
-            let (passed, wants_events) = (passed.clone(), wants_events.clone());
-            move || note_requests(client, queen, &passed, &wants_events)
+            let (traffic, wants_events) = (traffic.clone(), wants_events.clone());
+            move || record_requests(client, queen, &traffic, &wants_events)
         });
-        thread::spawn(move || note_streams(far_queen, far_client, &passed, &wants_events));
+        thread::spawn(move || record_streams(far_queen, far_client, &traffic, &wants_events));
     }
 }
 
-fn note_requests(from: TcpStream, to: TcpStream, passed: &Passed, wants_events: &AtomicBool) {
+fn record_requests(from: TcpStream, to: TcpStream, traffic: &Traffic, wants_events: &AtomicBool) {
     let mut line = Vec::new();
-    pass_on(from, to, |bytes| {
+    copy_stream(from, to, |bytes| {
         for byte in bytes {
             line.push(*byte);
             if line.ends_with(VERSION) {
                 let asked = String::from_utf8_lossy(&line[..line.len() - VERSION.len()]).into_owned();
                 wants_events.store(asked.contains("/v1/events"), Ordering::SeqCst);
-                lock(&passed.asked).push(asked);
+                lock(&traffic.asked).push(asked);
             }
             if *byte == b'\n' {
                 line.clear();
@@ -109,21 +109,21 @@ fn note_requests(from: TcpStream, to: TcpStream, passed: &Passed, wants_events: 
     });
 }
 
-fn note_streams(from: TcpStream, to: TcpStream, passed: &Passed, wants_events: &AtomicBool) {
+fn record_streams(from: TcpStream, to: TcpStream, traffic: &Traffic, wants_events: &AtomicBool) {
     let mut is_stream = false;
-    pass_on(from, to, |bytes| {
+    copy_stream(from, to, |bytes| {
         if !is_stream && wants_events.load(Ordering::SeqCst) && bytes.starts_with(b"HTTP/1.1 200") {
             is_stream = true;
-            *lock(&passed.streams) += 1;
+            *lock(&traffic.streams) += 1;
         }
     });
     if is_stream {
-        *lock(&passed.streams) -= 1;
+        *lock(&traffic.streams) -= 1;
     }
 }
 
 /// Copies bytes and passes them to `note` until either stream ends, then closes both.
-fn pass_on(mut from: TcpStream, mut to: TcpStream, mut note: impl FnMut(&[u8])) {
+fn copy_stream(mut from: TcpStream, mut to: TcpStream, mut note: impl FnMut(&[u8])) {
     let mut piece = [0; PIECE_BYTES];
     while let Ok(length @ 1..) = from.read(&mut piece) {
         note(&piece[..length]);

@@ -36,7 +36,7 @@ impl Scratch {
             tempfile::Builder::new()
                 .prefix("antfarm-test-")
                 .tempdir_in(temp_root())
-                .expect("a temporary folder can be made"),
+                .expect("a temporary folder can be created"),
         )
     }
 

@@ -9,10 +9,10 @@ use crate::lock::Lock;
 use crate::wait_until;
 
 /// Most clusters spend their time waiting for timers, so two cores carry this many.
-const AT_ONCE: u32 = 8;
+const MAX_CLUSTERS: u32 = 8;
 
 /// Long enough for all other tests to finish first.
-const WITHIN: Duration = Duration::from_mins(30);
+const TIMEOUT: Duration = Duration::from_mins(30);
 
 /// A permit to run a cluster, held until it is dropped.
 #[derive(Debug)]
@@ -23,8 +23,8 @@ impl Turn {
     pub fn take() -> Self {
         static QUEUE: Mutex<()> = Mutex::new(());
         let _only_poller = QUEUE.lock();
-        wait_until("a turn to run a cluster", WITHIN, || {
-            (0..AT_ONCE).find_map(slot).map(|lock| Self(vec![lock])).context("others run")
+        wait_until("a turn to run a cluster", TIMEOUT, || {
+            (0..MAX_CLUSTERS).find_map(slot).map(|lock| Self(vec![lock])).context("others run")
         })
     }
 
@@ -35,8 +35,8 @@ impl Turn {
     pub fn exclusive() -> Self {
         static QUEUE: Mutex<()> = Mutex::new(());
         let _only_poller = QUEUE.lock();
-        wait_until("all other clusters to end", WITHIN, || {
-            (0..AT_ONCE).map(slot).collect::<Option<_>>().map(Self).context("others run")
+        wait_until("all other clusters to end", TIMEOUT, || {
+            (0..MAX_CLUSTERS).map(slot).collect::<Option<_>>().map(Self).context("others run")
         })
     }
 }

@@ -21,7 +21,7 @@ pub fn wait_until<T>(what: &str, within: Duration, mut look: impl FnMut() -> any
             Ok(found) => return found,
             Err(last) if Instant::now() >= deadline => {
                 panic!(
-                    "waited {within:?} for this and did not see it: {what}\n  last look: {last:#}\n  ANTFARM_SEED={}",
+                    "timed out after {within:?} waiting for {what}\n  last error: {last:#}\n  ANTFARM_SEED={}",
                     seed()
                 );
             }

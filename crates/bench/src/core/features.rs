@@ -7,8 +7,8 @@ use antfarm_model::{CatchUp, CostClass, FeatureLevel, Manifest, Overlap, Rate, S
 use antfarm_scheduler::{Command, LimitedTool, ScheduleCommand};
 use serde::Serialize;
 
-use super::BESIDE;
-use super::farm::{self, Farm, independent, name};
+use super::BASELINE;
+use super::fixture::{self, Fixture, independent, name};
 use crate::range::Range;
 
 /// The nodes of each tool that is at its limit: one has been assigned, and the others wait.
@@ -48,7 +48,7 @@ pub(super) struct Comparison {
 
 pub(super) fn compare(features: Features, runs: u32) -> Comparison {
     let cost = |features| {
-        let cost = farm::measure_in(build(features));
+        let cost = fixture::measure_in(build(features));
         cost.assignment_ns + cost.end_ns
     };
     let pairs: Vec<(f64, f64)> =
@@ -60,10 +60,10 @@ pub(super) fn compare(features: Features, runs: u32) -> Comparison {
     }
 }
 
-fn build(Features { tools, limited, schedules }: Features) -> Farm {
-    let mut farm = Farm::empty();
-    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]);
-    add_schedules(&mut farm, schedules);
+fn build(Features { tools, limited, schedules }: Features) -> Fixture {
+    let mut fixture = Fixture::empty();
+    fixture.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]);
+    add_schedules(&mut fixture, schedules);
     let blocked_count = tools / 2;
     let tools: Vec<String> = (0..tools).map(|tool| format!("tool-{tool}")).collect();
     let (blocked, used) = tools.split_at(blocked_count as usize);
@@ -76,23 +76,23 @@ fn build(Features { tools, limited, schedules }: Features) -> Farm {
             Command::PutTool(manifest)
         }
     });
-    farm.apply(put.collect());
+    fixture.apply(put.collect());
     if limited {
         // One more forager holds the attempts that exhaust the limits.
-        farm.register_with_slots(BESIDE.foragers, blocked_count, blocked.iter().map(|tool| name(tool)).collect());
-        farm.submit(&independent("blocked", blocked_count * NODES_PER_BLOCKED_TOOL, blocked));
-        while let commands @ [_, ..] = &farm.decide()[..] {
-            farm.apply(commands.to_vec());
+        fixture.register_with_slots(BASELINE.foragers, blocked_count, blocked.iter().map(|tool| name(tool)).collect());
+        fixture.submit(&independent("blocked", blocked_count * NODES_PER_BLOCKED_TOOL, blocked));
+        while let commands @ [_, ..] = &fixture.decide()[..] {
+            fixture.apply(commands.to_vec());
         }
     }
-    for forager in 0..BESIDE.foragers {
-        farm.register(forager, tools.iter().map(|tool| name(tool)).collect());
+    for forager in 0..BASELINE.foragers {
+        fixture.register(forager, tools.iter().map(|tool| name(tool)).collect());
     }
-    farm.submit(&independent("measured", BESIDE.nodes, used));
-    farm
+    fixture.submit(&independent("measured", BASELINE.nodes, used));
+    fixture
 }
 
-fn add_schedules(farm: &mut Farm, count: u32) {
+fn add_schedules(fixture: &mut Fixture, count: u32) {
     let interval = Span::from_secs(3_600);
     let schedule = |number| Schedule {
         id: name(&format!("schedule-{number}")),
@@ -103,11 +103,12 @@ fn add_schedules(farm: &mut Farm, count: u32) {
         graph: r#"{"nodes":{"a":{"tool":"noop"}}}"#.into(),
         params: BTreeMap::new(),
     };
-    farm.apply((0..count).map(|number| Command::Schedule(ScheduleCommand::Put(Arc::new(schedule(number))))).collect());
-    let now = farm.state.wall();
-    let plans = farm.state.due_schedules(now).map(|due| due.plan(now, &|_, time| Some(time.plus(interval))));
+    fixture
+        .apply((0..count).map(|number| Command::Schedule(ScheduleCommand::Put(Arc::new(schedule(number))))).collect());
+    let now = fixture.state.wall();
+    let plans = fixture.state.due_schedules(now).map(|due| due.plan(now, &|_, time| Some(time.plus(interval))));
     let advances = plans.filter_map(|plan| plan.advance).map(Command::Schedule).collect();
-    farm.apply(advances);
+    fixture.apply(advances);
 }
 
 #[cfg(test)]
@@ -116,10 +117,10 @@ mod tests {
 
     #[test]
     fn tools_at_their_limit_stay_there_while_the_others_fill_every_slot() {
-        let mut farm = build(Features { tools: 8, limited: true, schedules: 3 });
-        assert_eq!((farm.state.schedule_count(), farm.state.due_schedules(farm.state.wall()).count()), (3, 0));
-        assert_eq!(farm.cycle().instances, 256);
-        let open = ["tool-0", "tool-1", "tool-4"].map(|tool| farm.state.tool_usage(tool).map(|usage| usage.open));
+        let mut fixture = build(Features { tools: 8, limited: true, schedules: 3 });
+        assert_eq!((fixture.state.schedule_count(), fixture.state.due_schedules(fixture.state.wall()).count()), (3, 0));
+        assert_eq!(fixture.cycle().instances, 256);
+        let open = ["tool-0", "tool-1", "tool-4"].map(|tool| fixture.state.tool_usage(tool).map(|usage| usage.open));
         assert_eq!(open, [Some(1), Some(1), Some(0)]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::farm::Farm;
+use super::fixture::Fixture;
 use crate::usage::resident_kib;
 
 /// The number of graphs that the nodes are spread over.
@@ -19,16 +19,16 @@ pub(super) struct Memory {
 /// Measures `nodes` nodes in [`GRAPHS`] graphs. Each has a 20-character name, two references and 100 bytes of other
 /// arguments.
 pub(super) fn of_open_nodes(nodes: u32) -> anyhow::Result<Memory> {
-    let in_each = nodes.div_ceil(GRAPHS);
-    let counted = |farm: &Farm| (farm.state.snapshot().bytes() + farm.state.index_bytes()) as u64;
-    let mut farm = Farm::empty();
-    farm.submit(&linked(GRAPHS, in_each, "noop")); // warm-up, so that the parser's memory is in the baseline
-    let (before, counted_before) = (resident()?, counted(&farm));
-    (0..GRAPHS).for_each(|graph| farm.submit(&linked(graph, in_each, "noop")));
+    let per_graph = nodes.div_ceil(GRAPHS);
+    let counted = |fixture: &Fixture| (fixture.state.snapshot().bytes() + fixture.state.index_bytes()) as u64;
+    let mut fixture = Fixture::empty();
+    fixture.submit(&linked(GRAPHS, per_graph, "noop")); // warm-up, so that the parser's memory is in the baseline
+    let (before, counted_before) = (resident()?, counted(&fixture));
+    (0..GRAPHS).for_each(|graph| fixture.submit(&linked(graph, per_graph, "noop")));
     let grown = resident()?.saturating_sub(before);
-    assert_eq!(farm.state.graph_count(), GRAPHS as usize + 1, "all are open");
-    let number = u64::from(in_each * GRAPHS);
-    Ok(Memory { resident: grown / number, counted: (counted(&farm) - counted_before) / number })
+    assert_eq!(fixture.state.graph_count(), GRAPHS as usize + 1, "all are open");
+    let number = u64::from(per_graph * GRAPHS);
+    Ok(Memory { resident: grown / number, counted: (counted(&fixture) - counted_before) / number })
 }
 
 /// The resident memory of this process, in bytes.

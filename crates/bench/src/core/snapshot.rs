@@ -6,7 +6,7 @@ use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, LoadError, State};
 use serde::Serialize;
 
-use super::farm::{Farm, name};
+use super::fixture::{Fixture, name};
 use super::memory::{GRAPHS, linked};
 
 /// Foragers that run nodes while the snapshot exists.
@@ -32,24 +32,24 @@ pub(super) struct Costs {
 
 /// Takes a snapshot of `nodes` open nodes, writes it to memory and loads it back.
 pub(super) fn measure(nodes: u32) -> Costs {
-    let mut farm = Farm::empty();
-    (0..FORAGERS).for_each(|forager| farm.register(forager, vec![name("noop")]));
-    (0..GRAPHS).for_each(|graph| farm.submit(&linked(graph, nodes.div_ceil(GRAPHS), "noop")));
+    let mut fixture = Fixture::empty();
+    (0..FORAGERS).for_each(|forager| fixture.register(forager, vec![name("noop")]));
+    (0..GRAPHS).for_each(|graph| fixture.submit(&linked(graph, nodes.div_ceil(GRAPHS), "noop")));
     let began = Instant::now();
-    let snapshot = farm.state.snapshot();
+    let snapshot = fixture.state.snapshot();
     let begin_us = began.elapsed().as_secs_f64() * 1e6;
     let mut longest: f64 = 0.0;
     for _ in 0..ROUNDS {
-        if farm.state.ready_count(antfarm_model::CostClass::Io) == 0 {
+        if fixture.state.ready_count(antfarm_model::CostClass::Io) == 0 {
             break; // a small state runs out of ready nodes
         }
-        let cycle = farm.cycle();
+        let cycle = fixture.cycle();
         longest = longest.max(cycle.assigning).max(cycle.ending);
     }
     let began = Instant::now();
     let records: Vec<Vec<u8>> = snapshot.records().collect();
     let write_ms = millis_since(began);
-    drop(farm);
+    drop(fixture);
     let bytes = records.iter().map(Vec::len).sum();
     let began = Instant::now();
     let loaded = State::load(records.into_iter().map(Ok::<_, LoadError>)).expect("what was written can be read");
@@ -60,14 +60,14 @@ pub(super) fn measure(nodes: u32) -> Costs {
 }
 
 fn removal_ms(nodes: u32) -> f64 {
-    let mut farm = Farm::empty();
-    farm.submit(&linked(0, nodes, "noop"));
+    let mut fixture = Fixture::empty();
+    fixture.submit(&linked(0, nodes, "noop"));
     let graph = GraphNo(1);
-    farm.apply(vec![Command::CancelGraph { graph }]);
+    fixture.apply(vec![Command::CancelGraph { graph }]);
     let began = Instant::now();
-    farm.apply(vec![Command::RemoveGraph { graph, dedupe_window: Span::from_secs(60) }]);
+    fixture.apply(vec![Command::RemoveGraph { graph, dedupe_window: Span::from_secs(60) }]);
     let took = millis_since(began);
-    assert_eq!(farm.state.take_removed().len(), 1, "its memory is freed elsewhere");
+    assert_eq!(fixture.state.take_removed().len(), 1, "its memory is freed elsewhere");
     took
 }
 

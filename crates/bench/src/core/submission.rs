@@ -8,7 +8,7 @@ use antfarm_model::{Limits, document};
 use antfarm_scheduler::{Command, Draft, Drafts, GraphSource};
 use serde::Serialize;
 
-use super::farm::{Farm, independent};
+use super::fixture::{Fixture, independent};
 use super::memory::{GRAPHS, linked};
 use super::snapshot::millis_since;
 
@@ -38,12 +38,12 @@ fn submit(text: &str) -> Costs {
     let graph = document::parse_ndjson_graph(text.as_bytes(), &limits).expect("the graph is sound");
     let bytes: Arc<[u8]> = GraphSource::encode(&graph).into();
     drop(graph);
-    let mut farm = Farm::empty();
+    let mut fixture = Fixture::empty();
     let mut drafts = Drafts::default();
     let began = Instant::now();
     drafts.add(Draft::read(vec![Arc::clone(&bytes)]));
     let read_ms = millis_since(began);
-    let apply_ms = farm.apply_draft(Command::Submit(GraphSource::Inline(bytes)), &mut drafts);
-    assert_eq!(farm.state.graph_count(), 1, "it is there");
+    let apply_ms = fixture.apply_draft(Command::Submit(GraphSource::Inline(bytes)), &mut drafts);
+    assert_eq!(fixture.state.graph_count(), 1, "it is there");
     Costs { read_ms, apply_ms }
 }

@@ -16,19 +16,19 @@ pub(super) struct Stages {
 }
 
 /// The metrics at the beginning.
-pub(super) struct Begun {
+pub(super) struct Baseline {
     commits: [f64; 2],
     fsyncs: [f64; 2],
 }
 
 impl Stages {
-    pub(super) async fn begin(leader: &Client) -> anyhow::Result<Begun> {
+    pub(super) async fn begin(leader: &Client) -> anyhow::Result<Baseline> {
         let page = metrics(leader).await?;
         let histogram = |name: &str| -> anyhow::Result<[f64; 2]> {
             Ok([value(&page, &format!("{name}_sum"))?, value(&page, &format!("{name}_count"))?])
         };
         let (commits, fsyncs) = (histogram("antfarm_commit_latency_seconds")?, histogram("antfarm_fsync_seconds")?);
-        Ok(Begun { commits, fsyncs })
+        Ok(Baseline { commits, fsyncs })
     }
 
     pub(super) fn median(of: &(impl Iterator<Item = Self> + Clone)) -> Self {
@@ -37,7 +37,7 @@ impl Stages {
     }
 }
 
-impl Begun {
+impl Baseline {
     pub(super) async fn end(self, leader: &Client) -> anyhow::Result<Stages> {
         let now = Stages::begin(leader).await?;
         let mean = |now: [f64; 2], then: [f64; 2]| (now[0] - then[0]) * 1e3 / (now[1] - then[1]).max(1.0);

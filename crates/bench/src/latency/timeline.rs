@@ -12,29 +12,29 @@ use anyhow::Context;
 pub(super) const LOG: &str = "info,openraft=error,antfarm_timing=trace";
 
 /// The text that precedes the message in those lines.
-const SAID: &str = " TRACE antfarm_timing: ";
+const LOG_PREFIX: &str = " TRACE antfarm_timing: ";
 
 /// Graph, node and index, as numbers.
 pub(super) type Instance = [u64; 3];
 
 /// The `CLOCK_MONOTONIC` time at which an event was first logged for each instance.
-pub(super) type Moments = BTreeMap<Instance, Duration>;
+pub(super) type EventTimes = BTreeMap<Instance, Duration>;
 
 /// Adds the times of the event `what`, which is `ready` or `called`, from a log to `moments`.
-pub(super) fn read(log: &Path, what: &str, moments: &mut Moments) -> anyhow::Result<()> {
+pub(super) fn read(log: &Path, what: &str, moments: &mut EventTimes) -> anyhow::Result<()> {
     let file = File::open(log).with_context(|| format!("cannot read {}", log.display()))?;
     for line in BufReader::new(file).lines() {
         let line = line.with_context(|| format!("cannot read {}", log.display()))?;
-        if let Some((instance, at)) = moment(&line, what) {
+        if let Some((instance, at)) = parse_event(&line, what) {
             moments.entry(instance).or_insert(at);
         }
     }
     Ok(())
 }
 
-fn moment(line: &str, what: &str) -> Option<(Instance, Duration)> {
-    let (at, said) = line.split_once(SAID)?;
-    let numbers = said.strip_prefix(what)?.split_ascii_whitespace().map(|number| number.parse().ok());
+fn parse_event(line: &str, what: &str) -> Option<(Instance, Duration)> {
+    let (at, message) = line.split_once(LOG_PREFIX)?;
+    let numbers = message.strip_prefix(what)?.split_ascii_whitespace().map(|number| number.parse().ok());
     let numbers: Vec<u64> = numbers.collect::<Option<_>>()?;
     Some((numbers.try_into().ok()?, Duration::from_micros(at.trim().parse().ok()?)))
 }
@@ -46,8 +46,8 @@ mod tests {
     #[test]
     fn a_line_is_parsed_into_its_event_instance_and_time() {
         let line = "1234567 TRACE antfarm_timing: ready 12 3 45";
-        assert_eq!(moment(line, "ready"), Some(([12, 3, 45], Duration::from_micros(1_234_567))));
-        assert_eq!(moment(line, "called"), None);
-        assert_eq!(moment("1234567  INFO antfarm_queen::leader: ready", "ready"), None);
+        assert_eq!(parse_event(line, "ready"), Some(([12, 3, 45], Duration::from_micros(1_234_567))));
+        assert_eq!(parse_event(line, "called"), None);
+        assert_eq!(parse_event("1234567  INFO antfarm_queen::leader: ready", "ready"), None);
     }
 }

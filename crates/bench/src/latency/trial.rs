@@ -11,8 +11,8 @@ use tokio::time::sleep;
 
 use super::percentiles::Percentiles;
 use super::stages::Stages;
-use super::timeline::{self, Moments};
-use crate::farm::{Farm, Logs, Shape, Target};
+use super::timeline::{self, EventTimes};
+use crate::cluster::{Cluster, Logs, Shape, Target};
 use crate::load::Load;
 use antfarm_report::millis;
 
@@ -31,7 +31,7 @@ const IDLE: Duration = Duration::from_millis(5);
 const NODES: u32 = 10;
 
 /// How long the last submitted graph may take to run.
-const DONE_WITHIN: Duration = Duration::from_secs(1);
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The parameters of a run.
 pub(super) struct Trial {
@@ -58,25 +58,25 @@ pub(super) struct Run {
 impl Trial {
     pub(super) async fn run(&self, target: &Target) -> anyhow::Result<Run> {
         let shape = Shape { queens: 3, foragers: FORAGERS, slots: SLOTS, log: Some(timeline::LOG), ..Shape::default() };
-        let farm = Farm::start(shape, &[], target).await?;
-        let before = farm.whole().await?;
-        let leader = farm.client_of(before.leader)?;
+        let cluster = Cluster::start(shape, &[], target).await?;
+        let before = cluster.healthy().await?;
+        let leader = cluster.client_of(before.leader)?;
         let stages = Stages::begin(&leader).await?;
-        let trips = round_trips(&farm, self.trips).await?;
+        let trips = round_trips(&cluster, self.trips).await?;
         let stages = stages.end(&leader).await?;
-        let load = Load::of(farm.client.clone(), self.rate.div_ceil(NODES), |_| chains_of_two());
+        let load = Load::of(cluster.client.clone(), self.rate.div_ceil(NODES), |_| chains_of_two());
         sleep(WARM_UP).await;
         let began = SystemClocks::monotonic();
         sleep(Duration::from_secs(self.seconds.into())).await;
         let ended = SystemClocks::monotonic();
-        sleep(DONE_WITHIN).await;
+        sleep(COMPLETION_TIMEOUT).await;
         drop(load);
-        let after = farm.whole().await?;
+        let after = cluster.healthy().await?;
         ensure!(
             (after.leader, after.term) == (before.leader, before.term),
             "an election invalidated this run; is the machine busy with other work?"
         );
-        let logs = farm.stop().await;
+        let logs = cluster.stop().await;
         let waits = waits(&logs, before.leader, began, ended)?;
         let started = u32::try_from(waits.len()).unwrap_or(u32::MAX);
         Ok(Run {
@@ -89,11 +89,11 @@ impl Trial {
 }
 
 /// Submits nodes one after another, and returns how long each took.
-async fn round_trips(farm: &Farm, number: u32) -> anyhow::Result<Vec<Duration>> {
+async fn round_trips(cluster: &Cluster, number: u32) -> anyhow::Result<Vec<Duration>> {
     let mut times = Vec::new();
     for trip in 0..WARM_TRIPS + number {
-        sleep(farm.env.jitter(IDLE)).await;
-        let time = round_trip(&farm.client, &format!("trip-{trip}")).await?;
+        sleep(cluster.env.jitter(IDLE)).await;
+        let time = round_trip(&cluster.client, &format!("trip-{trip}")).await?;
         if trip >= WARM_TRIPS {
             times.push(time);
         }
@@ -126,7 +126,7 @@ fn chains_of_two() -> Value {
 /// The time from ready to tool call, for each instance that became ready between `began` and `ended`.
 fn waits(logs: &Logs, leader: u64, began: Duration, ended: Duration) -> anyhow::Result<Vec<Duration>> {
     let index = usize::try_from(leader - 1).context("members count from 1")?;
-    let (mut ready, mut called) = (Moments::new(), Moments::new());
+    let (mut ready, mut called) = (EventTimes::new(), EventTimes::new());
     timeline::read(&logs.queens[index], "ready", &mut ready)?;
     for log in &logs.foragers {
         timeline::read(log, "called", &mut called)?;
@@ -136,7 +136,7 @@ fn waits(logs: &Logs, leader: u64, began: Duration, ended: Duration) -> anyhow::
         let [graph, node, index] = instance;
         let called = called.get(instance);
         let called = called.with_context(|| {
-            format!("node {node}[{index}] of graph {graph} was not started within {} ms", millis(DONE_WITHIN))
+            format!("node {node}[{index}] of graph {graph} was not started within {} ms", millis(COMPLETION_TIMEOUT))
         })?;
         called
             .checked_sub(*at)

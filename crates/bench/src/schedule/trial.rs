@@ -18,20 +18,20 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::work::{Document, Pattern};
-use crate::farm::{Farm, Shape, Target};
+use crate::cluster::{Cluster, Shape, Target};
 use crate::usage::Usage;
 
 /// The warm-up is a tenth of the work, and no more than this.
-const MOST_WARM_UP: u32 = 20_000;
+const MAX_WARM_UP: u32 = 20_000;
 
 /// The time limit for the work.
-const WITHIN: Duration = Duration::from_mins(10);
+const WORK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The `wait` parameter of a long poll for the end of a graph.
 const WAIT: &str = "5s";
 
 /// Precedes the tool call count in the last line of a forager's log.
-const SAID: &str = "stopped calls=";
+const LOG_PREFIX: &str = "stopped calls=";
 
 /// The parameters of a run.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -88,25 +88,25 @@ impl Trial {
             retention: None,
             secure: self.secure,
         };
-        let farm = Farm::start(shape, &tools, target).await?;
-        let before = farm.whole().await?;
-        let client = farm.client_of(before.leader)?;
+        let cluster = Cluster::start(shape, &tools, target).await?;
+        let before = cluster.healthy().await?;
+        let client = cluster.client_of(before.leader)?;
         for tool in &tools {
             client.put_tool(&ManifestDocument::from(&tool.manifest)).await?;
         }
-        let warm_nodes = (self.nodes / 10).clamp(1, MOST_WARM_UP);
+        let warm_nodes = (self.nodes / 10).clamp(1, MAX_WARM_UP);
         let warm_graphs = if self.pattern == Pattern::Requests { warm_nodes } else { 1 };
         let warm_up = self.pattern.documents("warm-up", warm_nodes, warm_graphs);
-        let mut expected = carry_out(&client, self.pattern, warm_up).await?.calls;
+        let mut expected = run_graphs(&client, self.pattern, warm_up).await?.calls;
         let warm = expected.number;
         let documents = self.pattern.documents("work", self.nodes, self.graphs);
-        let used = Usage::now(&farm).await?;
-        let work = timeout(WITHIN, carry_out(&client, self.pattern, documents)).await;
-        let work = work.with_context(|| format!("the work is not done after {} s", WITHIN.as_secs()))??;
-        let used = Usage::now(&farm).await?.since(&used);
-        let after = farm.whole().await?;
+        let used = Usage::now(&cluster).await?;
+        let work = timeout(WORK_TIMEOUT, run_graphs(&client, self.pattern, documents)).await;
+        let work = work.with_context(|| format!("the work is not done after {} s", WORK_TIMEOUT.as_secs()))??;
+        let used = Usage::now(&cluster).await?.since(&used);
+        let after = cluster.healthy().await?;
         expected.add(work.calls);
-        let calls = count(&farm.stop().await.foragers)?;
+        let calls = count(&cluster.stop().await.foragers)?;
         ensure!(
             calls == expected,
             "{} tool calls for {} instances; each must be called exactly once: {calls:?}",
@@ -141,7 +141,7 @@ struct Done {
 }
 
 /// Submits graphs and waits for their success.
-async fn carry_out(client: &Client, pattern: Pattern, mut documents: Vec<Document>) -> anyhow::Result<Done> {
+async fn run_graphs(client: &Client, pattern: Pattern, mut documents: Vec<Document>) -> anyhow::Result<Done> {
     let bodies: Vec<String> = documents.iter_mut().map(|document| std::mem::take(&mut document.body)).collect();
     let began = SystemClocks::monotonic();
     let submitted = submit(client, bodies, pattern.clients()).await?;
@@ -167,10 +167,10 @@ async fn carry_out(client: &Client, pattern: Pattern, mut documents: Vec<Documen
 
 /// Submits graphs, and returns the responses in the same order.
 async fn submit(client: &Client, bodies: Vec<String>, clients: usize) -> anyhow::Result<Vec<Submitted>> {
-    let under_way = Arc::new(Semaphore::new(clients));
+    let in_flight = Arc::new(Semaphore::new(clients));
     let mut submissions = JoinSet::new();
     for (place, body) in bodies.into_iter().enumerate() {
-        let (client, permit) = (client.clone(), under_way.clone().acquire_owned().await?);
+        let (client, permit) = (client.clone(), in_flight.clone().acquire_owned().await?);
         submissions.spawn(async move {
             let submitted = client.submit(body, "application/x-ndjson").await;
             drop(permit);
@@ -226,13 +226,13 @@ fn count(logs: &[PathBuf]) -> anyhow::Result<Calls> {
 
 fn counted(log: &Path) -> anyhow::Result<Calls> {
     let text = fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
-    let said = text.lines().rev().find_map(said);
-    said.with_context(|| format!("{} has no count of tool calls", log.display()))
+    let calls = text.lines().rev().find_map(parse_calls);
+    calls.with_context(|| format!("{} has no count of tool calls", log.display()))
 }
 
 /// Parses the call count in the last line of a forager's log.
-fn said(line: &str) -> Option<Calls> {
-    let (number, digest) = line.split_once(SAID)?.1.split_once(" digest=")?;
+fn parse_calls(line: &str) -> Option<Calls> {
+    let (number, digest) = line.split_once(LOG_PREFIX)?.1.split_once(" digest=")?;
     Some(Calls { number: number.parse().ok()?, digest: digest.trim().parse().ok()? })
 }
 
@@ -243,7 +243,7 @@ mod tests {
     #[test]
     fn the_call_count_is_parsed_from_a_foragers_last_log_line() {
         let line = "2026-11-30T16:00:00.000000Z  INFO antfarm::commands::forager::run: stopped calls=12 digest=345";
-        assert_eq!(said(line), Some(Calls { number: 12, digest: 345 }));
-        assert_eq!(said("2026-11-30T16:00:00.000000Z  INFO antfarm::commands::queen: stopped"), None);
+        assert_eq!(parse_calls(line), Some(Calls { number: 12, digest: 345 }));
+        assert_eq!(parse_calls("2026-11-30T16:00:00.000000Z  INFO antfarm::commands::queen: stopped"), None);
     }
 }

@@ -13,6 +13,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, ChildStderr, ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
+#[expect(deprecated, reason = "these names were released")]
+pub use crate::compat::{how, was_told_to_end};
 use crate::logging;
 
 /// How long a child may take to exit after SIGTERM.
@@ -144,13 +146,13 @@ impl Running {
 }
 
 /// Whether SIGKILL, SIGTERM or SIGINT ended the child, in which case its log has no explanation.
-pub fn was_told_to_end(status: ExitStatus) -> bool {
-    let told = [Signal::KILL, Signal::TERM, Signal::INT];
-    status.signal().is_some_and(|signal| told.iter().any(|one| one.as_raw() == signal))
+pub fn was_terminated(status: ExitStatus) -> bool {
+    let signals = [Signal::KILL, Signal::TERM, Signal::INT];
+    status.signal().is_some_and(|signal| signals.iter().any(|one| one.as_raw() == signal))
 }
 
 /// Describes an exit status, as the predicate of a sentence.
-pub fn how(status: ExitStatus) -> String {
+pub fn describe_exit(status: ExitStatus) -> String {
     match (status.signal(), status.code()) {
         (Some(signal), _) => format!("was killed by signal {signal}"),
         (None, Some(code)) => format!("exited with status {code}"),
@@ -164,10 +166,10 @@ mod tests {
 
     #[test]
     fn exit_codes_and_signals_are_described() {
-        assert!(was_told_to_end(ExitStatus::from_raw(9)));
-        assert!(!was_told_to_end(ExitStatus::from_raw(6)));
-        assert_eq!(how(ExitStatus::from_raw(9)), "was killed by signal 9");
-        assert_eq!(how(ExitStatus::from_raw(3 << 8)), "exited with status 3");
+        assert!(was_terminated(ExitStatus::from_raw(9)));
+        assert!(!was_terminated(ExitStatus::from_raw(6)));
+        assert_eq!(describe_exit(ExitStatus::from_raw(9)), "was killed by signal 9");
+        assert_eq!(describe_exit(ExitStatus::from_raw(3 << 8)), "exited with status 3");
     }
 
     #[test]

@@ -9,12 +9,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::child::{Running, Spec, how, was_told_to_end};
+use super::child::{Running, Spec, describe_exit, was_terminated};
+#[expect(deprecated, reason = "these names were released")]
+pub use crate::compat::Surroundings;
 use crate::console::Console;
 use crate::interrupts::Interrupts;
 
 /// The wait before a child that died is started again.
-const RESTART_AFTER: Duration = Duration::from_secs(2);
+const RESTART_DELAY: Duration = Duration::from_secs(2);
 
 /// The pid of each running child, by name. Clones share the map.
 #[derive(Clone, Default)]
@@ -28,14 +30,15 @@ pub struct Group {
 
 impl Group {
     /// Starts all children. With `restart`, a child that dies is restarted.
-    pub fn start(specs: Vec<Spec>, restart: bool, surroundings: &Surroundings) -> anyhow::Result<Self> {
+    pub fn start(specs: Vec<Spec>, restart: bool, supervision: &Supervision) -> anyhow::Result<Self> {
         let stopping = watch::Sender::new(false);
         let mut tasks = Vec::new();
         for spec in specs {
             let running = spec.start()?;
-            surroundings.pids.set(&spec.name, Some(running.pid()));
-            let minder = Minder { spec, restart, around: surroundings.clone(), stopping: stopping.subscribe() };
-            tasks.push(tokio::spawn(minder.mind(running)));
+            supervision.pids.set(&spec.name, Some(running.pid()));
+            let supervisor =
+                Supervisor { spec, restart, supervision: supervision.clone(), stopping: stopping.subscribe() };
+            tasks.push(tokio::spawn(supervisor.supervise(running)));
         }
         Ok(Self { stopping, tasks })
     }
@@ -51,7 +54,7 @@ impl Group {
 
 /// What all children of a cluster share.
 #[derive(Clone)]
-pub struct Surroundings {
+pub struct Supervision {
     /// The children that run.
     pub pids: Pids,
     /// Where exits and restarts are announced.
@@ -63,23 +66,23 @@ pub struct Surroundings {
 }
 
 /// Supervises one child.
-struct Minder {
+struct Supervisor {
     spec: Spec,
     restart: bool,
-    around: Surroundings,
+    supervision: Supervision,
     stopping: watch::Receiver<bool>,
 }
 
-impl Minder {
-    async fn mind(mut self, first: Running) {
+impl Supervisor {
+    async fn supervise(mut self, first: Running) {
         let mut next = Some(first);
         while let Some(running) = next.take() {
             if !self.watch(running).await || !self.restart {
                 break;
             }
-            next = self.start_again().await;
+            next = self.restart_after_delay().await;
         }
-        self.around.pids.set(&self.spec.name, None);
+        self.supervision.pids.set(&self.spec.name, None);
     }
 
     /// Waits until the child has exited. Returns false if it was stopped on request.
@@ -90,49 +93,49 @@ impl Minder {
             _ = self.stopping.wait_for(|stopping| *stopping) => None,
         };
         let Some(status) = status else {
-            running.stop(self.around.interrupts.reach(2)).await;
+            running.stop(self.supervision.interrupts.reach(2)).await;
             return false;
         };
-        self.around.pids.set(&self.spec.name, None);
+        self.supervision.pids.set(&self.spec.name, None);
         self.announce(pid, status);
         true
     }
 
     fn announce(&self, pid: i32, status: ExitStatus) {
-        if self.around.quiet && was_told_to_end(status) {
+        if self.supervision.quiet && was_terminated(status) {
             return;
         }
         let Spec { name, log, .. } = &self.spec;
         let next = if self.restart {
-            format!("restarting it in {} s", RESTART_AFTER.as_secs())
+            format!("restarting it in {} s", RESTART_DELAY.as_secs())
         } else {
             "it stays down (--no-restart)".to_owned()
         };
-        let mut text = format!("{name} (pid {pid}) {}; {next}", how(status));
-        let lines = if was_told_to_end(status) { String::new() } else { self.spec.last_lines() };
+        let mut text = format!("{name} (pid {pid}) {}; {next}", describe_exit(status));
+        let lines = if was_terminated(status) { String::new() } else { self.spec.last_lines() };
         if !lines.is_empty() {
             let _ = write!(text, "\n  its last lines in {}:{lines}", log.display()); // cannot fail
         }
-        self.around.console.tell(&text);
+        self.supervision.console.notice(&text);
     }
 
     /// Restarts the child after a delay. Returns `None` if the group is stopped first.
-    async fn start_again(&mut self) -> Option<Running> {
+    async fn restart_after_delay(&mut self) -> Option<Running> {
         loop {
             tokio::select! {
-                () = tokio::time::sleep(RESTART_AFTER) => {}
+                () = tokio::time::sleep(RESTART_DELAY) => {}
                 _ = self.stopping.wait_for(|stopping| *stopping) => return None,
             }
             let name = &self.spec.name;
             match self.spec.start() {
                 Ok(running) => {
-                    self.around.pids.set(name, Some(running.pid()));
-                    if !self.around.quiet {
-                        self.around.console.tell(&format!("{name} (pid {}) restarted", running.pid()));
+                    self.supervision.pids.set(name, Some(running.pid()));
+                    if !self.supervision.quiet {
+                        self.supervision.console.notice(&format!("{name} (pid {}) restarted", running.pid()));
                     }
                     return Some(running);
                 }
-                Err(error) => self.around.console.tell(&format!("{name} failed to start: {error:#}; retrying")),
+                Err(error) => self.supervision.console.notice(&format!("{name} failed to start: {error:#}; retrying")),
             }
         }
     }

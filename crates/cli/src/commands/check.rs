@@ -51,7 +51,7 @@ impl Check {
             let (report, lines) = match check(&source.bytes, &options, known.as_ref(), now()) {
                 Ok(sound) => {
                     for warning in &sound.warnings {
-                        console.tell(&format!("antfarm: warning: {}: {warning}", source.name));
+                        console.notice(&format!("antfarm: warning: {}: {warning}", source.name));
                     }
                     valid(&source.name, &sound)
                 }
@@ -72,7 +72,7 @@ impl Check {
         }
         console.result(&json!({"files": reports}), || text)?;
         if exit == Exit::Done && known.is_none() {
-            console.say("tool names were not checked: use --tools FILE, or `antfarm submit` checks them");
+            console.info("tool names were not checked: use --tools FILE, or `antfarm submit` checks them");
         }
         Ok(exit)
     }
@@ -80,14 +80,14 @@ impl Check {
 
 /// The summary of a valid graph.
 #[derive(Debug, PartialEq)]
-struct Sound {
+struct ValidGraph {
     nodes: usize,
     instances: u64,
     /// Problems that do not make it invalid.
     warnings: Vec<Fault>,
 }
 
-impl Sound {
+impl ValidGraph {
     fn of(workflow: &Workflow, now: WallTime) -> Self {
         Self {
             nodes: workflow.graph.nodes.len(),
@@ -107,7 +107,7 @@ fn check(
     options: &ReadOptions,
     known_tools: Option<&BTreeSet<String>>,
     now: WallTime,
-) -> Result<Sound, Vec<Fault>> {
+) -> Result<ValidGraph, Vec<Fault>> {
     let limits = Limits::default();
     let compiled = document::graph_with(bytes, &limits, options);
     let unknown = match (known_tools, document::expand(bytes, &limits, options)) {
@@ -115,7 +115,7 @@ fn check(
         _ => Vec::new(),
     };
     match compiled {
-        Ok(workflow) if unknown.is_empty() => Ok(Sound::of(&workflow, now)),
+        Ok(workflow) if unknown.is_empty() => Ok(ValidGraph::of(&workflow, now)),
         compiled => {
             let mut faults: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();
             faults.sort_by_key(|fault| fault.position.unwrap_or((u32::MAX, u32::MAX)));
@@ -141,9 +141,9 @@ fn check_schedule(
     };
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
-    let sound = Sound::of(&workflow, times.first().map_or(now, |time| time.at));
+    let sound = ValidGraph::of(&workflow, times.first().map_or(now, |time| time.at));
     for warning in &sound.warnings {
-        console.tell(&format!("antfarm: warning: {}: {warning}", source.name()));
+        console.notice(&format!("antfarm: warning: {}: {warning}", source.name()));
     }
     let times: Vec<String> = times.into_iter().map(antfarm_model::ScheduledTime::local_time).collect();
     let (mut report, line) = valid(source.name(), &sound);
@@ -180,9 +180,9 @@ fn unknown_tools(tree: &Tree<'_>, known: &BTreeSet<String>) -> Vec<Fault> {
 }
 
 fn unknown(name: &str, known: &BTreeSet<String>) -> String {
-    let meant = document::did_you_mean(name, known.iter().map(String::as_str));
+    let suggestion = document::did_you_mean(name, known.iter().map(String::as_str));
     let listed: Vec<&str> = known.iter().map(String::as_str).collect();
-    format!("no tool is named {name:?}; known tools: {}{meant}", listed.join(", "))
+    format!("no tool is named {name:?}; known tools: {}{suggestion}", listed.join(", "))
 }
 
 fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
@@ -190,7 +190,7 @@ fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
     entries.iter().find(|(Key { text, .. }, _)| text == name).map(|(_, value)| value)
 }
 
-fn valid(name: &str, Sound { nodes, instances, warnings }: &Sound) -> (serde_json::Value, String) {
+fn valid(name: &str, ValidGraph { nodes, instances, warnings }: &ValidGraph) -> (serde_json::Value, String) {
     let warnings: Vec<serde_json::Value> =
         warnings.iter().map(|warning| json!({"path": warning.path, "message": warning.message})).collect();
     let report = json!({
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn instances_are_counted() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
-        let sound = Sound { nodes: 2, instances: 8, warnings: Vec::new() };
+        let sound = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new() };
         assert_eq!(check(text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(sound));
     }
 }

@@ -25,10 +25,10 @@ use crate::exit::Exit;
 use crate::table::{self, Table};
 
 /// How many times `status --all` polls before it reports lagging members.
-const LOOKS: usize = 10;
+const MAX_POLLS: usize = 10;
 
 /// The interval between those polls.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Create, manage, back up and restore a cluster
 #[derive(Debug, Args)]
@@ -135,17 +135,17 @@ impl Status {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut status = client.cluster_status().await?;
         let mut goal = end_of_leaders_log(&status.cluster);
-        for _ in 1..LOOKS {
+        for _ in 1..MAX_POLLS {
             if !self.all || missing(&status.cluster, goal).is_empty() {
                 break;
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             status = client.cluster_status().await?;
             goal = goal.or(end_of_leaders_log(&status.cluster));
         }
         console.result(&status, || format!("{}\n{}{}", summary(&status), listing(&status), alarms(&status.alarms)))?;
         if status.cluster.leader.is_none() {
-            console.say(if status.cluster.members.is_empty() {
+            console.info(if status.cluster.members.is_empty() {
                 "there is no leader, because this queen has not joined a cluster: a new cluster bootstraps once all its \
                  `initial_members` are running and connected, and a queen with `join` needs `antfarm cluster add`"
             } else {
@@ -156,11 +156,11 @@ impl Status {
         }
         let missing = missing(&status.cluster, goal);
         if self.all && !missing.is_empty() {
-            console.say(&format!("not all members are ready: {}", missing.join(", ")));
+            console.info(&format!("not all members are ready: {}", missing.join(", ")));
             return Ok(Exit::Unknown);
         }
         if let Some(alarm) = status.alarms.iter().find(|alarm| self.all && alarm.critical) {
-            console.say(&format!("the cluster is unhealthy: {}", alarm.message));
+            console.info(&format!("the cluster is unhealthy: {}", alarm.message));
             return Ok(Exit::Unknown);
         }
         Ok(Exit::Done)

@@ -149,7 +149,7 @@ impl Config {
                     Role::Queen => {
                         let (config, options) = text.queen()?;
                         if let Some(warning) = uncovered_address(&config, &options) {
-                            console.say(&format!("warning: {warning}"));
+                            console.info(&format!("warning: {warning}"));
                         }
                     }
                     Role::Forager => {
@@ -159,7 +159,7 @@ impl Config {
                             Some(format!("tools.{name}.command: {why}"))
                         });
                         for problem in programs.chain(options.unusable_paths()) {
-                            console.say(&format!("warning: {}", text.locate(&problem)));
+                            console.info(&format!("warning: {}", text.locate(&problem)));
                         }
                     }
                 }

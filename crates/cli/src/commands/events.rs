@@ -30,7 +30,7 @@ pub(crate) struct Events {
 }
 
 /// Without `--follow`, the command ends when no event has arrived for this long.
-const SILENCE: Duration = Duration::from_millis(700);
+const IDLE_TIMEOUT: Duration = Duration::from_millis(700);
 
 impl Events {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
@@ -43,10 +43,10 @@ impl Events {
                 let event = if self.follow {
                     events.next().await?
                 } else {
-                    let Some(event) = events.next_unless_idle(SILENCE).await? else { return Ok(Exit::Done) };
+                    let Some(event) = events.next_unless_idle(IDLE_TIMEOUT).await? else { return Ok(Exit::Done) };
                     event
                 };
-                console.result(&event.document, || sentence(&event))?;
+                console.result(&event.document, || describe(&event))?;
                 console.ensure_open()?;
             }
         })
@@ -54,7 +54,7 @@ impl Events {
 }
 
 /// `4711  node nightly/fan[3] running on forager-1`, with a line break.
-pub(crate) fn sentence(WatchedEvent { index, document }: &WatchedEvent) -> String {
+pub(crate) fn describe(WatchedEvent { index, document }: &WatchedEvent) -> String {
     let text = |field: &str| document.get(field).and_then(Value::as_str);
     let number = |field: &str| document.get(field).and_then(Value::as_u64);
     let mut words = vec![text("type").unwrap_or("event").replace('_', " ")];
@@ -97,17 +97,17 @@ mod tests {
 
     #[test]
     fn an_event_is_formatted_as_one_line() {
-        let sentence = |document| sentence(&WatchedEvent { index: 4711, document });
+        let describe = |document| describe(&WatchedEvent { index: 4711, document });
         let node = json!({"index": 4711, "type": "node", "graph": "g", "node": "fan", "first": 3, "count": 2, "state": "running", "forager": "f"});
-        assert_eq!(sentence(node), "      4711  node g/fan[3..=4] running on f\n");
+        assert_eq!(describe(node), "      4711  node g/fan[3..=4] running on f\n");
         let rejected =
             json!({"type": "rejected", "graph": "g", "node": "a", "forager": "f", "fence": 7, "reason": "no_slot"});
-        assert_eq!(sentence(rejected), "      4711  rejected g/a on f (no_slot)\n");
+        assert_eq!(describe(rejected), "      4711  rejected g/a on f (no_slot)\n");
         let removed = json!({"type": "cluster", "action": "member_removed", "member": 3, "by": "ops"});
-        assert_eq!(sentence(removed), "      4711  cluster member_removed 3 by ops\n");
-        assert_eq!(sentence(json!({"type": "graph_removed", "graph": "g"})), "      4711  graph removed g\n");
+        assert_eq!(describe(removed), "      4711  cluster member_removed 3 by ops\n");
+        assert_eq!(describe(json!({"type": "graph_removed", "graph": "g"})), "      4711  graph removed g\n");
         assert_eq!(
-            sentence(json!({"type": "forager", "forager": "f", "state": "lost"})),
+            describe(json!({"type": "forager", "forager": "f", "state": "lost"})),
             "      4711  forager f lost\n"
         );
     }

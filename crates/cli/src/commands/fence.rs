@@ -75,7 +75,7 @@ impl Fence {
                      this status (76)"
                 )))
             }
-            Entry::Admitted(lock) if !self.command.is_empty() => Err(self.become_command(&lock)),
+            Entry::Admitted(lock) if !self.command.is_empty() => Err(self.exec_command(&lock)),
             Entry::Admitted(_) => {
                 let answer = json!({"key": key.to_string(), "fence": fence, "admitted": true, "highest": fence});
                 console.result(&answer, String::new)?;
@@ -86,7 +86,7 @@ impl Fence {
 
     fn make_folder(&self, console: &Console) -> anyhow::Result<Exit> {
         Fences::init(&self.dir).map_err(stop)?;
-        console.say(&format!("{} is a fence directory", self.dir.display()));
+        console.info(&format!("{} is a fence directory", self.dir.display()));
         Ok(Exit::Done)
     }
 
@@ -104,11 +104,11 @@ impl Fence {
 
     /// Executes the command in place of this process, and returns only on failure. Releasing the lock then is harmless,
     /// since nothing ran.
-    fn become_command(&self, lock: &KeyLock) -> anyhow::Error {
+    fn exec_command(&self, lock: &KeyLock) -> anyhow::Error {
         let Some((program, arguments)) = self.command.split_first() else {
             return Stop::usage("there is no command");
         };
-        if let Err(error) = lock.hand_down().context("cannot pass the lock to the command") {
+        if let Err(error) = lock.keep_across_exec().context("cannot pass the lock to the command") {
             return error;
         }
         let error = Command::new(program).args(arguments).exec();

@@ -27,7 +27,7 @@ impl Man {
         root.build();
         let pages = fs::create_dir_all(&self.directory).and_then(|()| write_pages(&root, &self.directory));
         let pages = pages.with_context(|| format!("cannot write to {}", self.directory.display()))?;
-        console.say(&format!("wrote {pages} pages to {}", self.directory.display()));
+        console.info(&format!("wrote {pages} pages to {}", self.directory.display()));
         Ok(Exit::Done)
     }
 }

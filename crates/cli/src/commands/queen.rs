@@ -23,7 +23,7 @@ const OTHER_FILES: u64 = 256;
 const FILES_PER_CONNECTION: u64 = 2;
 
 /// The open-file limit never lowers the connection limit below this.
-const FEWEST_CONNECTIONS: u32 = 64;
+const MIN_CONNECTIONS: u32 = 64;
 
 /// Run a queen: a replica of the control plane
 #[derive(Debug, Args)]
@@ -55,13 +55,13 @@ struct Run {
 impl Queen {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
         let Command::Run(run) = &self.command;
-        huge_pages::use_them();
+        huge_pages::enable();
         run.daemon.log.run(|| {
             let (mut config, options) = run.config()?;
             if let Some(warning) = daemon::uncovered_address(&config, &options) {
                 tracing::warn!("{warning}");
             }
-            config.limits.connections = affordable(config.limits.connections);
+            config.limits.connections = cap_connections(config.limits.connections);
             let orphaned = run.daemon.orphaned();
             daemon::block_on(serve(run, config, options, orphaned))
         })
@@ -79,10 +79,10 @@ impl Run {
 }
 
 /// Caps `connections` to fit the open-file limit, so that clients cannot use up the descriptors that storage needs.
-fn affordable(connections: u32) -> u32 {
+fn cap_connections(connections: u32) -> u32 {
     let files = daemon::raise_open_files();
     let most = files.saturating_sub(OTHER_FILES) / FILES_PER_CONNECTION;
-    let most = u32::try_from(most).unwrap_or(u32::MAX).max(FEWEST_CONNECTIONS);
+    let most = u32::try_from(most).unwrap_or(u32::MAX).max(MIN_CONNECTIONS);
     if most < connections {
         tracing::warn!(
             "the open-file limit is {files}, so this queen accepts {most} concurrent connections instead of \

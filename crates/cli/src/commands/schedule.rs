@@ -108,7 +108,7 @@ impl Resume {
         let mut resumed = Vec::new();
         for paused in show::all(client, Some("paused".to_owned())).await? {
             if !paused.paused_by_restore {
-                console.say(&format!("{} stays paused, because it was paused on request", paused.id));
+                console.info(&format!("{} stays paused, because it was paused on request", paused.id));
                 continue;
             }
             match client.resume_schedule(&paused.id).await {
@@ -120,7 +120,7 @@ impl Resume {
         }
         console.result(&json!({"schedules": resumed}), || resumed.iter().map(line).collect())?;
         if resumed.is_empty() {
-            console.say("no schedule is paused by a restore");
+            console.info("no schedule is paused by a restore");
         }
         Ok(())
     }

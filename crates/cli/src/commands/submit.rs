@@ -61,7 +61,7 @@ impl Submit {
                 Err(error) => {
                     worst = worst.max(Exit::of(&error));
                     let cause = exit::describe(&error);
-                    console.tell(&format!("antfarm: {cause}"));
+                    console.notice(&format!("antfarm: {cause}"));
                     documents.push(json!({"file": file, "error": cause, "exit": Exit::of(&error).code()}));
                 }
             }
@@ -95,12 +95,12 @@ impl Submit {
         let submission = Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?)?;
         let answer = submission.send(client).await?;
         for warning in &answer.graph.warnings {
-            console.tell(&format!("antfarm: warning: {}: {}: {}", file.display(), warning.path, warning.message));
+            console.notice(&format!("antfarm: warning: {}: {}: {}", file.display(), warning.path, warning.message));
         }
         let (id, nodes) = (submission.graph.id.to_string(), submission.graph.nodes.len());
-        let text = submission.told(&answer);
+        let text = submission.confirmation(&answer);
         if self.wait || console.json() {
-            console.say(&text);
+            console.info(&text);
         } else {
             console.print(&format!("{text}\n"))?;
         }

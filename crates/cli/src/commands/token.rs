@@ -114,7 +114,7 @@ impl Revoke {
         console.result(&json!({"revoked": name}), || format!("{name} revoked\n"))?;
         let operates = |token: &&TokenView| (token.role, token.state) == (api::TokenRole::Operate, TokenState::Active);
         if tokens.iter().filter(operates).map(|token| token.name.as_str()).eq([name]) {
-            console.tell(
+            console.notice(
                 "warning: that was the last operate token; `antfarm token generate --help` shows how to regain access",
             );
         }
@@ -126,8 +126,10 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
     let tokens = client.tokens().await?;
     let mut table = Table::new(&["token", "role", "state", "expires", "created", "revoked"]);
     for token in &tokens {
-        let revoked =
-            token.revoked_at.as_ref().map_or_else(|| "-".to_owned(), |at| stamp(at, token.revoked_by.as_deref()));
+        let revoked = token
+            .revoked_at
+            .as_ref()
+            .map_or_else(|| "-".to_owned(), |at| time_and_author(at, token.revoked_by.as_deref()));
         table.row([token.name.clone(), token.role.into(), token.state.into(), expiry(token), creation(token), revoked]);
     }
     console.result(&json!({"tokens": tokens}), || table.render())?;
@@ -174,10 +176,13 @@ fn expiry(token: &TokenView) -> String {
 }
 
 fn creation(token: &TokenView) -> String {
-    token.created_at.as_ref().map_or_else(|| "by configuration".to_owned(), |at| stamp(at, token.created_by.as_deref()))
+    token
+        .created_at
+        .as_ref()
+        .map_or_else(|| "by configuration".to_owned(), |at| time_and_author(at, token.created_by.as_deref()))
 }
 
 /// A time with the token that acted then.
-pub(crate) fn stamp(at: &str, by: Option<&str>) -> String {
+pub(crate) fn time_and_author(at: &str, by: Option<&str>) -> String {
     by.map_or_else(|| format!("{at} without a token"), |by| format!("{at} by {by}"))
 }

@@ -170,8 +170,9 @@ impl Apply {
         let lines = || table::lines(applied.iter().map(|tool| format!("declared the tool {}", tool.manifest.name)));
         console.result(&json!({"tools": applied}), lines)?;
         let foragers = forager::all(client).await?;
-        let is_nowhere = |tool: &&ManifestDocument| !foragers.iter().any(|forager| forager.tools.contains(&tool.name));
-        let nowhere = applied.iter().map(|tool| &tool.manifest).filter(is_nowhere).map(|tool| {
+        let has_no_forager =
+            |tool: &&ManifestDocument| !foragers.iter().any(|forager| forager.tools.contains(&tool.name));
+        let warnings = applied.iter().map(|tool| &tool.manifest).filter(has_no_forager).map(|tool| {
             let name = &tool.name;
             if name == SHELL_TOOL {
                 return "  no forager allows shell commands yet: set `allow_shell = true` on one".to_owned();
@@ -180,7 +181,7 @@ impl Apply {
                 "  no forager has {name} yet: add [tools.{name}] to a forager's configuration, or start one that has it"
             )
         });
-        console.hint(&table::lines(nowhere));
+        console.hint(&table::lines(warnings));
         Ok(Exit::Done)
     }
 }

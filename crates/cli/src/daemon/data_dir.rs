@@ -113,10 +113,10 @@ impl Drop for DataDir {
     fn drop(&mut self) {
         if rustix::process::geteuid().is_root()
             && !self.belongs_to_root()
-            && let Err(error) = give_away(&self.top, self.owner)
+            && let Err(error) = change_owner(&self.top, self.owner)
         {
             let (path, user) = (self.path.display(), self.owner.0);
-            crate::console::Console::new(false, false).say(&format!(
+            crate::console::Console::new(false, false).info(&format!(
                 "cannot give {path} back to user {user}: {error}; run `chown -R` before starting the queen"
             ));
         }
@@ -169,14 +169,14 @@ fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
 }
 
 /// Changes the owner of everything that root owns at or below `path`, without following links.
-fn give_away(path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
+fn change_owner(path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
     let metadata = path.symlink_metadata()?;
     // The top may be a link to the data directory; `read_dir` follows it.
     for entry in fs::read_dir(path)? {
         let entry = entry?;
         let found = entry.metadata()?;
         if found.is_dir() && entry.file_name() != "lost+found" {
-            give_away(&entry.path(), (user, group))?;
+            change_owner(&entry.path(), (user, group))?;
         } else if found.is_file() && found.uid() == 0 && found.nlink() == 1 {
             lchown(entry.path(), Some(user), Some(group))?;
         }

@@ -12,18 +12,18 @@ const SETTINGS: &str = "_RJEM_MALLOC_CONF";
 
 /// Huge pages, and two arenas instead of four per CPU. Each arena has its own pages, which an idle queen does not fill,
 /// but a single arena causes contention.
-const LARGE: &str = "thp:always,narenas:2";
+const ALLOCATOR_OPTIONS: &str = "thp:always,narenas:2";
 
 /// Re-executes this process with huge pages enabled, keeping its pid and arguments. Does nothing if the variable is
 /// already set.
-pub(crate) fn use_them() {
+pub(crate) fn enable() {
     if std::env::var_os(SETTINGS).is_some() {
         return;
     }
     let Ok(program) = std::env::current_exe() else { return };
     let mut arguments = std::env::args_os();
     let mut again = Command::new(program);
-    again.arg0(arguments.next().unwrap_or_default()).args(arguments).env(SETTINGS, LARGE);
+    again.arg0(arguments.next().unwrap_or_default()).args(arguments).env(SETTINGS, ALLOCATOR_OPTIONS);
     // `exec` returns only on failure. The queen then runs with normal pages, which only slows a failover.
     let _ = again.exec();
 }

@@ -11,7 +11,7 @@ use nix::time::ClockId;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// How often SIGCONT is repeated, in case the first one came before the process had stopped.
-const REPEAT: Duration = Duration::from_millis(100);
+const RESUME_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Dies as a crash would, so that a supervisor restarts the process.
 pub(crate) fn kill() -> ! {
@@ -25,7 +25,7 @@ pub(crate) fn pause(duration: Duration) -> anyhow::Result<()> {
     let _handler = signal(SignalKind::from_raw(Signal::SIGCONT as i32)).context("cannot handle SIGCONT")?;
     let event = SigEvent::new(SigevNotify::SigevSignal { signal: Signal::SIGCONT, si_value: 0 });
     let mut timer = Timer::new(ClockId::CLOCK_MONOTONIC, event).context("cannot create a timer")?;
-    let expiration = Expiration::IntervalDelayed(duration.into(), REPEAT.into());
+    let expiration = Expiration::IntervalDelayed(duration.into(), RESUME_INTERVAL.into());
     timer.set(expiration, TimerSetTimeFlags::empty()).context("cannot set a timer")?;
     // `raise` signals this thread, so it returns only after the pause.
     raise(Signal::SIGSTOP).context("cannot send SIGSTOP")

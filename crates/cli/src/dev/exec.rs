@@ -19,19 +19,19 @@ use crate::pages;
 use crate::table::shortened;
 
 /// How long to wait for the new cluster's first leader.
-const LEADER_WITHIN: Duration = Duration::from_secs(30);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to wait for a leader before printing a notice.
-const UNUSUAL: Duration = Duration::from_secs(3);
+const NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// The interval between retries while there is no leader.
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The most final nodes whose results are shown, and the most characters of each result.
 const MAX_RESULTS: usize = 5;
-const MOST_RESULT: usize = 2_000;
+const MAX_RESULT_CHARS: usize = 2_000;
 
 /// Advice on debugging an unsuccessful graph, since its cluster is about to be removed.
-const LOOK_CLOSER: &str = "\
-  look closer: start the same cluster without --exec, submit the graph from another terminal, and ask
+const DEBUGGING_HINT: &str = "\
+  to debug: start the same cluster without --exec, submit the graph from another terminal, and run
   `antfarm node explain GRAPH/NODE` and `antfarm node logs GRAPH/NODE`";
 
 /// Attempts are counted only for graphs with at most this many instances.
@@ -46,13 +46,13 @@ pub(super) async fn apply_tools(
 ) -> anyhow::Result<()> {
     let begun = Instant::now();
     while !client.cluster().await.is_ok_and(|cluster| cluster.leader.is_some()) {
-        if begun.elapsed() >= LEADER_WITHIN {
+        if begun.elapsed() >= LEADER_TIMEOUT {
             return Err(no_leader(queens));
         }
-        if begun.elapsed() >= UNUSUAL {
+        if begun.elapsed() >= NOTICE_DELAY {
             console.progress(&format!("no leader after {} s", begun.elapsed().as_secs()));
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     console.end_progress();
     for tool in tools {
@@ -60,14 +60,14 @@ pub(super) async fn apply_tools(
     }
     if !tools.is_empty() {
         let names: Vec<&str> = tools.iter().map(|tool| tool.manifest.name.as_str()).collect();
-        console.say(&format!("tools: {}", names.join(", ")));
+        console.info(&format!("tools: {}", names.join(", ")));
     }
     Ok(())
 }
 
 /// The error for a cluster that elected no leader. It quotes the logs, because they may be deleted next.
 fn no_leader(queens: &[Spec]) -> anyhow::Error {
-    let mut text = format!("no leader after {} s; see the queens' logs", LEADER_WITHIN.as_secs());
+    let mut text = format!("no leader after {} s; see the queens' logs", LEADER_TIMEOUT.as_secs());
     for queen in queens {
         let _ = write!(text, "\n  the last lines of {}:{}", queen.log.display(), queen.last_lines()); // cannot fail
     }
@@ -79,7 +79,7 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
     let mut submitted = Vec::new();
     for submission in &submissions {
         let answer = submission.send(client).await?;
-        console.say(&submission.told(&answer));
+        console.info(&submission.confirmation(&answer));
         submitted.push(answer);
     }
     let mut graphs = Vec::new();
@@ -100,11 +100,11 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
     if console.json() {
         console.result(&json!({"graphs": summaries}), String::new)?;
     }
-    let fate = outcome::worst(&graphs);
-    if fate != Exit::Done {
-        console.hint(LOOK_CLOSER);
+    let exit = outcome::worst(&graphs);
+    if exit != Exit::Done {
+        console.hint(DEBUGGING_HINT);
     }
-    Ok(fate)
+    Ok(exit)
 }
 
 /// The outcome of a graph.
@@ -127,7 +127,7 @@ impl Summary {
             let _ = writeln!(text, "  {attempts} attempts{rate}"); // cannot fail
         }
         for (node, result) in &self.results {
-            let _ = writeln!(text, "  {node}: {}", escape::indented(&shortened(result, MOST_RESULT))); // cannot fail
+            let _ = writeln!(text, "  {node}: {}", escape::indented(&shortened(result, MAX_RESULT_CHARS))); // cannot fail
         }
         text
     }

@@ -5,13 +5,13 @@ use std::time::Duration;
 use antfarm_client::Client;
 use antfarm_client::views::LeaderView;
 
-use antfarm_cli_support::local_cluster::supervise::Surroundings;
+use antfarm_cli_support::local_cluster::supervise::Supervision;
 
 /// The interval between polls of the cluster.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs until it is dropped.
-pub(super) async fn announce(client: Client, around: Surroundings) {
+pub(super) async fn announce(client: Client, supervision: Supervision) {
     // A term has one leader, so a new leader has a higher term. A lower term comes from a lagging queen.
     let mut known_term = 0;
     loop {
@@ -19,14 +19,14 @@ pub(super) async fn announce(client: Client, around: Surroundings) {
             && term > known_term
         {
             let name = format!("queen-{leader}");
-            let pid = around.pids.of(&name).map_or_else(String::new, |pid| format!(" (pid {pid})"));
+            let pid = supervision.pids.of(&name).map_or_else(String::new, |pid| format!(" (pid {pid})"));
             let verb = if known_term > 0 { "now leads" } else { "leads" };
-            around.console.tell(&format!("{name}{pid} {verb}, in term {term}"));
-            if let Some(pid) = around.pids.of(&name).filter(|_| known_term == 0) {
-                around.console.hint(&format!("  to see another take over: kill -9 {pid}"));
+            supervision.console.notice(&format!("{name}{pid} {verb}, in term {term}"));
+            if let Some(pid) = supervision.pids.of(&name).filter(|_| known_term == 0) {
+                supervision.console.hint(&format!("  to see another take over: kill -9 {pid}"));
             }
             known_term = term;
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -10,13 +10,13 @@ use antfarm_storage::{Disk, SystemDisk, write_atomically};
 use crate::fence::{Admission, FenceError, Key, KeyLock, register};
 
 /// The marker file that identifies a fence directory.
-pub(super) const MARK: &str = "antfarm-fences";
+pub(super) const MARKER: &str = "antfarm-fences";
 
 /// The marker's first line, with the format version.
-const MARK_HEAD: &str = "antfarm fences 1\n";
+const MARKER_HEAD: &str = "antfarm fences 1\n";
 
 /// The rest of the marker, for human readers.
-const MARK_REST: &str = "Each *.fence has the highest fence of one key. Do not edit them.\n";
+const MARKER_REST: &str = "Each *.fence has the highest fence of one key. Do not edit them.\n";
 
 /// The interval between tries to take a held lock.
 const LOCK_POLL: Duration = Duration::from_millis(10);
@@ -42,18 +42,18 @@ impl Fences {
     pub(crate) fn init(folder: &Path) -> Result<(), FenceError> {
         let disk = SystemDisk;
         disk.create_folders(folder)?;
-        let mark = folder.join(MARK);
+        let mark = folder.join(MARKER);
         if !disk.exists(&mark)? {
-            write_atomically(&disk, &mark, format!("{MARK_HEAD}{MARK_REST}").as_bytes())?;
+            write_atomically(&disk, &mark, format!("{MARKER_HEAD}{MARKER_REST}").as_bytes())?;
         }
         Ok(())
     }
 
     /// Opens an initialized directory.
     pub(crate) fn open(folder: &Path) -> Result<Self, FenceError> {
-        let mark = folder.join(MARK);
+        let mark = folder.join(MARKER);
         match SystemDisk.read(&mark) {
-            Ok(text) if text.starts_with(MARK_HEAD.as_bytes()) => {
+            Ok(text) if text.starts_with(MARKER_HEAD.as_bytes()) => {
                 Ok(Self { folder: folder.to_owned(), disk: SystemDisk })
             }
             Ok(_) => Err(FenceError::Damaged { path: mark, why: "its format is not supported by this version" }),
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn a_folder_of_another_format_is_left_alone() {
         let (folder, _) = folder();
-        std::fs::write(folder.path().join(MARK), "antfarm fences 2\n").expect("it can be written");
+        std::fs::write(folder.path().join(MARKER), "antfarm fences 2\n").expect("it can be written");
         assert!(matches!(Fences::open(folder.path()), Err(FenceError::Damaged { .. })));
     }
 

@@ -8,7 +8,7 @@ use super::Key;
 use super::record::{decode, encode, hex};
 
 /// Repairs a record's checksum.
-fn mend(bytes: &mut Vec<u8>) {
+fn repair_checksum(bytes: &mut Vec<u8>) {
     let end = bytes.windows(7).rposition(|window| window == b"sha256 ").unwrap_or(bytes.len());
     bytes.truncate(end);
     let line = format!("sha256 {}\n", hex(&Sha256::digest(&*bytes)));
@@ -21,6 +21,6 @@ fn records_of_fences() {
     Target::new(env!("CARGO_MANIFEST_DIR"), "records_of_fences")
         .sample(encode(&key, Fence(4_711)))
         .tokens(&["antfarm fence 2", "key ", "fence ", "\n", "+4711", "18446744073709551616"])
-        .repaired_by(mend)
+        .repaired_by(repair_checksum)
         .run(|bytes| decode(&key, bytes).ok(), |bytes, fence| assert_eq!(encode(&key, fence).as_bytes(), bytes));
 }

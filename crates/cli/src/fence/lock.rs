@@ -23,7 +23,7 @@ impl KeyLock {
     }
 
     /// Keeps the lock open across `exec`, so that the command and its descendants inherit it.
-    pub(crate) fn hand_down(&self) -> io::Result<()> {
+    pub(crate) fn keep_across_exec(&self) -> io::Result<()> {
         Ok(fcntl_setfd(&self.0, FdFlags::empty())?)
     }
 }

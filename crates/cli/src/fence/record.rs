@@ -15,9 +15,9 @@ pub(super) const MAX_BYTES: usize = 3 * Key::MAX_BYTES + 256;
 
 /// The record of a key whose highest fence is `fence`.
 pub(super) fn encode(key: &Key, fence: Fence) -> String {
-    let vouched = format!("{HEAD}\nkey {key}\nfence {fence}\n");
-    let digest = hex(&Sha256::digest(&vouched));
-    format!("{vouched}sha256 {digest}\n")
+    let checksummed = format!("{HEAD}\nkey {key}\nfence {fence}\n");
+    let digest = hex(&Sha256::digest(&checksummed));
+    format!("{checksummed}sha256 {digest}\n")
 }
 
 /// Returns the fence in a record of `key`, or the reason why the record is invalid.

@@ -45,7 +45,7 @@ pub(super) fn admit(disk: &dyn Disk, path: &Path, key: &Key, fence: Fence) -> Re
         Some(highest) if highest > fence => Ok(Admission::Stale(highest)),
         Some(highest) if highest == fence => {
             // The writer may have been killed before its rename was durable.
-            disk.sync_folder(path.parent().expect("a record stands in a folder"))?;
+            disk.sync_folder(path.parent().expect("a record has a parent directory"))?;
             Ok(Admission::Admitted)
         }
         Some(_) | None => {

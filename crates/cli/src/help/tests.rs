@@ -11,7 +11,7 @@ use super::shell::calls;
 use crate::cli::Cli;
 
 /// The longest line that fits an 80-column terminal.
-const MOST_COLUMNS: usize = 78;
+const MAX_COLUMNS: usize = 78;
 
 /// All visible commands, with their paths (`antfarm graph show`).
 fn commands() -> Vec<(String, Command)> {
@@ -96,7 +96,7 @@ fn every_help_example_parses() {
 fn help_texts_fit_a_terminal_without_wrapping() {
     for (path, command) in commands() {
         for line in after_help(&command).lines() {
-            assert!(line.chars().count() <= MOST_COLUMNS, "{path}: {line}");
+            assert!(line.chars().count() <= MAX_COLUMNS, "{path}: {line}");
         }
     }
 }

@@ -6,7 +6,7 @@ use antfarm_model::document::{Position, Tree, Value};
 use crate::exit::Stop;
 
 /// The error for a file that a queen refused. Each validation error gets its line in the file, if `tree` has one.
-pub(crate) fn told(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> anyhow::Error {
+pub(crate) fn with_positions(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> anyhow::Error {
     let ClientError::Refused(problem) = &error else { return error.into() };
     if problem.faults.is_empty() {
         return error.into();
@@ -77,6 +77,6 @@ mod tests {
               g.yaml:6:16: nodes.c.after[1]: is wrong
               g.yaml:5:5: nodes.c.timeout: is wrong
               g.yaml: elsewhere: is wrong"]];
-        expected.assert_eq(&told("g.yaml", Some(&tree), ClientError::Refused(problem)).to_string());
+        expected.assert_eq(&with_positions("g.yaml", Some(&tree), ClientError::Refused(problem)).to_string());
     }
 }

@@ -67,7 +67,7 @@ impl Submission {
         if format == Format::Wfformat || (format == Format::Auto && wfformat::is_wfformat(bytes)) {
             let id = conversion.id.clone().or_else(|| stem(path));
             let converted = Conversion { id, ..conversion.clone() }.convert(bytes);
-            let json = converted.map_err(|faults| faulty(name, &faults))?;
+            let json = converted.map_err(|faults| invalid_error(name, &faults))?;
             options.format = document::Format::Json;
             return Self::checked(name, json.as_bytes(), options);
         }
@@ -87,7 +87,7 @@ impl Submission {
         let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
         client.submit(self.body.clone(), kind).await.map_err(|error| {
             let tree = self.text.as_ref().and_then(|text| document::expand(text, &LOCAL_LIMITS, &self.options).ok());
-            error_positions::told(&self.file, tree.as_ref(), error)
+            error_positions::with_positions(&self.file, tree.as_ref(), error)
         })
     }
 
@@ -100,7 +100,7 @@ impl Submission {
     }
 
     /// The message that confirms the submission.
-    pub(crate) fn told(&self, answer: &Submitted) -> String {
+    pub(crate) fn confirmation(&self, answer: &Submitted) -> String {
         let id = self.graph.id.as_str();
         if answer.new {
             return format!("{id} submitted: {}", self.sizes());
@@ -116,12 +116,15 @@ impl Submission {
         } else {
             format!("retry it:     antfarm graph retry {id} (a new id would repeat what has succeeded)")
         };
-        format!("{id} was submitted before and {}: nothing runs again\n  {advice}", crate::output::words::is_in(state))
+        format!(
+            "{id} was submitted before and {}: nothing runs again\n  {advice}",
+            crate::output::words::state_phrase(state)
+        )
     }
 
     /// The body is the expanded graph, so the cluster needs neither the options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
-        let invalid = |faults: Vec<Fault>| faulty(name, &lines(&faults));
+        let invalid = |faults: Vec<Fault>| invalid_error(name, &lines(&faults));
         let Workflow { graph, constraints, .. } =
             document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
@@ -142,7 +145,7 @@ fn lines(faults: &[Fault]) -> Vec<String> {
     faults.iter().map(ToString::to_string).collect()
 }
 
-fn faulty(name: &str, faults: &[String]) -> anyhow::Error {
+fn invalid_error(name: &str, faults: &[String]) -> anyhow::Error {
     let faults: Vec<String> = faults.iter().map(|fault| format!("  {name}:{fault}")).collect();
     Stop::refused(format!("{name} was not submitted: it is not a valid graph\n{}", faults.join("\n")))
 }

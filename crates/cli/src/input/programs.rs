@@ -6,11 +6,11 @@ use std::path::Path;
 use antfarm_forager::ProgramOptions;
 use rustix::fs::{Access, access};
 
-use crate::input::tools_file::{Tool, faulty};
+use crate::input::tools_file::{Tool, invalid_error};
 
 /// Checks that every program can run on this machine, and reports all that cannot. `name` is the tools file.
-pub(crate) fn can_be_run(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
-    let mut faults = Vec::new();
+pub(crate) fn is_runnable(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
+    let mut errors = Vec::new();
     for Tool { manifest, command, options, .. } in tools {
         let mut problems = options.unusable_paths();
         if let Some(program) = command.iter().flatten().next() {
@@ -18,9 +18,9 @@ pub(crate) fn can_be_run(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
         } else if *options != ProgramOptions::default() {
             problems.push("command: is missing, but other keys describe how to run it".to_owned());
         }
-        faults.extend(problems.iter().map(|problem| format!("tools.{}.{problem}", manifest.name)));
+        errors.extend(problems.iter().map(|problem| format!("tools.{}.{problem}", manifest.name)));
     }
-    if faults.is_empty() { Ok(()) } else { Err(faulty(name, &faults)) }
+    if errors.is_empty() { Ok(()) } else { Err(invalid_error(name, &errors)) }
 }
 
 /// Checks that a program can be run on this machine.

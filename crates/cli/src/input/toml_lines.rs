@@ -6,14 +6,14 @@ use antfarm_model::document::did_you_mean;
 use toml::de::DeTable;
 
 /// How the parser starts an error that has a line.
-pub(crate) const LOCATED: &str = "TOML parse error at line";
+pub(crate) const LOCATED_PREFIX: &str = "TOML parse error at line";
 
 /// Starts an error with `line N: ` if it names a key of `text`, or with `--set: ` if that key is overridden.
 ///
 /// The key is the start of the message, or its last line is ``in `key` ``, as serde writes it.
 pub(crate) fn locate(text: &str, error: &str, overrides: &[(String, String)]) -> String {
     let error = with_suggestion(&plain_types(error.trim_end()));
-    if error.contains(LOCATED) {
+    if error.contains(LOCATED_PREFIX) {
         return error;
     }
     let (message, parent) = match error.rsplit_once("\nin `") {

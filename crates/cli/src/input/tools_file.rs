@@ -63,7 +63,7 @@ struct ToolDocument {
 /// Reads a file with `[tools.NAME]` tables, in the order of their names.
 pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
-    let mut tools = parse(&text).map_err(|faults| located(&name, &text, &faults))?;
+    let mut tools = parse(&text).map_err(|errors| located(&name, &text, &errors))?;
     let folder = path.parent().unwrap_or(Path::new(""));
     for tool in &mut tools {
         let command = tool.command.as_deref_mut().unwrap_or_default();
@@ -71,7 +71,7 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
             .map_err(|why| located(&name, &text, &[why]))?;
         tool.options.resolve(folder);
         if let Some(program) = tool.command.as_mut().and_then(|command| command.first_mut()) {
-            *program = beside(folder, program)
+            *program = resolve_program(folder, program)
                 .map_err(|why| located(&name, &text, &[format!("tools.{}.command: {why}", tool.manifest.name)]))?;
         }
     }
@@ -80,7 +80,7 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Tool>> {
 
 /// Resolves a relative program path (`./count`) against the file's directory, since attempts run elsewhere. Absolute
 /// paths are unchanged, and so are bare names, which are looked up in `PATH` when they run.
-fn beside(folder: &Path, program: &str) -> Result<String, String> {
+fn resolve_program(folder: &Path, program: &str) -> Result<String, String> {
     if !program.contains('/') || program.starts_with('/') {
         return Ok(program.to_owned());
     }
@@ -91,9 +91,10 @@ fn beside(folder: &Path, program: &str) -> Result<String, String> {
 /// Reads a file with one manifest, or one with `[tools.NAME]` tables.
 pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
-    let mut table: toml::Table = text.parse().map_err(|error: toml::de::Error| faulty(&name, &[error.to_string()]))?;
+    let mut table: toml::Table =
+        text.parse().map_err(|error: toml::de::Error| invalid_error(&name, &[error.to_string()]))?;
     if table.contains_key("tools") {
-        return parse(&text).map_err(|faults| located(&name, &text, &faults));
+        return parse(&text).map_err(|errors| located(&name, &text, &errors));
     }
     let grace = table.remove("disconnect_grace").map(Span::deserialize_text::<_, String>).transpose();
     let grace = grace.map_err(|error| located(&name, &text, &[format!("disconnect_grace: {error}")]))?;
@@ -105,7 +106,7 @@ pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     }
     let document: ManifestDocument = table.try_into().map_err(|error| located(&name, &text, &[error.to_string()]))?;
     let tool = convert(document, grace.as_deref(), limits)
-        .map_err(|faults| located(&name, &text, &faults.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
+        .map_err(|errors| located(&name, &text, &errors.iter().map(ToString::to_string).collect::<Vec<_>>()))?;
     Ok(vec![tool])
 }
 
@@ -134,28 +135,29 @@ fn convert(
 pub(crate) fn parse(text: &str) -> Result<Vec<Tool>, Vec<String>> {
     let document: ToolsDocument =
         toml::from_str(text).map_err(|error| vec![error.to_string().trim_end().to_owned(), EXAMPLE.to_owned()])?;
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     let mut tools = Vec::new();
     for (name, tool) in document.tools {
         match check(&name, tool) {
             Ok(tool) => tools.push(tool),
-            Err(more) => faults.extend(more),
+            Err(more) => errors.extend(more),
         }
     }
-    if faults.is_empty() { Ok(tools) } else { Err(faults) }
+    if errors.is_empty() { Ok(tools) } else { Err(errors) }
 }
 
 fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     if tool.command.as_ref().is_some_and(Vec::is_empty) {
-        faults.push(format!("tools.{name}.command: is empty; its first word is the program"));
+        errors.push(format!("tools.{name}.command: is empty; its first word is the program"));
     }
     let mut options = ProgramOptions::default();
     (options.argv, options.output, options.cwd) = (tool.argv, tool.output, tool.cwd);
     (options.env, options.secret_env, options.on_masked) = (tool.env, tool.secret_env, tool.on_masked);
     options.no_retry_exit_codes = tool.no_retry_exit_codes;
-    faults.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
-    let defaults = if name == SHELL_TOOL { Manifest::shell() } else { Manifest::new(stand_in(), tool.cost_class) };
+    errors.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
+    let defaults =
+        if name == SHELL_TOOL { Manifest::shell() } else { Manifest::new(placeholder_name(), tool.cost_class) };
     let mut document = ManifestDocument::from(&Manifest { cost_class: tool.cost_class, ..defaults });
     name.clone_into(&mut document.name);
     document.effects = tool.effects;
@@ -163,27 +165,27 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     document.timeout = tool.timeout.unwrap_or(document.timeout);
     document.retries = tool.retries.unwrap_or(document.retries);
     match convert(document, tool.disconnect_grace.as_deref(), [tool.max_concurrent, tool.rate, tool.burst]) {
-        Ok(checked) if faults.is_empty() => Ok(Tool { command: tool.command, options, ..checked }),
-        Ok(_) => Err(faults),
+        Ok(checked) if errors.is_empty() => Ok(Tool { command: tool.command, options, ..checked }),
+        Ok(_) => Err(errors),
         Err(more) => {
-            faults.extend(more.iter().map(|fault| format!("tools.{name}.{}: {}", fault.path, fault.message)));
-            Err(faults)
+            errors.extend(more.iter().map(|error| format!("tools.{name}.{}: {}", error.path, error.message)));
+            Err(errors)
         }
     }
 }
 
-fn stand_in() -> Name {
+fn placeholder_name() -> Name {
     Name::new("stand-in").expect("a valid name")
 }
 
-/// Like [`faulty`], with the line in `text` of each key that an error names.
+/// Like [`invalid_error`], with the line in `text` of each key that an error names.
 fn located(name: &str, text: &str, errors: &[String]) -> anyhow::Error {
-    faulty(name, &errors.iter().map(|error| toml_lines::locate(text, error, &[])).collect::<Vec<_>>())
+    invalid_error(name, &errors.iter().map(|error| toml_lines::locate(text, error, &[])).collect::<Vec<_>>())
 }
 
 /// The error for an invalid tools file.
-pub(crate) fn faulty(name: &str, faults: &[String]) -> anyhow::Error {
-    Stop::usage(format!("{name} is not a valid tools file:\n  {}", faults.join("\n").trim_end().replace('\n', "\n  ")))
+pub(crate) fn invalid_error(name: &str, errors: &[String]) -> anyhow::Error {
+    Stop::usage(format!("{name} is not a valid tools file:\n  {}", errors.join("\n").trim_end().replace('\n', "\n  ")))
 }
 
 #[cfg(test)]
@@ -262,8 +264,8 @@ mod tests {
         let (file, program) = (folder.path().join("tools.toml"), folder.path().join("count"));
         std::fs::write(&file, "[tools.count]\ncommand = [\"./count\", \"./x\"]\ncost_class = \"cpu\"\n")
             .expect("a file");
-        let fault = read(&file).expect_err("there is no such program").to_string();
-        assert!(fault.contains("tools.count.command: ./count beside this file: No such file"), "{fault}");
+        let error = read(&file).expect_err("there is no such program").to_string();
+        assert!(error.contains("tools.count.command: ./count beside this file: No such file"), "{error}");
         std::fs::write(&program, "").expect("a file");
         let tools = read(&file).expect("a sound file");
         let program = program.canonicalize().expect("a file that exists").display().to_string();
@@ -291,7 +293,7 @@ mod tests {
 
     #[test]
     fn an_unknown_key_is_reported_with_its_position() {
-        let fault = parse("[tools.a]\ncost_clas = \"cpu\"\n").expect_err("a fault").join("\n");
-        assert!(fault.contains("line 2") && fault.contains("unknown field `cost_clas`"), "{fault}");
+        let error = parse("[tools.a]\ncost_clas = \"cpu\"\n").expect_err("a fault").join("\n");
+        assert!(error.contains("line 2") && error.contains("unknown field `cost_clas`"), "{error}");
     }
 }

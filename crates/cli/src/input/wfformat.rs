@@ -57,7 +57,7 @@ impl Conversion {
 
     /// A node's duration in milliseconds. At time scale zero, the task needs no recorded runtime.
     fn ms(&self, runtime_s: Option<f64>) -> Result<u64, String> {
-        const MOST_MS: f64 = 365.0 * 86_400_000.0;
+        const MAX_MS: f64 = 365.0 * 86_400_000.0;
         if self.time_scale == 0.0 {
             return Ok(0);
         }
@@ -65,7 +65,7 @@ impl Conversion {
             return Err("no runtimeInSeconds is recorded; --time-scale 0 runs it without".to_owned());
         };
         let ms = (runtime_s * self.time_scale * 1_000.0).round();
-        if (0.0..=MOST_MS).contains(&ms) {
+        if (0.0..=MAX_MS).contains(&ms) {
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole and in range")]
             Ok(ms as u64)
         } else {

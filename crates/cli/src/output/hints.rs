@@ -5,7 +5,7 @@ use antfarm_client::views::GraphView;
 use crate::table;
 
 /// An id has at most this many characters.
-const MOST_ID: usize = 128;
+const MAX_ID_CHARS: usize = 128;
 
 /// Suggested commands, one per line and ready to paste. Empty if the user can only wait.
 pub(crate) fn of(graph: &GraphView) -> String {
@@ -40,7 +40,7 @@ pub(crate) fn next_id(id: &str) -> String {
         Some((name, number)) => format!("{name}-{}", number + 1),
         None => format!("{id}-2"),
     };
-    if next.len() > MOST_ID { "NEW-ID".to_owned() } else { next }
+    if next.len() > MAX_ID_CHARS { "NEW-ID".to_owned() } else { next }
 }
 
 /// `GRAPH/NODE`, quoted for a shell if necessary.

@@ -48,8 +48,8 @@ pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String 
 /// A line for each of the first instances that did not succeed, with the reason.
 pub(crate) fn troubles(graph: &GraphView) -> String {
     let trouble = |trouble: &TroubleView| {
-        let unsaid = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
-        let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(unsaid), &graph.id, &trouble.id);
+        let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
+        let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(default_reason), &graph.id, &trouble.id);
         let why = why.replace('\n', "\n    ");
         format!("  {} {}: {why}\n", trouble.id, trouble.state)
     };

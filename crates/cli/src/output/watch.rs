@@ -14,7 +14,7 @@ const BAR_CELLS: u64 = 24;
 
 /// Waits until a graph ends. An election only delays the wait.
 pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
-    let graph = each_seen(watch, console, true, |_, _| Ok(())).await?;
+    let graph = watch_updates(watch, console, true, |_, _| Ok(())).await?;
     Ok(finished(graph, client, console).await)
 }
 
@@ -24,23 +24,23 @@ pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Consol
         Ok(report) => report.masked_results.filter(|_| report.details.graph.number == graph.number),
         Err(ClientError::Refused(problem)) if problem.status == 404 => None, // removed, with its results
         Err(error) => {
-            console.tell(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
+            console.notice(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
             None
         }
     };
     Finished { graph, masked_results }
 }
 
-/// Waits until a graph ends, and calls `hand_on` with each update and the current graph. Progress is always shown on a
+/// Waits until a graph ends, and calls `on_update` with each update and the current graph. Progress is always shown on a
 /// terminal, and elsewhere only if `plain` is set.
-pub(crate) async fn each_seen(
+pub(crate) async fn watch_updates(
     mut watch: GraphWatch,
     console: &Console,
     plain: bool,
-    mut hand_on: impl FnMut(&GraphView, &Seen) -> anyhow::Result<()>,
+    mut on_update: impl FnMut(&GraphView, &Seen) -> anyhow::Result<()>,
 ) -> anyhow::Result<GraphView> {
-    let shows = plain || console.is_terminal();
-    let mut draw_at = Some(Instant::now()).filter(|_| shows && watch.graph().finished_at.is_none());
+    let shows_progress = plain || console.is_terminal();
+    let mut draw_at = Some(Instant::now()).filter(|_| shows_progress && watch.graph().finished_at.is_none());
     let mut drawn_at = Instant::now();
     loop {
         tokio::select! {
@@ -51,8 +51,8 @@ pub(crate) async fn each_seen(
             }
             seen = watch.next() => {
                 let Some(seen) = seen? else { break };
-                hand_on(watch.graph(), &seen)?;
-                if shows {
+                on_update(watch.graph(), &seen)?;
+                if shows_progress {
                     draw_at.get_or_insert(drawn_at + console.progress_every());
                 }
             }

@@ -13,7 +13,7 @@ pub(crate) fn sizes(nodes: u64, instances: u64) -> String {
 }
 
 /// The predicate for a state of a graph or node: `is ready`, `has failed`, `needs a decision`.
-pub(crate) fn is_in(state: &str) -> String {
+pub(crate) fn state_phrase(state: &str) -> String {
     match state {
         "succeeded" | "failed" | "expired" => format!("has {state}"),
         "cancelled" | "skipped" => format!("was {state}"),
@@ -34,7 +34,7 @@ mod tests {
 
     #[test]
     fn a_state_reads_as_a_sentence() {
-        let states = ["ready", "succeeded", "skipped", "needs_decision"].map(is_in);
+        let states = ["ready", "succeeded", "skipped", "needs_decision"].map(state_phrase);
         assert_eq!(states, ["is ready", "has succeeded", "was skipped", "needs a decision"]);
     }
 

@@ -85,7 +85,7 @@ impl Init {
         }
         console.result(&json!({"hosts": written, "client_env": dir.client_env()}), || hosts::table(&written))?;
         if members.len() < 3 {
-            console.say("warning: a cluster of fewer than three queens stops when one fails");
+            console.info("warning: a cluster of fewer than three queens stops when one fails");
         }
         console.hint(&format!(
             "on each host, copy the content of its directory to /etc/antfarm and start antfarm-queen or antfarm-forager\n\

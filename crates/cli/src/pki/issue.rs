@@ -101,11 +101,11 @@ impl Issue {
         let mut next_id = highest + 1;
         let queens = self.queen.iter().map(|host| (host, "queen"));
         for (host, wanted) in queens.chain(self.forager.iter().map(|host| (host, "forager"))) {
-            let is_it = |daemon: &&Daemon| daemon.host == *host && role(&daemon.identity) == wanted;
-            if daemons.iter().any(|daemon| is_it(&daemon)) {
+            let is_match = |daemon: &&Daemon| daemon.host == *host && role(&daemon.identity) == wanted;
+            if daemons.iter().any(|daemon| is_match(&daemon)) {
                 continue;
             }
-            let identity = match (inventory.daemons.iter().find(is_it), self.id) {
+            let identity = match (inventory.daemons.iter().find(is_match), self.id) {
                 (_, Some(id)) if wanted == "queen" => Identity::Queen(id),
                 (Some(known), _) => known.identity.clone(),
                 (None, _) if wanted == "forager" => Identity::Forager(host.clone()),

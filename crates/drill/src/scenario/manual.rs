@@ -20,7 +20,7 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     trial.target(seats.clone());
     let pid = session.local.and_then(|local| local.pid(before.leader)).map(|pid| format!(", pid {pid}"));
     session.console.end_progress();
-    session.console.tell(&format!(
+    session.console.notice(&format!(
         "Measuring. Cause a fault now, within {} minutes. The leader is queen {} at {}{}.",
         OPERATOR_TIMEOUT.as_secs() / 60,
         before.leader_id(),
@@ -46,7 +46,7 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     };
     let problem = timeout(OPERATOR_TIMEOUT, noticing).await.ok().context("no fault was observed")?;
     let noticed_at = now();
-    session.console.tell(&format!("Observed: {problem}. Repair the fault when you are ready."));
+    session.console.notice(&format!("Observed: {problem}. Repair the fault when you are ready."));
     trial.record_fault("manual fault".to_owned(), healthy_at);
     let after = wait::until("the fault was not repaired", OPERATOR_TIMEOUT, async || {
         sleep(SURVEY_INTERVAL).await;

@@ -14,7 +14,7 @@ use crate::kill;
 pub(super) const FOLDER: &str = "/var/run/netns";
 
 /// The maximum number of rounds of killing a namespace's processes. One is not enough, because they may be forking.
-const ROUNDS_OF_KILLING: usize = 20;
+const MAX_KILL_ROUNDS: usize = 20;
 
 /// A named network namespace. Dropping it kills its processes, and removes it with its links and rules.
 #[derive(Debug)]
@@ -80,7 +80,7 @@ impl Namespace {
 
 impl Drop for Namespace {
     fn drop(&mut self) {
-        for _ in 0..ROUNDS_OF_KILLING {
+        for _ in 0..MAX_KILL_ROUNDS {
             let processes = self.processes();
             if processes.is_empty() {
                 break;

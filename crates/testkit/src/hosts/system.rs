@@ -12,8 +12,8 @@ pub(super) fn run(command: &mut Command) -> anyhow::Result<String> {
     let output = command.stdin(Stdio::null()).output();
     let output =
         output.with_context(|| format!("`{program}` cannot be run; iproute2 and iptables must be installed"))?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "`{program} {arguments}` failed ({}): {}", output.status, said.trim_end());
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "`{program} {arguments}` failed ({}): {}", output.status, stderr.trim_end());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 

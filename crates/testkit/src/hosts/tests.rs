@@ -116,7 +116,7 @@ fn only_the_namespaces_of_dead_processes_are_cleaned_up() {
     let other = pair();
     let mut killed = Command::new("sleep").arg("613").spawn().expect("it can be run");
     let left = format!("{}switch", leftovers::prefix(killed.id(), 0));
-    let left_behind = std::mem::ManuallyDrop::new(Namespace::create(left.clone()).expect("it can be made"));
+    let left_behind = std::mem::ManuallyDrop::new(Namespace::create(left.clone()).expect("it can be created"));
 
     assert!(names().contains(&left));
     killed.kill().and_then(|()| killed.wait()).expect("it is a child");

@@ -32,10 +32,10 @@ fn with_ledger<T>(lines: &[Written<'_>], look: impl FnOnce(&Ledger) -> T) -> T {
 }
 
 /// The panic message of `check` on a ledger with these lines.
-fn complaint(lines: &[Written<'_>], check: impl FnOnce(&Ledger)) -> String {
-    let complaint =
+fn panic_message(lines: &[Written<'_>], check: impl FnOnce(&Ledger)) -> String {
+    let panic_message =
         catch_unwind(AssertUnwindSafe(|| with_ledger(lines, check))).expect_err("the check finds the fault");
-    complaint.downcast::<String>().map_or_else(|_| "no text".to_owned(), |text| *text)
+    panic_message.downcast::<String>().map_or_else(|_| "no text".to_owned(), |text| *text)
 }
 
 fn once(ledger: &Ledger) {
@@ -58,33 +58,37 @@ fn a_valid_ledger_passes_every_check() {
 #[test]
 fn a_second_start_is_found() {
     let twice = [&SOUND[..], &[("start", "b", 9, 2, 300), ("end", "b", 9, 2, 310)]].concat();
-    assert!(complaint(&twice, once).contains("g/b[0] was started 2 times"));
-    assert!(complaint(&[&SOUND[..], &SOUND[2..3]].concat(), once).contains("line 6 of the ledger"));
+    assert!(panic_message(&twice, once).contains("g/b[0] was started 2 times"));
+    assert!(panic_message(&[&SOUND[..], &SOUND[2..3]].concat(), once).contains("line 6 of the ledger"));
 }
 
 #[test]
 fn a_missing_end_a_missing_node_and_an_unexpected_node_are_detected() {
-    assert!(complaint(&SOUND[..5], once).contains("g/b[0] never ended"));
-    assert!(complaint(&SOUND[..2], once).contains("never started [\"b\", \"c\"]"));
+    assert!(panic_message(&SOUND[..5], once).contains("g/b[0] never ended"));
+    assert!(panic_message(&SOUND[..2], once).contains("never started [\"b\", \"c\"]"));
     let foreign = [&SOUND[..], &[("start", "x", 7, 1, 1), ("end", "x", 7, 1, 2)]].concat();
-    assert!(complaint(&foreign, once).contains("not of the graph [\"x\"]"));
+    assert!(panic_message(&foreign, once).contains("not of the graph [\"x\"]"));
 }
 
 #[test]
 fn overlapping_attempts_and_decreasing_fences_are_detected() {
     let overlapping = [("start", "a", 1, 1, 1), ("start", "a", 2, 1, 2), ("end", "a", 1, 1, 3), ("end", "a", 2, 1, 4)];
-    assert!(complaint(&overlapping, Ledger::no_overlapping_attempts).contains("overlapped"));
+    assert!(panic_message(&overlapping, Ledger::no_overlapping_attempts).contains("overlapped"));
     let falling = [("start", "a", 2, 1, 1), ("end", "a", 2, 1, 2), ("start", "a", 1, 1, 3)];
-    assert!(complaint(&falling, Ledger::no_overlapping_attempts).contains("fall"));
+    assert!(panic_message(&falling, Ledger::no_overlapping_attempts).contains("fall"));
 }
 
 #[test]
 fn a_child_that_starts_before_its_parent_ends_is_detected() {
     let early = [SOUND[0], SOUND[2], SOUND[1], SOUND[3], SOUND[4], SOUND[5]];
-    assert!(complaint(&early, |ledger| ledger.children_after_parents("g", EDGES)).contains("b began at line Some(1)"));
+    assert!(
+        panic_message(&early, |ledger| ledger.children_after_parents("g", EDGES)).contains("b began at line Some(1)")
+    );
 }
 
 #[test]
 fn a_late_start_of_an_old_epoch_is_found() {
-    assert!(complaint(&SOUND, |ledger| ledger.nothing_started_in_epoch_after(1, 152)).contains("started in epoch 1"));
+    assert!(
+        panic_message(&SOUND, |ledger| ledger.nothing_started_in_epoch_after(1, 152)).contains("started in epoch 1")
+    );
 }

@@ -149,7 +149,7 @@ impl Decide {
                 None => return Ok(decided),
                 Some((Ok(_), _)) => decided += 1,
                 Some((Err(ClientError::Refused(problem)), path)) if matches!(problem.status, 404 | 409) => {
-                    console.tell(&format!("{path}: {problem}"));
+                    console.notice(&format!("{path}: {problem}"));
                 }
                 Some((Err(error), path)) => {
                     return Err(error).with_context(|| {

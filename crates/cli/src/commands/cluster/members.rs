@@ -12,7 +12,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 /// The interval between polls of a learner that is catching up.
-const LOOK_AGAIN: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Add a queen as a learner, and watch it catch up
 ///
@@ -85,25 +85,25 @@ impl Move {
 }
 
 impl Add {
-    pub(super) async fn run(&self, client: &Client, patience: Duration, console: &Console) -> anyhow::Result<Exit> {
+    pub(super) async fn run(&self, client: &Client, timeout: Duration, console: &Console) -> anyhow::Result<Exit> {
         let added = client.add_member(self.id, &self.http, &self.raft).await?;
-        let standing = if added.voter { Standing::Votes } else { self.watch(client, patience, console).await? };
+        let progress = if added.voter { JoinProgress::Voter } else { self.watch(client, timeout, console).await? };
         console.end_progress();
-        let document = json!({"id": added.id, "voter": added.voter, "caught_up": standing.has_caught_up()});
+        let document = json!({"id": added.id, "voter": added.voter, "caught_up": progress.has_caught_up()});
         console.result(&document, || {
             format!("queen {} {}\n", self.id, if added.voter { "is a voter" } else { "was added as a learner" })
         })?;
-        console.hint(&match standing {
-            Standing::Votes => String::new(),
-            Standing::CaughtUp => {
+        console.hint(&match progress {
+            JoinProgress::Voter => String::new(),
+            JoinProgress::CaughtUp => {
                 format!("it has caught up: `antfarm cluster promote {}` makes it a voter", self.id)
             }
-            Standing::Behind { has, of } => format!(
+            JoinProgress::Behind { has, of } => format!(
                 "it has {has} of {of} entries: `antfarm cluster status` shows its progress, and `antfarm cluster \
                  promote {}` makes it a voter once it has caught up",
                 self.id
             ),
-            Standing::Silent => format!(
+            JoinProgress::Unreachable => format!(
                 "it is not responding yet: is it running with id = {}, this cluster\'s cluster_id, and `join` instead \
                  of `initial_members`?",
                 self.id
@@ -112,8 +112,8 @@ impl Add {
         Ok(Exit::Done)
     }
 
-    /// Polls the new member until it has caught up or `patience` has passed.
-    async fn watch(&self, client: &Client, patience: Duration, console: &Console) -> anyhow::Result<Standing> {
+    /// Polls the new member until it has caught up or `timeout` has passed.
+    async fn watch(&self, client: &Client, timeout: Duration, console: &Console) -> anyhow::Result<JoinProgress> {
         let began = Instant::now();
         let mut goal = 0;
         loop {
@@ -121,14 +121,14 @@ impl Add {
             if goal == 0 {
                 goal = super::committed(&cluster);
             }
-            let standing = Standing::of(member(&cluster, self.id), goal);
-            if standing.has_caught_up() || began.elapsed() >= patience {
-                return Ok(standing);
+            let progress = JoinProgress::of(member(&cluster, self.id), goal);
+            if progress.has_caught_up() || began.elapsed() >= timeout {
+                return Ok(progress);
             }
-            if let Standing::Behind { has, of } = standing {
+            if let JoinProgress::Behind { has, of } = progress {
                 console.progress(&format!("queen {}: {has} of {of} entries", self.id));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -155,9 +155,9 @@ fn member(cluster: &ClusterView, id: u64) -> Option<&MemberView> {
 }
 
 /// The progress of a newly added queen.
-enum Standing {
+enum JoinProgress {
     /// It is already a voter.
-    Votes,
+    Voter,
     CaughtUp,
     /// It has applied `has` of the `of` entries that were committed when it was added.
     Behind {
@@ -165,20 +165,20 @@ enum Standing {
         of: u64,
     },
     /// It is unreachable at its address.
-    Silent,
+    Unreachable,
 }
 
-impl Standing {
+impl JoinProgress {
     fn of(member: Option<&MemberView>, goal: u64) -> Self {
         let applied = member.filter(|member| member.reachable).and_then(|member| member.applied_index);
         match applied {
             Some(applied) if applied >= goal => Self::CaughtUp,
             Some(has) => Self::Behind { has, of: goal },
-            None => Self::Silent,
+            None => Self::Unreachable,
         }
     }
 
     fn has_caught_up(&self) -> bool {
-        matches!(self, Self::Votes | Self::CaughtUp)
+        matches!(self, Self::Voter | Self::CaughtUp)
     }
 }

@@ -54,7 +54,7 @@ impl Recover {
         let (_, stored) = offline::read_own_data(&dir, &config)?;
         let found = stored.survey(&tcp, &peers).await;
         for (id, state) in &found {
-            console.say(&format!("queen {id} at {}: {}", stored.members[id].raft, describe(state)));
+            console.info(&format!("queen {id} at {}: {}", stored.members[id].raft, describe(state)));
         }
         self.check_others(&stored, &found)?;
         self.fences.check_clock(stored.state.wall())?;

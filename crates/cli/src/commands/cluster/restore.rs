@@ -104,7 +104,7 @@ impl Restore {
             Restored::write(&dir, state, &config, offline::configured_members(&config), &self.fences).await?;
         console.result(&restored, || restored.render())?;
         if header.cluster != config.cluster_id {
-            console.say(&format!(
+            console.info(&format!(
                 "the backup is of cluster {}, but `cluster_id` is {}: the old cluster's foragers will not move to this one",
                 header.cluster, config.cluster_id
             ));
@@ -143,7 +143,7 @@ impl LoadedBackup {
         let voters = offline::configured_members(&config);
         let Restored { index, paused_graphs, paused_schedules, needs_decision, .. } =
             Restored::write(&dir, self.state, &config, voters, &Fences::default()).await?;
-        console.say(&format!(
+        console.info(&format!(
             "restored cluster {} at log index {index}; paused graphs: {paused_graphs}, instances that need a decision: \
              {needs_decision}, paused schedules: {paused_schedules}",
             self.header.cluster
@@ -210,7 +210,7 @@ impl Restored {
     pub(super) fn advise(&self, dir: &DataDir, console: &Console) {
         if dir.belongs_to_root() {
             console
-                .say(&format!("{} belongs to root; if the queen runs as another user, `chown -R` it", self.data_dir));
+                .info(&format!("{} belongs to root; if the queen runs as another user, `chown -R` it", self.data_dir));
         }
         let start = if self.voters.len() > 1 {
             "restore the same backup on the other queens, or leave their data directories empty; then start all queens"

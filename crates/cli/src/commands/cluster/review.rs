@@ -47,14 +47,14 @@ pub(super) fn warn_of_gaps(review: &RestoreReview, console: &Console) {
     let gaps: Vec<&str> =
         review.foragers.iter().filter(|one| !one.covers_backup).map(|one| one.name.as_str()).collect();
     if !gaps.is_empty() {
-        console.tell(&format!(
+        console.notice(&format!(
             "warning: irrevocable attempts may be missing, because these foragers reported no record that reaches back to \
              the backup: {}",
             gaps.join(", ")
         ));
     }
     if review.truncated {
-        console.tell(&format!("warning: lists are cut at {} items; name a graph", RestoreReview::MAX_ITEMS));
+        console.notice(&format!("warning: lists are cut at {} items; name a graph", RestoreReview::MAX_ITEMS));
     }
 }
 

@@ -61,7 +61,7 @@ impl Revoke {
         let revoked = client.revoke_forager(self.name.as_str()).await?;
         console.result(&revoked, || format!("{} revoked\n", revoked.name))?;
         if client.forager(&revoked.name).await.is_err_and(|error| error.is_not_found()) {
-            console.say("no forager of this name is registered; check the spelling with `antfarm forager list`");
+            console.info("no forager of this name is registered; check the spelling with `antfarm forager list`");
         }
         Ok(Exit::Done)
     }

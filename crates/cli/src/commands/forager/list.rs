@@ -61,7 +61,7 @@ impl List {
         }
         console.result(&document, || table.render())?;
         if none_registered {
-            console.say("no forager has registered yet; start one with `antfarm forager run`");
+            console.info("no forager has registered yet; start one with `antfarm forager run`");
         }
         Ok(Exit::Done)
     }

@@ -53,8 +53,8 @@ impl Run {
 }
 
 /// What ends the forager.
-enum Ending {
-    Itself,
+enum StopCause {
+    Stopped,
     Drain,
     HandOver,
     Orphaned,
@@ -75,24 +75,24 @@ async fn serve(
         .context("cannot start the forager")?;
     tracing::info!("forager started");
     let status = forager.watch();
-    let mut ended = pin!(ended(status.clone()));
+    let mut wait_until_stopped = pin!(wait_until_stopped(status.clone()));
     let ending = tokio::select! {
-        () = &mut ended => Ending::Itself,
-        () = interrupts.reach(1) => Ending::Drain,
-        _ = hangup.recv() => Ending::HandOver,
-        () = orphaned.wait() => Ending::Orphaned,
+        () = &mut wait_until_stopped => StopCause::Stopped,
+        () = interrupts.reach(1) => StopCause::Drain,
+        _ = hangup.recv() => StopCause::HandOver,
+        () = orphaned.wait() => StopCause::Orphaned,
     };
     match ending {
-        Ending::Itself | Ending::Orphaned => forager.stop(),
-        Ending::HandOver => {
+        StopCause::Stopped | StopCause::Orphaned => forager.stop(),
+        StopCause::HandOver => {
             tracing::info!("exiting for a restart; the keeper keeps programs running");
             forager.hand_over();
         }
-        Ending::Drain => {
+        StopCause::Drain => {
             tracing::info!("draining; send another signal to stop immediately");
             forager.drain();
             tokio::select! {
-                () = &mut ended => {}
+                () = &mut wait_until_stopped => {}
                 _ = hangup.recv() => forager.hand_over(),
                 () = interrupts.reach(2) => forager.stop(),
                 () = orphaned.wait() => forager.stop(),
@@ -106,6 +106,6 @@ async fn serve(
 }
 
 /// Waits until the forager has stopped, which closes its status channel.
-async fn ended(mut status: watch::Receiver<Status>) {
+async fn wait_until_stopped(mut status: watch::Receiver<Status>) {
     while status.changed().await.is_ok() {}
 }

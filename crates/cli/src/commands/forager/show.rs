@@ -5,7 +5,7 @@ use antfarm_client::api::ForagerState;
 use antfarm_client::views::{ForagerDetails, ForagerView, RevokedForager};
 use clap::Args;
 
-use crate::commands::token::stamp;
+use crate::commands::token::time_and_author;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::words;
@@ -58,22 +58,22 @@ fn summary(ForagerDetails { forager, labels }: &ForagerDetails, revoked: Option<
         (forager.prefetch > 0).then(|| ("prefetch", format!("{} attempts beyond its slots", forager.prefetch))),
     );
     rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
-    rows.extend(revoked.map(|revoked| ("revoked", stamp(&revoked.revoked_at, revoked.revoked_by.as_deref()))));
-    rows.extend(against(forager).into_iter().map(|text| ("restricted", text)));
+    rows.extend(revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))));
+    rows.extend(restrictions(forager).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)
 }
 
 /// Describes the forager's quarantines and backoffs, and how to lift a quarantine.
-fn against(forager: &ForagerView) -> Vec<String> {
-    let way_out = format!("`antfarm forager undrain {}` ends it at once", forager.name);
+fn restrictions(forager: &ForagerView) -> Vec<String> {
+    let remedy = format!("`antfarm forager undrain {}` ends it at once", forager.name);
     let quarantine = forager.quarantine.iter().map(|quarantine| {
         let last = quarantine.reason.as_ref().map(|reason| format!(" (last: {reason})")).unwrap_or_default();
-        format!("no work for {} s after too many consecutive rejections{last}; {way_out}", seconds(quarantine.left_ms))
+        format!("no work for {} s after too many consecutive rejections{last}; {remedy}", seconds(quarantine.left_ms))
     });
     let tools = forager.tool_quarantines.iter().map(|quarantine| {
         let (tool, failures) = (&quarantine.tool, quarantine.failures);
         format!(
-            "no {tool} work for {} s after {failures} consecutive immediate failures; {way_out}",
+            "no {tool} work for {} s after {failures} consecutive immediate failures; {remedy}",
             seconds(quarantine.left_ms)
         )
     });

@@ -54,7 +54,7 @@ impl List {
             console.hint(&format!("no{state} graphs; submit one with `antfarm submit FILE`"));
         }
         if more {
-            console.say(&format!("there are more than {}; see them with --limit", self.limit));
+            console.info(&format!("there are more than {}; see them with --limit", self.limit));
         }
         Ok(Exit::Done)
     }

@@ -38,12 +38,12 @@ impl Resume {
         let (mut resumed, mut overdue) = (Vec::new(), 0);
         for graph in &review.paused_graphs {
             if !graph.paused_by_restore {
-                console.say(&format!("{} stays paused, because it was paused on request", graph.id));
+                console.info(&format!("{} stays paused, because it was paused on request", graph.id));
                 continue;
             }
             match client.resume_restored(&graph.id, self.deadlines).await {
                 Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::ConfirmationRequired => {
-                    console.tell(&format!("{} stays paused: {problem}", graph.id));
+                    console.notice(&format!("{} stays paused: {problem}", graph.id));
                     overdue += 1;
                 }
                 Err(ClientError::Refused(problem)) if matches!(problem.status, 404 | 409) => {} // it has ended since
@@ -54,9 +54,9 @@ impl Resume {
         }
         print(&resumed, console)?;
         if review.truncated && review.paused_graphs.len() == antfarm_client::views::RestoreReview::MAX_ITEMS {
-            console.tell("more graphs are paused by the restore; repeat the command");
+            console.notice("more graphs are paused by the restore; repeat the command");
         } else if overdue == 0 && resumed.is_empty() {
-            console.say("no graph is paused by a restore");
+            console.info("no graph is paused by a restore");
         }
         if overdue > 0 {
             Err(Stop::refused(format!("graphs that need --deadlines: {overdue}")))

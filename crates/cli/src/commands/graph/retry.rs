@@ -62,7 +62,7 @@ impl Retry {
             (false, false) => format!("{id} has succeeded: nothing to retry; --from NODE reruns a part of it"),
         };
         if self.wait {
-            console.say(&text);
+            console.info(&text);
             return until_finished(std::slice::from_ref(&self.id), client, console).await;
         }
         console.result(&retried, || format!("{text}\n"))?;
@@ -81,7 +81,7 @@ impl Retry {
                 answer => return answer,
             }
             if !std::mem::replace(&mut is_announced, true) {
-                console.say("waiting for cancelled attempts to stop");
+                console.info("waiting for cancelled attempts to stop");
             }
             sleep(PAUSE).await;
         }

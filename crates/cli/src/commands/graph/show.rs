@@ -5,7 +5,7 @@ use antfarm_client::{Client, GraphWatch, Page, Seen};
 use clap::Args;
 use serde_json::json;
 
-use crate::commands::events::sentence;
+use crate::commands::events::describe;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::output::{hints, outcome, watch};
@@ -72,7 +72,7 @@ impl Show {
         console.result(&document, || format!("{}\n{}", summary(graph, by), listing(&nodes)))?;
         console.hint(&hints::of(graph));
         if nodes.len() >= MAX_NODES {
-            console.say(&format!("only the first {MAX_NODES} are listed; filter them with --state"));
+            console.info(&format!("only the first {MAX_NODES} are listed; filter them with --state"));
         }
         Ok(Exit::Done)
     }
@@ -88,12 +88,12 @@ async fn follow(watch: GraphWatch, console: &Console) -> anyhow::Result<GraphVie
     if watch.graph().finished_at.is_none() {
         console.result(watch.graph(), || summary(watch.graph(), None))?;
     }
-    let ended = watch::each_seen(watch, console, false, |graph, seen| {
+    let ended = watch::watch_updates(watch, console, false, |graph, seen| {
         console.ensure_open()?;
         match seen {
-            Seen::Event(event) => console.result(&event.document, || sentence(event)),
+            Seen::Event(event) => console.result(&event.document, || describe(event)),
             Seen::Gap => {
-                console.tell("some events are no longer available; showing the current state of the graph");
+                console.notice("some events are no longer available; showing the current state of the graph");
                 console.result(graph, || summary(graph, None))
             }
         }

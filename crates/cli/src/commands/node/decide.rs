@@ -34,7 +34,7 @@ impl Decide {
         let decided = client.decide(graph, node, &body).await?;
         console.result(&decided, || {
             let before = if decided.new { "" } else { "; this decision was already recorded, so nothing has changed" };
-            format!("{graph}/{node} {}{before}\n", crate::output::words::is_in(&decided.node.state))
+            format!("{graph}/{node} {}{before}\n", crate::output::words::state_phrase(&decided.node.state))
         })?;
         Ok(Exit::Done)
     }

@@ -39,7 +39,7 @@ impl Explain {
 
 fn text(explained: &ExplanationView) -> String {
     let ExplanationView { id, state, explanation, .. } = explained;
-    let mut text = format!("{id} {}: {}\n", crate::output::words::is_in(state), escape::indented(explanation));
+    let mut text = format!("{id} {}: {}\n", crate::output::words::state_phrase(state), escape::indented(explanation));
     let mut line = |name: &str, value: &Option<String>| {
         text.extend(value.iter().map(|value| format!("  {name}: {}\n", escape::indented(value))));
     };

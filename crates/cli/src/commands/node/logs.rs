@@ -61,7 +61,7 @@ impl Logs {
             console.print_verbatim(&format!("{log}{end}"))?;
         }
         if log.is_empty() {
-            console.say("the attempt has logged nothing so far");
+            console.info("the attempt has logged nothing so far");
         }
         Ok(Exit::Done)
     }

@@ -13,7 +13,7 @@ use crate::output::words;
 use crate::table::{self, Table, shortened};
 
 /// The most characters of arguments and results in text output.
-const MOST_JSON: usize = 2_000;
+const MAX_JSON_CHARS: usize = 2_000;
 
 /// Show a node: its state, arguments, result and attempts
 ///
@@ -71,8 +71,8 @@ fn summary(NodeDetails { node, requirements }: &NodeDetails) -> String {
         "needs",
         node.needs.as_ref().filter(|needs| !needs.is_empty()).map(|needs| listed(needs, node.needs_count)),
     );
-    optional("args", node.args.as_ref().map(|args| shortened(&args.to_string(), MOST_JSON)));
-    optional("result", node.result.as_ref().map(|result| shortened(&result.to_string(), MOST_JSON)));
+    optional("args", node.args.as_ref().map(|args| shortened(&args.to_string(), MAX_JSON_CHARS)));
+    optional("result", node.result.as_ref().map(|result| shortened(&result.to_string(), MAX_JSON_CHARS)));
     table::fields(&rows)
 }
 

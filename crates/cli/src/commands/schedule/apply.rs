@@ -41,7 +41,7 @@ impl Apply {
             }
             for warning in &answer.warnings {
                 let (file, warning) = source.locate(warning.path.clone(), warning.message.clone());
-                console.tell(&format!("antfarm: warning: {file}:{warning}"));
+                console.notice(&format!("antfarm: warning: {file}:{warning}"));
             }
             applied.push(answer);
         }

@@ -59,7 +59,7 @@ impl Trigger {
         };
         console.result(&triggered, || format!("{graph}\n"))?;
         if run.state == "queued" {
-            console.say(&format!("the run is queued and has no graph yet; see `antfarm schedule show {}`", self.id));
+            console.info(&format!("the run is queued and has no graph yet; see `antfarm schedule show {}`", self.id));
         } else {
             console.hint(&format!("  wait for it: antfarm graph wait {graph}"));
         }

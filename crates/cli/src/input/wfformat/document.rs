@@ -52,13 +52,13 @@ struct ExecutedTask {
 /// Detects a workflow by the fields that only this format has.
 pub(crate) fn is_wfformat(bytes: &[u8]) -> bool {
     #[derive(Deserialize)]
-    struct Marks {
+    struct Signature {
         #[serde(rename = "schemaVersion")]
         _schema_version: IgnoredAny,
         #[serde(rename = "workflow")]
         _workflow: IgnoredAny,
     }
-    serde_json::from_slice::<Marks>(bytes).is_ok()
+    serde_json::from_slice::<Signature>(bytes).is_ok()
 }
 
 impl Document {

@@ -11,7 +11,7 @@ pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
     let mut taken: BTreeSet<String> = ids.clone().filter(|id| Name::new(id).is_ok()).map(str::to_owned).collect();
     let mut names = Names::new();
     for id in ids {
-        let name = if taken.contains(id) { id.to_owned() } else { free(&sanitised(id), &taken) };
+        let name = if taken.contains(id) { id.to_owned() } else { unused_name(&sanitised(id), &taken) };
         taken.insert(name.clone());
         names.insert(id, name);
     }
@@ -30,7 +30,7 @@ pub(crate) fn sanitised(text: &str) -> String {
 }
 
 /// The first of `name`, `name-2`, `name-3` … that is not taken.
-fn free(name: &str, taken: &BTreeSet<String>) -> String {
+fn unused_name(name: &str, taken: &BTreeSet<String>) -> String {
     let numbered = (2..).map(|number: u64| {
         let suffix = format!("-{number}");
         let kept = name.len().min(Name::MAX_LENGTH - suffix.len());

@@ -22,7 +22,7 @@ pub(super) async fn run(logs: &Logs, client: &Client, console: &Console) -> anyh
     let (mut first_fence, mut is_complete) = (None, true);
     loop {
         // The state is read first: if it is final, the list that follows has every attempt.
-        let (state, page) = follower.look().await?;
+        let (state, page) = follower.poll().await?;
         if first_fence.is_none() {
             first_fence = logs.select(&page)?;
         }
@@ -30,11 +30,11 @@ pub(super) async fn run(logs: &Logs, client: &Client, console: &Console) -> anyh
         if let Some(at) = next {
             let attempt = &page.attempts[at];
             let number = older_count(&page) + at + 1;
-            console.say(&format!("attempt {number} (fencing token {}) on {}", attempt.fence, attempt.forager));
+            console.info(&format!("attempt {number} (fencing token {}) on {}", attempt.fence, attempt.forager));
             is_complete &= follower.print_attempt(attempt).await?;
             first_fence = Some(attempt.fence + 1);
         } else if is_final(state) {
-            console.say(&format!("{} ended: {state}", logs.node.node));
+            console.info(&format!("{} ended: {state}", logs.node.node));
             return Ok(if is_complete { Exit::Done } else { Exit::Refused });
         } else {
             let is_undecided = state == InstanceState::NeedsDecision;
@@ -60,7 +60,7 @@ struct Follower<'a> {
 }
 
 impl Follower<'_> {
-    async fn look(&self) -> anyhow::Result<(InstanceState, AttemptPage)> {
+    async fn poll(&self) -> anyhow::Result<(InstanceState, AttemptPage)> {
         let NodePath { graph, node } = self.path;
         let mut explained = self.client.explain(graph, node).await;
         if explained.as_ref().is_err_and(ClientError::is_not_found)
@@ -96,7 +96,7 @@ impl Follower<'_> {
                 }
                 // If a closed attempt still runs, its forager was lost, and is stopping it now.
                 if state == LogState::Ended || is_closed {
-                    chunk.detail.inspect(|detail| self.console.say(detail));
+                    chunk.detail.inspect(|detail| self.console.info(detail));
                     break None;
                 }
             } else if (is_closed || is_superseded) && reached_at.elapsed() >= FORAGER_TIMEOUT {
@@ -111,7 +111,7 @@ impl Follower<'_> {
             self.console.print_verbatim("\n")?;
         }
         self.notice = "";
-        Ok(problem.inspect(|problem| self.console.tell(&format!("antfarm: warning: {problem}"))).is_none())
+        Ok(problem.inspect(|problem| self.console.notice(&format!("antfarm: warning: {problem}"))).is_none())
     }
 
     /// Returns `None` if the attempt has dropped out of the instance's history.
@@ -144,7 +144,7 @@ impl Follower<'_> {
 
     fn notify(&mut self, notice: &'static str) {
         if std::mem::replace(&mut self.notice, notice) != notice {
-            self.console.say(notice);
+            self.console.info(notice);
         }
     }
 }

@@ -18,7 +18,7 @@ const SLOTS: u32 = 32;
 const MEASURED: usize = 512;
 
 /// The number of nodes in each finished graph.
-const HISTORY_OF_ONE: u32 = 10_000;
+const NODES_PER_FINISHED_GRAPH: u32 = 10_000;
 
 /// The size of the state in which assignments are measured.
 #[derive(Debug, Clone, Copy)]
@@ -44,15 +44,15 @@ pub(super) struct Cost {
 
 /// Builds a farm, and measures cycles of filling all slots and finishing all attempts.
 pub(super) fn measure(size: Size) -> Cost {
-    measure_in(Farm::new(size))
+    measure_in(Fixture::new(size))
 }
 
 /// Like [`measure`], in a farm that is already built.
-pub(super) fn measure_in(mut farm: Farm) -> Cost {
-    farm.cycle(); // warm-up, which absorbs the allocator's cleanup after the build
+pub(super) fn measure_in(mut fixture: Fixture) -> Cost {
+    fixture.cycle(); // warm-up, which absorbs the allocator's cleanup after the build
     let (mut assigned, mut assigning, mut ending) = (0, 0.0, 0.0);
     while assigned < MEASURED {
-        let cycle = farm.cycle();
+        let cycle = fixture.cycle();
         assigned += cycle.instances;
         assigning += cycle.assigning;
         ending += cycle.ending;
@@ -73,36 +73,36 @@ pub(super) struct Cycle {
 }
 
 /// A state and the leader's view of it. Its clock does not advance.
-pub(super) struct Farm {
+pub(super) struct Fixture {
     pub(super) state: State,
     liveness: Liveness,
 }
 
-impl Farm {
+impl Fixture {
     /// A farm without graphs or foragers, in which the nodes' tool is declared.
     pub(super) fn empty() -> Self {
-        let mut farm = Self { state: State::new(0), liveness: Liveness::default() };
-        farm.apply(vec![Command::PutTool(Manifest::new(name("noop"), CostClass::Io))]);
-        farm
+        let mut fixture = Self { state: State::new(0), liveness: Liveness::default() };
+        fixture.apply(vec![Command::PutTool(Manifest::new(name("noop"), CostClass::Io))]);
+        fixture
     }
 
     fn new(size: Size) -> Self {
-        let mut farm = Self::empty();
+        let mut fixture = Self::empty();
         let tools: Vec<String> = (0..size.tools).map(|tool| format!("tool-{tool}")).collect();
-        farm.apply(tools.iter().map(|tool| Command::PutTool(Manifest::new(name(tool), CostClass::Io))).collect());
+        fixture.apply(tools.iter().map(|tool| Command::PutTool(Manifest::new(name(tool), CostClass::Io))).collect());
         for forager in 0..size.foragers {
-            farm.register(forager, tools.iter().map(|tool| name(tool)).collect());
+            fixture.register(forager, tools.iter().map(|tool| name(tool)).collect());
         }
-        for graph in 0..size.history.div_ceil(HISTORY_OF_ONE) {
-            farm.submit(&independent(&format!("ended-{graph}"), size.history.min(HISTORY_OF_ONE), &tools));
-            while farm.state.ready_count(CostClass::Io) > 0 {
-                farm.cycle();
+        for graph in 0..size.history.div_ceil(NODES_PER_FINISHED_GRAPH) {
+            fixture.submit(&independent(&format!("ended-{graph}"), size.history.min(NODES_PER_FINISHED_GRAPH), &tools));
+            while fixture.state.ready_count(CostClass::Io) > 0 {
+                fixture.cycle();
             }
         }
         for graph in 0..size.graphs {
-            farm.submit(&independent(&format!("graph-{graph}"), size.nodes.div_ceil(size.graphs), &tools));
+            fixture.submit(&independent(&format!("graph-{graph}"), size.nodes.div_ceil(size.graphs), &tools));
         }
-        farm
+        fixture
     }
 
     /// Fills all free slots, and finishes those attempts.
@@ -111,7 +111,7 @@ impl Farm {
         let commands = self.decide();
         self.apply(commands.clone());
         let assigning = began.elapsed().as_secs_f64();
-        let ends = self.ends_of(&commands);
+        let ends = self.results_for(&commands);
         let began = Instant::now();
         self.apply(ends);
         let ending = began.elapsed().as_secs_f64();
@@ -177,7 +177,7 @@ impl Farm {
     }
 
     /// The commands that finish all assigned attempts, each with its own result.
-    fn ends_of(&self, assignments: &[Command]) -> Vec<Command> {
+    fn results_for(&self, assignments: &[Command]) -> Vec<Command> {
         let fence = self.state.fence(self.state.applied().index);
         let mut ends = Vec::new();
         for command in assignments {

@@ -23,12 +23,12 @@ use tokio::time::{sleep, timeout};
 use super::relays::Relays;
 
 /// How long the cluster may take to become healthy.
-const WHOLE_WITHIN: Duration = Duration::from_mins(1);
+const HEALTHY_TIMEOUT: Duration = Duration::from_mins(1);
 /// The interval between health polls.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A running cluster. Dropping it kills its processes.
-pub(super) struct Farm {
+pub(super) struct Cluster {
     pub(super) env: Env,
     pub(super) client: Client,
     pub(super) sightings: Sightings,
@@ -68,14 +68,14 @@ pub(super) struct Shape {
 }
 
 /// The status of a healthy cluster.
-pub(super) struct Whole {
+pub(super) struct Healthy {
     /// The leader's member id.
     pub(super) leader: u64,
     pub(super) term: u64,
     pub(super) foragers: Vec<ForagerView>,
 }
 
-impl Farm {
+impl Cluster {
     /// Starts a cluster whose foragers have `tools` in addition to the built-in ones.
     pub(super) async fn start(shape: Shape, tools: &[Tool], target: &Target) -> anyhow::Result<Self> {
         let Shape { queens, foragers, slots, prefetch, log, relayed, retention, secure } = shape;
@@ -154,22 +154,22 @@ impl Farm {
     }
 
     /// Waits until there is a leader, all followers have caught up, and all foragers are ready.
-    pub(super) async fn whole(&self) -> anyhow::Result<Whole> {
+    pub(super) async fn healthy(&self) -> anyhow::Result<Healthy> {
         let mut why = anyhow::anyhow!("no status received");
-        let looking = async {
+        let polling = async {
             loop {
-                match self.look().await {
-                    Ok(whole) => return whole,
+                match self.check_health().await {
+                    Ok(healthy) => return healthy,
                     Err(missing) => why = missing,
                 }
-                sleep(LOOK_AGAIN).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
-        let whole = timeout(WHOLE_WITHIN, looking).await.ok();
-        whole.ok_or(why).with_context(|| format!("the cluster is not healthy after {} s", WHOLE_WITHIN.as_secs()))
+        let healthy = timeout(HEALTHY_TIMEOUT, polling).await.ok();
+        healthy.ok_or(why).with_context(|| format!("the cluster is not healthy after {} s", HEALTHY_TIMEOUT.as_secs()))
     }
 
-    async fn look(&self) -> anyhow::Result<Whole> {
+    async fn check_health(&self) -> anyhow::Result<Healthy> {
         let each = self.client.cluster_of_each().await;
         let each: Vec<ClusterView> = each.into_iter().flatten().collect();
         ensure!(each.len() == self.queens.len(), "{} of {} queens respond", each.len(), self.queens.len());
@@ -185,7 +185,7 @@ impl Farm {
         foragers.retain(|forager| self.foragers.iter().any(|(spec, _)| spec.name == forager.name));
         let ready = foragers.iter().filter(|forager| forager.state == "ready").count();
         ensure!(ready == self.foragers.len(), "{ready} of {} foragers are ready", self.foragers.len());
-        Ok(Whole { leader, term, foragers })
+        Ok(Healthy { leader, term, foragers })
     }
 
     pub(super) fn signal(&self, queen: u64, signal: Signal) -> anyhow::Result<()> {

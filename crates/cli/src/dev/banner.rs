@@ -25,7 +25,7 @@ impl Cluster<'_> {
         if is_result {
             return console.result(&self.document(), || text);
         }
-        console.say(text.trim_end());
+        console.info(text.trim_end());
         Ok(())
     }
 

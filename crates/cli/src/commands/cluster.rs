@@ -22,6 +22,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::daemon;
 use crate::exit::Exit;
+use crate::output::words::or_dash;
 use crate::table::{self, Table};
 
 /// How many times `status --all` polls before it reports lagging members.
@@ -210,7 +211,7 @@ fn summary(status: &ClusterStatus) -> String {
     let leader = cluster.leader.map(|leader| format!("queen {leader}, in term {} (epoch {epoch})", cluster.term));
     table::fields(&[
         ("cluster", cluster.cluster_id.clone()),
-        ("uid", status.cluster_uid.clone().unwrap_or_else(|| "-".to_owned())),
+        ("uid", or_dash(status.cluster_uid.as_ref())),
         ("leader", leader.unwrap_or_else(|| "none".to_owned())),
         ("applied", format!("{} of {} committed entries", cluster.applied_index, cluster.commit_index)),
         ("state", format!("{} (digest)", cluster.state_digest)),
@@ -223,7 +224,6 @@ fn summary(status: &ClusterStatus) -> String {
 
 fn listing(ClusterStatus { cluster, versions, .. }: &ClusterStatus) -> String {
     let mut table = Table::new(&["member", "role", "http", "raft", "term", "log", "applied", "skew", "version"]);
-    let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     for member in &cluster.members {
         let role = if member.reachable { member.role.clone() } else { "unreachable".to_owned() };
         let version = versions.iter().find(|version| version.id == member.id);
@@ -232,9 +232,9 @@ fn listing(ClusterStatus { cluster, versions, .. }: &ClusterStatus) -> String {
             role,
             member.http.clone(),
             member.raft.clone(),
-            number(member.term),
-            number(member.last_log_index),
-            number(member.applied_index),
+            or_dash(member.term),
+            or_dash(member.last_log_index),
+            or_dash(member.applied_index),
             member.clock_skew_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms")),
             version.map_or_else(|| "-".to_owned(), |version| version.version.clone()),
         ]);

@@ -16,6 +16,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::input::tools_file;
+use crate::output::words::or_dash;
 use crate::pages;
 use crate::table::{self, Table};
 
@@ -119,8 +120,8 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
             tool.timeout.clone(),
             tool.retries.to_string(),
             foragers.iter().filter(|forager| forager.tools.contains(&tool.name)).count().to_string(),
-            open_attempts(definition).unwrap_or_else(|| "-".to_owned()),
-            rate(definition).unwrap_or_else(|| "-".to_owned()),
+            or_dash(open_attempts(definition)),
+            or_dash(rate(definition)),
         ];
         table.row(row.into_iter().take(columns.len()));
     }

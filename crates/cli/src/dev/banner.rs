@@ -9,6 +9,8 @@ use crate::console::Console;
 use crate::table::Table;
 use antfarm_cli_support::local_cluster::supervise::Pids;
 
+use crate::output::words::or_dash;
+
 /// The processes and layout of a development cluster.
 pub(super) struct Cluster<'a> {
     pub(super) layout: &'a Layout,
@@ -35,7 +37,7 @@ impl Cluster<'_> {
 
     fn table(&self) -> String {
         let mut table = Table::new(&["name", "pid", "http", "raft", "log"]);
-        let pid = |spec: &Spec| self.pids.of(&spec.name).map_or("-".to_owned(), |pid| pid.to_string());
+        let pid = |spec: &Spec| or_dash(self.pids.of(&spec.name));
         let log = |spec: &Spec| spec.log.display().to_string();
         for (spec, queen) in self.queens.iter().zip(1..) {
             table.row([spec.name.clone(), pid(spec), self.layout.url(queen), self.layout.raft(queen), log(spec)]);

@@ -28,6 +28,11 @@ pub(crate) fn labels(labels: &std::collections::BTreeMap<String, String>) -> Opt
     (!pairs.is_empty()).then(|| crate::escape::line(&pairs.join(", ")))
 }
 
+/// The value as text, or `-` if there is none.
+pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -18,6 +18,7 @@ use serde::Serialize;
 use crate::daemon::data_dir::DataDir;
 use crate::daemon::{ConfigText, key_and_value};
 use crate::exit::Stop;
+use crate::output::words::or_dash;
 
 /// The configuration of the queen whose data a command changes.
 #[derive(Debug, Args)]
@@ -134,7 +135,7 @@ impl Summary {
 
     pub(super) fn fields(&self) -> Vec<(&'static str, String)> {
         vec![
-            ("uid", self.cluster_uid.clone().unwrap_or_else(|| "-".to_owned())),
+            ("uid", or_dash(self.cluster_uid.as_ref())),
             ("restores", self.generation.to_string()),
             ("level", self.feature_level.to_string()),
             ("last entry", format!("index {} in term {}, at {}", self.index, self.term, self.last_write)),

@@ -9,6 +9,7 @@ use clap::Args;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::words::or_dash;
 use crate::table::{self, Table};
 
 /// Characters of arguments in a row.
@@ -88,7 +89,7 @@ fn foragers(records: &[ForagerRecord]) -> String {
             (RecordState::OnlyRunning, _) => "only running attempts (older version)",
             (_, _) => "has not reported",
         };
-        let [irrevocable, others] = [&one.irrevocable_since, &one.others_since].map(or_dash);
+        let [irrevocable, others] = [one.irrevocable_since.as_ref(), one.others_since.as_ref()].map(or_dash);
         table.row([one.name.clone(), record.to_owned(), irrevocable, others]);
     }
     table.render()
@@ -107,17 +108,12 @@ fn attempts(attempts: &[LostAttempt]) -> String {
             one.node.clone(),
             one.fence.to_string(),
             one.outcome.to_string(),
-            or_dash(&one.effects),
+            or_dash(one.effects.as_ref()),
             one.forager.clone(),
-            or_dash(&one.started_at),
+            or_dash(one.started_at.as_ref()),
             one.instance_state.map_or(unmatched, |state| state.as_str()).to_owned(),
-            table::shortened(&or_dash(&one.args), ARGS_CHARS),
+            table::shortened(&or_dash(one.args.as_ref()), ARGS_CHARS),
         ]);
     }
     table.render()
-}
-
-#[expect(clippy::ref_option, reason = "every caller has a field of this type")]
-fn or_dash(value: &Option<impl ToString>) -> String {
-    value.as_ref().map_or_else(|| "-".to_owned(), ToString::to_string)
 }

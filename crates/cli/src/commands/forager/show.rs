@@ -58,7 +58,9 @@ fn summary(ForagerDetails { forager, labels }: &ForagerDetails, revoked: Option<
         (forager.prefetch > 0).then(|| ("prefetch", format!("{} attempts beyond its slots", forager.prefetch))),
     );
     rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
-    rows.extend(revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))));
+    rows.extend(
+        revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))),
+    );
     rows.extend(restrictions(forager).into_iter().map(|text| ("restricted", text)));
     table::fields(&rows)
 }

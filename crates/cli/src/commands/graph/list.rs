@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::words::or_dash;
 use crate::pages;
 use crate::table::Table;
 
@@ -36,7 +37,7 @@ impl List {
         graphs.truncate(self.limit);
         let mut table = Table::new(&["graph", "state", "nodes", "done", "running", "failed", "submitted", "finished"]);
         for graph in &graphs {
-            let (nodes, finished) = (&graph.nodes, graph.finished_at.clone().unwrap_or_else(|| "-".to_owned()));
+            let (nodes, finished) = (&graph.nodes, or_dash(graph.finished_at.as_ref()));
             table.row([
                 graph.id.clone(),
                 graph.state.clone(),

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::commands::events::describe;
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::words::or_dash;
 use crate::output::{hints, outcome, watch};
 use crate::pages;
 use crate::table::{self, Table};
@@ -155,7 +156,7 @@ fn listing(nodes: &[NodeView]) -> String {
             node.tool.clone(),
             node.class.clone(),
             if node.instances.is_some() { "-".to_owned() } else { node.attempts.to_string() },
-            node.forager.clone().unwrap_or_else(|| "-".to_owned()),
+            or_dash(node.forager.as_ref()),
             table::shortened(node.reason.as_deref().unwrap_or(""), 80),
         ]);
     }

@@ -9,7 +9,7 @@ use super::NodePath;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::Exit;
-use crate::output::words;
+use crate::output::words::{self, or_dash};
 use crate::table::{self, Table, shortened};
 
 /// The most characters of arguments and results in text output.
@@ -93,8 +93,8 @@ fn listing(page: &AttemptPage) -> String {
             attempt.epoch.to_string(),
             attempt.forager.clone(),
             ending(&attempt.state, attempt.manner.as_ref()),
-            attempt.started_at.clone().unwrap_or_else(|| "-".to_owned()),
-            attempt.closed_at.clone().unwrap_or_else(|| "-".to_owned()),
+            or_dash(attempt.started_at.as_ref()),
+            or_dash(attempt.closed_at.as_ref()),
             shortened(
                 attempt.message.as_deref().unwrap_or(if attempt.state == "returned" { "never started" } else { "" }),
                 100,

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
-use crate::output::words;
+use crate::output::words::{self, or_dash};
 use crate::pages;
 use crate::table::{self, Table};
 
@@ -144,8 +144,4 @@ fn state(schedule: &ScheduleView) -> String {
 
 fn timing(schedule: &ScheduleView) -> String {
     schedule.every.as_ref().map_or_else(|| or_dash(schedule.cron.as_ref()), |every| format!("every {every}"))
-}
-
-fn or_dash(text: Option<&String>) -> String {
-    text.map_or("-", String::as_str).to_owned()
 }
